@@ -11,9 +11,11 @@
 **
 ** A member m is [id, "host:port"], or the id of an existing member. If
 ** 'expected' is given, the request fails unless the latest configuration has
-** that log index. A request that sets only the lease, the drift or priorities
-** leaves the members as they are. lease_us 0 turns leases off; drift_ppm 0
-** selects the default drift. Members without a new priority p keep theirs.
+** that log index. lease_us is the duration of the leader's read lease; 0 turns
+** leases off. drift_ppm is the clock drift that leases allow for; 0 selects the
+** default. p is a voter's priority for becoming leader; voters that are not
+** listed keep theirs. A request that sets only the lease, the drift or
+** priorities leaves the members as they are.
 **
 ** Rule: a request is checked completely before anything changes. */
 
@@ -212,8 +214,8 @@ static bool key_is (struct wire_view key, const char *name) {
   return key.size == strlen (name) && memcmp (key.data, name, key.size) == 0;
 }
 
-/* Reads the lease duration. It is limited, because the cluster may have no
-** leader for that long after the leader fails. */
+/* Reads the lease duration. The duration is limited, because after the leader
+** fails, the cluster may have no leader until the lease has expired. */
 static int read_lease (struct set_reader *reader) {
   reader->has_lease = true;
   if (wire_cursor_unsigned (&reader->cursor, ADMIN_LEASE_MAX,
@@ -287,8 +289,8 @@ static int check_pair (const struct wire_member *a,
                     (unsigned long long)b->id, a->address);
 }
 
-/* Members that are removed count towards RAFT_MEMBERS_MAX until the change is
-** complete. */
+/* Checks the number of members. Those that the request removes still count
+** towards RAFT_MEMBERS_MAX, because they stay until the change is complete. */
 static int check_count (const struct wire_configuration *now,
                         const struct wire_configuration *wanted,
                         struct raft_detail *why) {
@@ -348,8 +350,9 @@ static int check_encoding (struct replica *replica,
   return status == RAFT_OK ? RAFT_OK : RAFT_EINVALID;
 }
 
-/* While a change is pending, only the same request is accepted, and only if the
-** client that first sent it has disconnected. */
+/* Checks whether this member can accept the request now. While a change is
+** pending, the leader accepts only a request for the same configuration, and
+** only if the client that was waiting for the change has disconnected. */
 static int check_moment (const struct replica *replica,
                          const struct set_reader *reader) {
   const struct replica_admin *admin = &replica->members->admin;

@@ -6,7 +6,8 @@
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is
 **       its hash. A member that joins gets entry 1 from the cluster, and all
 **       later entries through normal replication. Every member and every
-**       snapshot stores entry 1, because the log may have been compacted. */
+**       snapshot keeps a copy of entry 1, because compaction removes it from
+**       the log. */
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** change.c - configuration changes, step by step. Each step is committed
-** before the next:
+** change.c - carries out an operator's request to change the configuration. The
+** leader starts a step only when the latest configuration is committed:
 **
 **   1  new members join as learners
 **   2  they catch up, in rounds
@@ -11,12 +11,13 @@
 **
 ** Rule (Diss. 4.2.1): a new voter is ready when a round took less than an
 **            election timeout. A round replicates the entries that existed
-**            when it began. A voter that is this close to the leader cannot
-**            delay commits for long.
+**            when it began. A ready voter lags so little that it cannot delay
+**            commits for long.
 ** Rule (Diss. 4.3): a leader whose latest configuration is joint performs step
 **            4, even without a request.
-** Rule: the request is not stored. After a change of leader the configuration
-**       stays as it is, and the next request continues from there. */
+** Rule: only the leader's memory holds the request. Apart from step 4, a new
+**       leader leaves an unfinished change as it is, until the operator repeats
+**       the request. */
 
 #include <string.h>
 
@@ -155,8 +156,8 @@ static uint32_t voters_changed (const struct wire_configuration *from,
   return raft_id_set_difference (&a.voters, &b.voters);
 }
 
-/* Step 3: builds the requested configuration. A joint configuration contains
-** the old voters as well as the new voters. */
+/* Step 3: builds the requested configuration in *next. If 'joint' is set, it
+** also keeps the voters of 'now' as the old half of a joint configuration. */
 static void enter (const struct wire_configuration *now,
                    const struct wire_configuration *wanted, bool joint,
                    struct wire_configuration *next) {

@@ -250,8 +250,8 @@ static void disconnect_removed (struct replica *replica) {
   dialled->count = kept;
 }
 
-/* A removed member stops after a delay, so that its last messages can reach the
-** others. */
+/* Stops this member if it was removed, but only after a delay, so that its last
+** messages can reach the others. Returns whether it stopped the member. */
 static bool leave_cluster (struct replica *replica) {
   struct replica_dialled *dialled = &replica->members->dialled;
   struct raft_detail why;

@@ -6,21 +6,22 @@
 ** builds. When all members of the latest configuration have announced a
 ** feature, the leader proposes an entry of kind AGREED that names it. From that
 ** entry on the feature is in use on every member, permanently; snapshots
-** contain it. Members without the feature are then refused, and a member that
-** has to apply the entry without knowing the feature stops.
+** contain it. Members then refuse the greeting of a build that lacks the
+** feature, and such a build stops when it has to apply the AGREED entry.
 **
 **   member 1   announces a b      a b      a b
 **   member 2   announces a        a b      a b     (a newer build)
 **   log                     … 41 42 43 agreed {b} 44 …
 **                              b is unused        b is in use
 **
-** Rule: a member is assumed to have no features until this process has received
-**       its greeting. So no feature is proposed that a member may lack. The one
-**       exception is a new cluster without older builds: see assumed_features.
-** Rule: the feature AGREE itself, which is needed to decode such entries, needs
-**       no entry, but all members must have announced it first. Features that
-**       concern only two members, such as a kind of message, need no entry
-**       either.
+** Rule: the leader assumes that a member has no features until it has received
+**       that member's greeting. So it proposes no feature that a member may
+**       lack. The one exception is a new cluster without older builds: see
+**       assumed_features.
+** Rule: the feature AGREE is the ability to decode AGREED entries. No entry
+**       enables it, but the leader proposes an AGREED entry only if all members
+**       have announced AGREE. Features that concern only two members, such as a
+**       kind of message, need no entry either.
 ** Source: the cluster versions of etcd and CockroachDB. */
 
 #include <string.h>
@@ -39,11 +40,12 @@ bool replica_has_applied_own_term (const struct replica *replica) {
          && term == replica->term;
 }
 
-/* Returns the features assumed for a member that has not connected yet. With
-** the option 'assumes_format_2' (replica.h), a new cluster assumes support for
-** stored format 2, so that it can store client names from the start. If the log
-** has commands, nothing is assumed, because the absent member may run with
-** --format 1 to keep a downgrade possible. */
+/* Returns the features assumed for a member that has not connected yet. The
+** option 'assumes_format_2' (replica.h) says that no member runs an older
+** build. With it, a new cluster assumes support for stored format 2, so that it
+** can store client names from the start. If the log has commands, nothing is
+** assumed, because the absent member may run with --format 1 to keep a
+** downgrade possible. */
 static uint64_t assumed_features (const struct replica *replica) {
   return replica->options.assumes_format_2
              && replica_last_command (replica) == 0
@@ -63,8 +65,8 @@ static uint64_t announced_by (struct replica *replica, raft_id member) {
            : assumed_features (replica);
 }
 
-/* Returns the features that all members have announced, or 0 if 'known' already
-** contains all of them. */
+/* Returns the features that all members have announced, or 0 if none of them is
+** new. 'known' holds the features that need no further AGREED entry. */
 static uint64_t announced (struct replica *replica, uint64_t known) {
   const struct wire_configuration *value = &replica->members->configuration;
   uint64_t all = replica->version.features;
@@ -122,8 +124,8 @@ static int propose (struct replica *replica, uint64_t features) {
     return status;
   }
   /* The entry that enables stored format 2 bypasses the queue of proposals.
-  ** That queue may be blocked until version 1 of the machine's code is logged,
-  ** which itself requires format 2. */
+  ** The leader may hold that queue back until it has logged version 1 of the
+  ** machine's code, and it needs format 2 to log that version. */
   return (features & ~replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0
            ? replica_propose_now (replica, RAFT_ENTRY_AGREED, payload->data,
                                   payload->size)

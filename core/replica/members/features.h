@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** features.h - the state of features.c.
+** features.h - the state of features.c, which enables a protocol feature for
+** the cluster once the builds of all members support it.
 **
 ** Invariant: 'agreed' only grows, and is equal on all members that have
 **            applied the same index. */

@@ -5,9 +5,9 @@
 **
 ** Rule: a peer's incarnation, which identifies its data directory, is durable
 **       in the local log before the engine gets the first message of that peer.
-**       So if a member returns with a new directory and its old id, all members
-**       that relied on its votes and entries detect the data loss, even after
-**       they restarted. */
+**       So if a peer returns with its old id but a new directory, every member
+**       that relied on the peer's votes and entries detects the data loss, even
+**       after a restart of its own. */
 
 #include <string.h>
 
@@ -158,9 +158,10 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
 }
 
 /* Warns that a peer runs different state machine code. The peer is not refused,
-** because members may be restarted with new code one by one, and the result
-** hashes reveal any divergence. There is no warning once the log contains the
-** machine's code, because all members then run that code. */
+** because members may be restarted with new code one by one, and members detect
+** any divergence by comparing hashes of their commands' results. There is no
+** warning once the log contains the machine's code, because all members then
+** run that code. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
@@ -255,10 +256,10 @@ static bool has_accepted (struct replica *replica, raft_id member) {
 }
 
 /* Returns whether so many voters refuse this member that the rest cannot form a
-** majority. Fewer refusals are tolerated, since the refusing voters may be
-** misconfigured. A member that has just joined ignores "wrong cluster"
-** refusals, because it knows only the addresses of the initial configuration,
-** which may belong to another cluster by now. */
+** majority. If fewer voters refuse it, the member keeps running, since those
+** voters may be the misconfigured ones. A member that has just joined ignores
+** "wrong cluster" refusals: it knows only the addresses in the initial
+** configuration, and another cluster may be using them by now. */
 static bool is_shut_out (struct replica *replica) {
   const struct raft_id_set *voters = &replica->members->voters;
   bool has_joined = !replica_is_member (replica, replica->identity.member);
@@ -275,8 +276,8 @@ static bool is_shut_out (struct replica *replica) {
 
 /* Stops this member if the refusals show that it can never take part. Only
 ** refusals on connections that this member opened are considered. A refusal
-** does not count if the same peer accepted this process earlier, because the
-** cause must then be a change on that peer. */
+** does not count if the same peer accepted this process's greeting earlier,
+** because it is then the peer that has changed, not this member. */
 static void maybe_give_up (struct replica *replica,
                            const struct replica_origin *origin,
                            const struct wire_refusal *refusal) {
@@ -379,9 +380,10 @@ static enum raft_reason reason_of (enum net_down why) {
   return RAFT_REASON_NO_RESPONSE;
 }
 
-/* Updates the state of a link that is down. After the peer's process has ended,
-** each refused reconnect is reported to the engine again, because a delayed
-** message may have made the peer appear alive. */
+/* Updates the state of a link that is down. If the connection closed and
+** reconnecting is refused, the peer's process has ended. The engine is told so
+** after every refused attempt, because a delayed message may have made the peer
+** appear alive again. */
 static void note_down (struct replica_peer *peer, enum net_down why) {
   bool was_up = peer->link == LINK_UP;
   bool has_ended = peer->link == LINK_ENDED || peer->link == LINK_GONE;
@@ -417,8 +419,9 @@ void replica_on_link_down (struct replica *replica, raft_id member,
   replica_leave (replica);
 }
 
-/* Returns whether connecting failed because a greeting was refused. Such
-** failures are traced in detail when they occur, and need no second record. */
+/* Returns whether connecting failed because a greeting was refused. The refusal
+** itself has already been traced in detail, so the caller does not trace the
+** member as unreachable too. */
 static bool is_refusal (enum raft_reason reason) {
   return reason == RAFT_REASON_REFUSED || reason == RAFT_REASON_WRONG_CLUSTER;
 }

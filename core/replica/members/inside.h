@@ -3,9 +3,10 @@
 ** inside.h - private declarations of the membership module.
 **
 ** Invariant: one configuration change and one transfer of leadership at a
-**            time. The requested configuration is not in the log: after a
-**            change of leader the operator has to repeat the request. Steps
-**            that the log contains are not repeated. */
+**            time. The leader keeps the operator's request for a change in
+**            memory only, so after a change of leader the operator has to
+**            repeat it. The new leader skips the steps of the change (change.c)
+**            that are already in the log. */
 
 #ifndef RAFT_REPLICA_MEMBERS_INSIDE_H
 #define RAFT_REPLICA_MEMBERS_INSIDE_H
@@ -46,7 +47,7 @@ struct replica_admin {
   struct raft_buffer *payload;
   struct raft_block *entry;          /* memory for the new log entry */
   bool is_transferring;
-  bool is_handed_over;               /* waiting for the next leader */
+  bool is_handed_over;               /* stepped down; awaits the new leader */
   struct replica_caller transfer_caller;
 };
 
@@ -56,8 +57,9 @@ struct replica_dialled {
   uint32_t count;
   char own[WIRE_ADDRESS_MAX]; /* this member's address, as last sent in
                                  greetings */
-  raft_index settled;    /* index of the last committed configuration that
-                            was handled */
+  /* Index of the last committed configuration whose removals
+  ** replica_process_members has carried out. */
+  raft_index settled;
   raft_time removed_at;  /* when this member was removed; 0: it was not */
 };
 
@@ -87,7 +89,8 @@ struct replica_members {
   /* Large fields come last, so that the others share few cache lines. */
   struct replica_peers peers;
   struct wire_configuration configuration; /* the latest in the log */
-  /* Applies again if the latest configuration is truncated. */
+  /* The configuration before the latest. It is in force again if the latest is
+  ** truncated from the log. */
   struct wire_configuration previous;
   struct replica_rejections rejections;
   struct replica_unreachable unreachable;
@@ -100,15 +103,16 @@ RAFT_HIDDEN_BEGIN
 /* Returns whether the network layer was told to connect to a member. */
 bool replica_is_connecting (const struct replica *replica, raft_id id);
 /* If the sender of 'greeting' is not in the local configuration yet, connects
-** to the address in the greeting, so that its messages can be answered. */
+** to the address in the greeting, so that this member can answer the sender. */
 void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting);
 
 /* ---- position.c ------------------------------------------------------- */
 /* Called when 'member' has answered our greeting or refused the connection. */
 void replica_positions_heard (struct replica *replica, raft_id member);
-/* Adds two values to a greeting: the random id of this process, and the last
-** durable log write that member 'answered' has reported to us. */
+/* Adds two values to our greeting: this process's start number, and the last
+** log position that member 'answered' has reported to us. 'answered' is the
+** member to whose greeting we reply. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting);
 /* Tells a peer our log position (the last durable write) once after its link
@@ -116,8 +120,9 @@ void replica_positions_greet (const struct replica *replica, raft_id answered,
 ** exchange none for a long time. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
-/* Checks the answer to our greeting. If the peer has seen a write that the
-** local log lacks, stops this member and returns RAFT_ECLOSED. */
+/* Checks 'greeting', a peer's answer to our greeting. If the peer remembers a
+** write to our log that our log lacks, stops this member and returns
+** RAFT_ECLOSED. */
 int replica_positions_check (struct replica *replica,
                              const struct wire_greeting *greeting);
 

@@ -25,7 +25,8 @@ RAFT_HIDDEN_BEGIN
 /* Returns NULL if memory runs out. */
 struct replica_members *replica_members_new (const struct replica *replica);
 void replica_members_free (struct replica *replica);
-/* Takes configurations and peers from the log when it has been opened. */
+/* Loads the configurations and the peers' incarnations from the log that has
+** just been opened. */
 int replica_members_recover (struct replica *replica,
                              const struct wal_recovered *recovered,
                              struct raft_detail *detail);
@@ -33,8 +34,9 @@ int replica_members_recover (struct replica *replica,
 ** from which the engine starts. */
 void replica_members_describe (const struct replica *replica,
                                struct raft_recovered *recovered);
-/* Restores the first log entry and the agreed features from a snapshot. Takes
-** ownership of the reference to 'first'. */
+/* Restores two things from a snapshot: log entry 1 ('first'), and the bit set
+** of protocol features that the cluster uses. Takes ownership of the reference
+** to 'first'. */
 void replica_members_restore (struct replica *replica,
                               struct raft_slice first, uint64_t features);
 void replica_members_get_status (const struct replica *replica,
@@ -56,7 +58,8 @@ const struct wire_configuration *replica_configuration (
 raft_index replica_configuration_index (const struct replica *replica);
 raft_time replica_election_us (const struct replica *replica);
 /* Returns the configuration in force at 'index', and sets *own to the index of
-** its log entry. Returns NULL if only later configurations are stored. */
+** its log entry. The member remembers only the last two configurations, and
+** returns NULL if both are after 'index'. */
 const struct wire_configuration *replica_configuration_at (
   const struct replica *replica, raft_index index, raft_index *own);
 /* Returns whether this member would still know a configuration if all entries
@@ -69,10 +72,11 @@ const struct raft_id_set *replica_voters (const struct replica *replica);
 /* Decodes a configuration entry, and makes it the latest configuration. */
 int replica_configure (struct replica *replica, struct raft_slice entry,
                        raft_index index, struct raft_detail *detail);
-/* Called when the log was truncated from 'first' on. Reverts to the previous
-** configuration if that removed the latest one. */
+/* Called when the log was truncated from 'first' on. If the truncation removed
+** the latest configuration, reverts to the previous one. */
 void replica_configuration_cut (struct replica *replica, raft_index first);
-/* Makes the configuration of a snapshot the only one. */
+/* Makes 'value', the configuration of a snapshot, the latest configuration, and
+** forgets all others. 'index' is the index of its log entry. */
 void replica_configuration_replace (struct replica *replica,
                                     const struct wire_configuration *value,
                                     raft_index index);
@@ -90,7 +94,8 @@ bool replica_has_other_voters (const struct replica *replica);
 ** configuration. */
 void replica_connect_members (struct replica *replica);
 /* Acts on a committed configuration: closes the links to removed members, and
-** stops this member if it is one of them. */
+** stops this member if it was removed. Returns whether it stopped the
+** member. */
 bool replica_process_members (struct replica *replica);
 
 /* ---- peer.c, greeting.c ----------------------------------------------- */
@@ -98,8 +103,9 @@ bool replica_process_members (struct replica *replica);
 ** greeting. */
 const struct replica_peer *replica_peer_of (const struct replica *replica,
                                             raft_id member);
-/* Returns whether a member's messages are accepted, which requires the id of
-** its data directory (its incarnation) to be durable in the local log. */
+/* Returns whether this member accepts messages from 'member'. It does once the
+** id of that member's data directory (its incarnation) is durable in the local
+** log. */
 bool replica_peer_is_accepted (const struct replica *replica, raft_id member);
 /* Returns whether a member can decode this kind of message, according to its
 ** greeting. */
@@ -107,8 +113,8 @@ bool replica_peer_can_read (const struct replica *replica, raft_id member,
                             uint64_t kind);
 bool replica_peer_has_feature (const struct replica *replica, raft_id member,
                                enum wire_feature feature);
-/* Logs the data directory ids (incarnations) of new peers, and reports links
-** that went up or down to the engine. */
+/* Writes the incarnations of new peers to the log, and tells the engine which
+** links went up or down. Returns whether it did either. */
 bool replica_process_peers (struct replica *replica);
 
 /* Each log write has a sequence number, its ticket. The engine numbers only the
@@ -133,7 +139,8 @@ bool replica_peers_await_reset (const struct replica *replica);
 ** messages until the other members have had a chance to report that its
 ** directory is an outdated copy. */
 void replica_positions_start (struct replica *replica);
-/* Returns whether this member may handle messages from other members. */
+/* Returns whether this member may handle messages from other members, which it
+** may once the wait begun by replica_positions_start is over. */
 bool replica_takes_part (struct replica *replica);
 /* Adds this member's log position (its last durable write) to a message, if the
 ** receiver's build supports that. Errors: RAFT_ENOMEM. */
@@ -146,24 +153,29 @@ int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message);
 
 /* ---- features.c ------------------------------------------------------- */
-/* Returns the features that all members have agreed to use. */
+/* Returns the protocol features that all members have agreed to use, as a bit
+** set of enum wire_feature. */
 uint64_t replica_features (const struct replica *replica);
 /* Returns the version of the on-disk format that the cluster uses: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
-/* Returns whether an entry of the current term is applied. Only then has this
-** member applied every command and feature change that earlier leaders
-** committed. */
+/* Returns whether this member has applied an entry of the current term. Only
+** then has this member applied every command and feature change that earlier
+** leaders committed. */
 bool replica_has_applied_own_term (const struct replica *replica);
 /* Returns a member that has not announced support for stored format 2, or 0. */
 raft_id replica_format_lacking (struct replica *replica);
-/* As the leader, proposes features that all members have announced. */
+/* On the leader, proposes an AGREED entry, which enables protocol features for
+** the cluster, once all members have announced those features in their
+** greetings. */
 bool replica_process_features (struct replica *replica);
-/* Called when an entry that agrees on features was appended to this member's
-** log. */
+/* Called when this leader has appended an AGREED entry, which enables protocol
+** features. Records them, so that the leader does not propose them again in
+** this term. */
 void replica_features_appended (struct replica *replica,
                                 const struct wire_entry *entry);
-/* Applies an AGREED entry. If this build cannot read the entry or lacks one of
-** its features, stops the member and returns false. */
+/* Applies an AGREED entry, which enables the protocol features that it lists.
+** If this build cannot read the entry or lacks one of its features, stops the
+** member and returns false. */
 bool replica_apply_features (struct replica *replica,
                              const struct wire_entry *entry);
 
@@ -190,15 +202,19 @@ void replica_admin_transfer (struct replica *replica,
 void replica_admin_step_down (struct replica *replica,
                               const struct replica_caller *caller,
                               struct wire_view params);
-/* Answers all waiting operators, because the member is stopping. */
+/* Called when the member stops. Sends the error 'status' to the operators that
+** wait for a configuration change or a transfer of leadership. */
 void replica_admin_fail (struct replica *replica, int status);
-/* Called when the engine has ended a transfer of leadership. */
+/* Called when the engine has ended a transfer of leadership to 'member'.
+** 'status' is an error if that member did not take over in time. */
 void replica_admin_transferred (struct replica *replica, raft_id member,
                                 int status);
 bool replica_process_transfer (struct replica *replica);
 /* Advances or ends a configuration change. Returns whether it did anything. */
 bool replica_process_change (struct replica *replica);
-/* Appends the configuration that the engine has accepted. */
+/* Appends the configuration that change.c is proposing to the log, once the
+** engine has accepted it. The caller fills in the envelope of 'entry'; this
+** function sets its kind and payload. */
 void replica_append_configuration (struct replica *replica,
                                    struct wire_entry *entry);
 

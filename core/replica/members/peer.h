@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** peer.h - the other members that have greeted, with their incarnations.
+** peer.h - the table of peers: the other members that have sent a greeting to
+** this member, with their incarnations.
 **
 ** Invariant: a member's incarnation, the random number that identifies its data
-**            directory, never changes. Its messages are ignored until its
-**            incarnation is durable here. */
+**            directory, never changes. This member ignores a peer's messages
+**            until that peer's incarnation is durable in the local log. */
 
 #ifndef RAFT_REPLICA_MEMBERS_PEER_H
 #define RAFT_REPLICA_MEMBERS_PEER_H
@@ -15,7 +16,7 @@
 enum replica_peer_state {
   /* The id of the peer's data directory (its incarnation) is not logged yet. */
   PEER_MET,
-  PEER_WRITING, /* the write is pending */
+  PEER_WRITING, /* the incarnation is being written to the log */
   PEER_KNOWN    /* the incarnation is durable */
 };
 
@@ -36,15 +37,15 @@ struct replica_peer {
   /* The peer's protocol and features. All 0 until it has greeted this
   ** process. */
   struct wire_version version;
-  /* Newest version of the sandbox rules that the peer supports. */
+  /* The newest revision of the machine's sandbox that the peer supports. */
   uint64_t semantics;
   /* The random number that identifies the peer's most recently connected
   ** process; 0: unknown. */
   uint64_t start;
   /* We have told the peer our last durable log write since the link came up. */
   bool has_position;
-  /* The hash of the peer's machine code that was last traced as differing from
-  ** ours, or 0. It prevents repeated traces. */
+  /* The hash of the peer's machine code when we last warned that it differs
+  ** from ours, or 0. We warn only once per hash. */
   uint64_t machine_hash;
 };
 
@@ -57,8 +58,9 @@ struct replica_peers {
   ** replica_process_peers has nothing to do. */
   bool has_work;
   uint64_t written;      /* durable writes that the engine did not request */
-  /* Ticket of the pending write that empties the log after a snapshot; 0:
-  ** none. */
+  /* Ticket of the pending write that empties the log when a snapshot is
+  ** installed; 0: none. It is kept here because, like the writes of
+  ** incarnations, the engine does not count it. */
   uint64_t reset_ticket;
   struct replica_peer list[REPLICA_PEERS_MAX];
 };

@@ -3,15 +3,16 @@
 ** position.c - recognises that a directory was replaced by an older copy.
 **
 ** A member that starts from an older copy has lost votes and entries that
-** others have counted. Members therefore send the position of their log
-** (wal/record.h) with each message, and record the newest position of each
-** other member. When member A connects to member B, B replies with the position
-** that it has recorded for A. If A's log lacks this position, A stops
-** permanently.
+** others have counted. Members therefore send their log position, which
+** identifies their last durable write (wal/record.h), with each message, and
+** record the newest position of each other member. When member A connects to
+** member B, B replies with the position that it has recorded for A. If A's log
+** lacks this position, A stops permanently.
 **
-** Rule: after a start, messages are ignored until each other member has
-**       answered, has refused the connection, or has been silent for AWAIT_US.
-**       An explicitly configured election timeout replaces AWAIT_US.
+** Rule: after it starts, a member ignores Raft messages until each other member
+**       has answered its greeting or refused the connection, but at most for
+**       AWAIT_US. If the operator has set an election timeout, that time is the
+**       limit instead.
 ** Rule: truncating entries never removes a write batch from the log. An intact
 **       log therefore includes every position that its member has ever sent. */
 
@@ -70,8 +71,9 @@ static bool has_heard_all (const struct replica *replica) {
 
 /* The member must not vote or acknowledge before the log record that identifies
 ** this process (START) is durable, because until then its messages carry no log
-** position for peers to remember. A member with a full disk is exempt. It
-** cannot write START, but can still store a vote in reserved space. */
+** position for peers to remember. A member with a full disk does not wait for
+** START: it cannot write that record, but can still store a vote in reserved
+** space. */
 bool replica_takes_part (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;
   if (positions->is_awaiting
@@ -95,7 +97,8 @@ void replica_positions_greet (const struct replica *replica, raft_id answered,
   }
 }
 
-/* Formats the --voters argument that replaces this member by member 'added'. */
+/* Formats the --voters argument of the command 'luaraft members' with which an
+** operator replaces this member by a new member with the id 'added'. */
 static void list_voters (const struct replica *replica, raft_id added,
                          struct raft_detail *out) {
   const struct wire_configuration *value = &replica->members->configuration;
@@ -113,9 +116,9 @@ static void list_voters (const struct replica *replica, raft_id added,
 }
 
 /* Stops this member because its directory is an outdated copy, and logs a
-** RETIRED record that prevents later starts. Otherwise a later start would
-** notice the problem only if it reached a peer that remembers the lost
-** write. */
+** RETIRED record that prevents later starts. Without the record, a later start
+** would notice the problem only if it reached a peer that remembers the lost
+** write. 'missing' is the position of that write, as reported by 'member'. */
 static void retire (struct replica *replica, raft_id member,
                     const struct wal_position *missing) {
   raft_id added = replica->members->configuration.used + 1;
@@ -183,10 +186,10 @@ void replica_positions_tell (struct replica *replica,
   }
 }
 
-/* Rejects a message that was sent before its sender's last restart. On
-** reconnecting, the sender verified that its log contains the last write that
-** we knew of. A delayed message may depend on a later write, which that check
-** did not cover and which may be lost. */
+/* Rejects a message that was sent before its sender's last restart. After
+** restarting, the sender checked its log only for the last of its writes that
+** we knew of. A delayed message from before the restart may depend on a later
+** write, which the sender may have lost unnoticed. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message) {
   const struct replica_peer *peer

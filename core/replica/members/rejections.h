@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** rejections.h - refused greetings, in both directions.
+** rejections.h - records the greetings that this member has refused, and the
+** refusals that it has received from other members.
 **
-** Members reconnect often. A refusal is traced when its code changes, and not
-** for each connection. */
+** A refused member reconnects often. To keep the trace short, a refusal is
+** traced when its error code changes, and not for each connection. */
 
 #ifndef RAFT_REPLICA_MEMBERS_REJECTIONS_H
 #define RAFT_REPLICA_MEMBERS_REJECTIONS_H
@@ -37,7 +38,9 @@ struct replica_rejections {
 
 RAFT_HIDDEN_BEGIN
 
-/* Records a refusal. Returns true if it should be traced. */
+/* Records a refusal with the error 'code'. 'is_theirs' is true if 'member'
+** refused us, and false if we refused it. Returns true if the caller should
+** trace the refusal. */
 bool replica_rejection_record (struct replica_rejections *rejections,
                                raft_id member, bool is_theirs, int code,
                                raft_time now);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** status.c - the members in the status page, and the answer to the admin
-** request 'members'. */
+** status.c - encodes the list of members for the status page, and the answer to
+** the admin request 'members'. */
 
 #include <string.h>
 
@@ -38,8 +38,9 @@ static void map_progress (const struct replica *replica,
   }
   map_boolean (map, "stalled", member->stalled);
   map_boolean (map, "disk_full", member->disk_full);
-  /* For a follower that has never answered, these ages count from when the
-  ** leader began to track it, so that monitoring can alert on it too. */
+  /* For a follower that has never answered, the two ages below count from when
+  ** the leader began to track it, so that monitoring can alert on such a
+  ** follower too. */
   map_number (map, "heard_ms_ago",
               (replica->now - member->heard) / RAFT_MILLISECOND);
   map_number (map, "heard_age_us", replica->now - member->heard);
@@ -55,8 +56,8 @@ static void map_obstacle (const struct replica *replica,
   }
 }
 
-/* Adds the common protocol version and the peer's features, if the peer has
-** sent a greeting. */
+/* Adds the protocol version that this member uses with peer 'id', and that
+** peer's features, if the peer has sent a greeting. */
 static void map_version (const struct replica *replica,
                          struct status_map *map, raft_id id) {
   for (uint32_t i = 0; i < replica->members->peers.count; i++) {

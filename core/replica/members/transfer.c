@@ -2,8 +2,8 @@
 **
 ** transfer.c - transfers leadership on request of an operator.
 **
-** Rule: the request is answered when the next leader is known, or when the
-**       engine gives up. */
+** Rule: the operator gets an answer when the next leader is known, or when the
+**       engine abandons the transfer after an election timeout. */
 
 #include <string.h>
 
@@ -85,9 +85,11 @@ static int transfer_step (struct replica *replica, raft_id member,
   return status;
 }
 
-/* Lets a request that names no successor wait for the transfer that precedes a
-** snapshot (snapshot/pause.c). A member that is shutting down thus stays until
-** the new leader is known. Returns false if there is no such transfer. */
+/* A leader may start a transfer by itself, to keep a snapshot from pausing
+** commands (snapshot/pause.c). If such a transfer is under way, makes 'caller',
+** who named no successor, wait for it and returns true. A member that requests
+** a transfer in order to shut down thus keeps running until the new leader is
+** known. */
 static bool transfer_join (struct replica *replica,
                            const struct replica_caller *caller) {
   struct replica_admin *admin = &replica->members->admin;

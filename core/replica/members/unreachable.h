@@ -2,10 +2,11 @@
 **
 ** unreachable.h - members that this one cannot connect to, and why.
 **
-** The runtime reports each failed attempt. A reason is traced and shown in the
-** status once the attempts have failed for UNREACHABLE_AFTER_US, so that a
-** member that only restarts is not reported. Each reason is traced once until
-** the member is reached or its address changes. */
+** The runtime reports each failed attempt to connect, with a reason. The reason
+** appears in the trace and the status only after attempts have failed for
+** UNREACHABLE_AFTER_US, so that a member that merely restarts is not reported.
+** The same reason is not traced again until the member has been reached or its
+** address has changed. */
 
 #ifndef RAFT_REPLICA_MEMBERS_UNREACHABLE_H
 #define RAFT_REPLICA_MEMBERS_UNREACHABLE_H

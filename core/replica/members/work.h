@@ -2,7 +2,9 @@
 **
 ** work.h - tests whether peers and configurations may have pending work.
 **
-** replica/pending.c states the rules for these tests. */
+** Each replica_PART_may_work is a cheap test: if it is false,
+** replica_process_PART has nothing to do. replica/pending.c has the full
+** rules. */
 
 #ifndef RAFT_REPLICA_MEMBERS_WORK_H
 #define RAFT_REPLICA_MEMBERS_WORK_H

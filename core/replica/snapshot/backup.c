@@ -8,8 +8,9 @@
 ** takes that index and an offset, and returns the next bytes of the file, or an
 ** empty string at its end.
 **
-** A file stays open between the reads, so a backup can finish even if a newer
-** snapshot causes the file to be deleted. The client verifies the checksums. */
+** The member keeps the file open between the reads, so a backup can finish even
+** if a newer snapshot causes the file to be deleted. The member does not verify
+** the file's checksums; the client does. */
 
 #include <string.h>
 

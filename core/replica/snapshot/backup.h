@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** backup.h - the state of backup.c, and its internal interface. */
+** backup.h - the state and the internal interface of backup.c, which hands
+** snapshot files to clients that make backups. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_BACKUP_H
 #define RAFT_REPLICA_SNAPSHOT_BACKUP_H
@@ -37,10 +38,12 @@ bool replica_process_backups (struct replica *replica);
 /* Returns 'deadline' or the next deadline of a backup, whichever is earlier. */
 raft_time replica_backups_deadline (const struct replica *replica,
                                     raft_time deadline);
-/* Fails the backups that were waiting for a snapshot that has failed. */
+/* Called when taking a snapshot has failed. Ends the backups that were waiting
+** for it, and sends their clients the error 'status' with the text 'why'. */
 void replica_backups_fail (struct replica *replica, int status,
                            const char *why);
-/* Returns false if a request to the disk is still pending. */
+/* Ends all backups, because the member is closing. Returns false while a
+** request to the disk is still pending. */
 bool replica_backups_close (struct replica *replica);
 void replica_backups_free (struct replica *replica);
 

@@ -12,16 +12,18 @@
 ** 60, the member uses snapshot 80. If that file is damaged, snapshot 40 cannot
 ** replace it, because entries 41 to 59 are missing.
 **
-** Rule: for each snapshot that cannot be used, file and offset are reported.
-**       Without a usable one the machine is not started. Term, vote and
-**       entries are still complete, so the member takes part in elections and
-**       replication, and waits for a leader's snapshot (raft/snapshot.c).
+** Rule: the member traces each snapshot that it cannot use, with file and
+**       offset. If it has no usable snapshot for its compacted log, it applies
+**       nothing. Its term, vote and entries are still intact, so it takes part
+**       in elections and replication, and waits for a leader's snapshot
+**       (raft/snapshot.c).
 ** Rule: a member that needs a snapshot does not start if there is no other
 **       voter to send it, or if its log lacks the configuration. The error
 **       lists the data that is still intact, and advises replacing the member.
-** Rule: if the log ends before the snapshot, or has another term at its index,
-**       an installation was interrupted. The snapshot is durable, so the log
-**       is restarted after it. */
+** Rule: if the log ends before the snapshot, or has another term at the
+**       snapshot's index, a crash interrupted the installation of that
+**       snapshot. The snapshot is durable, so the member empties the log and
+**       continues it after the snapshot. */
 
 #include <stdio.h>
 #include <string.h>
@@ -66,8 +68,9 @@ static void open_log (struct replica *replica) {
   }
 }
 
-/* Explains that the start of the log is missing, and lists what is still
-** intact, for example "term, vote, entries 41 to 95". */
+/* Stops the member. The error says that no snapshot covers the entries before
+** the start of the log, and lists what is still intact, for example "term,
+** vote, entries 41 to 95". */
 static void begins_too_late (struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
   struct raft_detail first = replica->snapshots->opening.refused;
@@ -112,9 +115,11 @@ static void await (struct replica *replica) {
                  replica_recovered (replica)->last_index, 0);
 }
 
-/* Implements --replace-state. This member's snapshots stay until the leader's
-** snapshot is installed. The leader's snapshot must not be older than the
-** newest local one, or the next start would choose the local one again. */
+/* Implements --replace-state: the member ignores its own state and waits for a
+** snapshot from the leader. Returns false if it had to stop instead. This
+** member's snapshots stay until the leader's snapshot is installed. The
+** leader's snapshot must not be older than the newest local one, or the next
+** start would choose the local one again. */
 static bool await_replacement (struct replica *replica) {
   raft_index newest = replica->snapshots->opening.newest;
   if (!can_await (replica)) {
@@ -174,8 +179,9 @@ static int check_snapshot (const struct replica *replica,
                       (unsigned long long)head->identity.member);
   }
   /* The log does not record which code applied the entries before version 1 of
-  ** the machine's code. Replaying them could give different results, so a
-  ** snapshot from before that version is refused. */
+  ** the machine's code. Replaying them could give different results. So the
+  ** member refuses a snapshot from before that version if it has written a
+  ** snapshot at or after it. */
   if (head->index < version && version <= replica_opening_newest (replica)) {
     return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
                       "the machine", name);
@@ -334,7 +340,8 @@ void replica_opening_free (struct replica *replica) {
 /* ---- restoring the chosen snapshot ------------------------------------- */
 
 /* Empties the log, so that it continues after the chosen snapshot. Call this
-** after replica_log_begin_after, which may raise the term. */
+** after replica_log_begin_after, which may raise the term that this function
+** writes. */
 static int reset_log (struct replica *replica) {
   struct wal_write write;
   memset (&write, 0, sizeof write);

@@ -3,18 +3,21 @@
 ** compare.c - finds members whose states differ.
 **
 ** Each member sends the state hash of its last cluster-wide snapshot (mark.c)
-** to all others, repeats that every second, and compares the hashes itself. So
-** neither a lost message nor a change of the leader loses a comparison.
+** to all others, resends it every second, and compares it with the hashes that
+** it receives. So neither a lost message nor a change of the leader loses a
+** comparison.
 **
-** Rule: a member stops only if a majority of the voters agrees on a different
-**       hash, computed with the same code. All of these hashes, and its own,
-**       must be reliable. A hash is reliable if the machine marks it as
-**       MACHINE_EVIDENCE_STRONG, or computed it after restoring the state from
-**       a snapshot (port/state.h). Any other difference is only reported.
+** Rule: a member stops only if a majority of the voters report one hash that
+**       differs from its own, and run the same code as it does. Their hashes
+**       and its own must all be reliable. A hash is reliable if the machine
+**       marks it as MACHINE_EVIDENCE_STRONG, or computed it after restoring the
+**       state from a snapshot (port/state.h). Any other difference is only
+**       reported.
 ** Rule: hashes are kept in memory only. If a member restarts after a mismatch,
 **       the others remind it of the mismatch, and it asks the leader for
-**       another comparison. The member then either stops again or is no longer
-**       reported as different. */
+**       another comparison. If its state still differs from the majority's, the
+**       member stops again; if the states are equal, the others stop reporting
+**       a difference. */
 
 #include <string.h>
 
@@ -32,14 +35,16 @@
 /* A member requests at most this many state comparisons between restarts,
 ** because each comparison makes all members take a snapshot. */
 #define REQUESTS_MAX 5
-/* After a new difference, this many snapshots get a reliable hash even if
-** commands have to wait for it. One is too few, because members may notice the
-** difference at different snapshots. The number is limited, because a harmless
-** difference can last for good. */
+/* After a member finds a new difference between hashes, it has its machine
+** compute a reliable hash for this many snapshots, even if commands have to
+** wait for that. One is too few, because members may notice the difference at
+** different snapshots. The number is limited, because a harmless difference
+** (equal states that are saved differently) can last for good. */
 #define PROOFS_MAX 3
-/* While a difference lasts, one in this many later snapshots gets a reliable
-** hash, because a harmless difference can hide a real one. The snapshot's index
-** decides, so that all members choose the same snapshots. */
+/* If hashes still differ after PROOFS_MAX snapshots, one snapshot in this many
+** gets a reliable hash, because the states may really diverge later, even if
+** they were only saved differently so far. The snapshot's index decides, so
+** that all members choose the same snapshots. */
 #define PROOF_INTERVAL 8
 
 /* ---- hashes of members ------------------------------------------------- */
@@ -114,8 +119,9 @@ static bool is_proof (const struct wire_state_hash *own,
          && own->code == other->code;
 }
 
-/* Returns whether the hash 'one' counts towards a majority for the hash
-** 'wanted'. */
+/* Returns whether a voter's hash 'one' counts towards a majority for the hash
+** 'wanted'. 'own' is this member's hash. A vote against 'own' counts only if it
+** proves a difference. */
 static bool is_vote (const struct wire_state_hash *own,
                      const struct wire_state_hash *one,
                      const struct wire_state_hash *wanted) {
@@ -254,9 +260,10 @@ static void send_to_all (struct replica *replica) {
   }
 }
 
-/* Called when another member reports that this member's state differed. 'index'
-** is the index of that member's newest hash. This member may lack a hash for
-** that index although it has a newer one, because a busy member skips
+/* Called when another member reports that this member's state differed. Asks
+** the leader for a new comparison if this member has no hash of its own for
+** 'index', the index of that member's newest hash. This member may lack a hash
+** for that index although it has a newer one, because a busy member skips
 ** cluster-wide snapshots. */
 static void maybe_request_mark (struct replica *replica, raft_index index) {
   struct replica_snapshots *snapshots = replica->snapshots;
@@ -309,9 +316,9 @@ void replica_compare_own (struct replica *replica, raft_index index,
   send_to_all (replica);
 }
 
-/* A member that restarts with a different state requests one comparison, and
-** no other may follow for a long time. So all members need a reliable hash for
-** that comparison. */
+/* A member that restarts after a mismatch requests one comparison, and it may
+** be a long time until the next one. So for that comparison, both the restarted
+** member and those that differed from it compute reliable hashes. */
 bool replica_compare_needs_proof (const struct replica *replica) {
   const struct replica_compare *compare = &replica->snapshots->compare;
   const struct wire_state_hash *own = &compare->own.hashes[0];

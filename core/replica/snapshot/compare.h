@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** compare.h - snapshots at the same index on all members (mark.c), and the
-** comparison of their state hashes (compare.c). For this directory only. */
+** compare.h - all members take a snapshot when they apply a SNAPSHOT entry
+** (mark.c), and then compare the hashes of their states (compare.c). Unequal
+** hashes prove that the states differ only if the hashes are "reliable", that
+** is, independent of how a machine happens to save its state. For this
+** directory only. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_COMPARE_H
 #define RAFT_REPLICA_SNAPSHOT_COMPARE_H
@@ -15,11 +18,14 @@ struct status_map;
 struct replica_marks {
   uint64_t bytes;     /* bytes applied since the last SNAPSHOT entry */
   raft_index due;     /* a snapshot is to begin at this index; 0: none */
-  /* Do not skip the due snapshot, even if another one is being taken. */
+  /* The snapshot at index 'due' must not be skipped, even if another snapshot
+  ** is still being taken. */
   bool is_required;
-  /* The snapshot is due only because of the size of the log. */
+  /* The snapshot at index 'due' is taken only because the log has grown; no
+  ** member has asked for a comparison. */
   bool is_routine;
-  /* Propose a SNAPSHOT entry regardless of the size of the log. */
+  /* A member has asked for a comparison, so the leader proposes a SNAPSHOT
+  ** entry regardless of the size of the log. */
   bool is_wanted;
   raft_term term;     /* term of the pending SNAPSHOT entry */
   raft_time again_at; /* no proposal before this time */
@@ -33,10 +39,10 @@ struct replica_marks {
 struct compare_member {
   raft_id id;                                 /* 0: the slot is free */
   struct wire_state_hash hashes[COMPARE_KEPT]; /* the newest first */
-  /* The last index at which that member's hash was compared with ours. */
+  /* The last index at which we compared the hash of member 'id' with ours. */
   raft_index compared;
-  uint64_t process;    /* random id of the process that sent that hash */
-  bool differs;        /* the hashes differ at that index */
+  uint64_t process;    /* that member's start number at that comparison */
+  bool differs;        /* the hashes differ at index 'compared' */
 };
 
 struct replica_compare {
@@ -45,7 +51,8 @@ struct replica_compare {
   raft_index agreed;   /* last index where our state matched a majority's */
   /* The index at which a majority had a different state; 0: never. */
   raft_index outvoted;
-  /* When to resend this member's newest hash, or to stop the member. */
+  /* When to resend this member's newest hash or, if 'outvoted' is set, when to
+  ** stop the member. */
   raft_time send_at;
   /* How many more snapshots may pause commands to get a reliable hash. */
   uint32_t proofs_left;
@@ -58,8 +65,9 @@ RAFT_HIDDEN_BEGIN
 /* ---- mark.c ----------------------------------------------------------- */
 bool replica_process_marks (struct replica *replica);
 raft_time replica_marks_deadline (const struct replica *replica);
-/* Returns how many bytes of entries this member applies before it takes a
-** snapshot without waiting for a SNAPSHOT entry. */
+/* Returns how many bytes of entries this member may apply after its last
+** snapshot. At that amount it takes a snapshot even without a SNAPSHOT
+** entry. */
 uint64_t replica_marks_threshold (const struct replica *replica);
 /* Returns whether a cluster-wide snapshot is due at the applied index. */
 bool replica_mark_is_due (const struct replica *replica);
@@ -69,14 +77,17 @@ void replica_mark_clear (struct replica *replica);
 void replica_mark_want (struct replica *replica);
 
 /* ---- compare.c -------------------------------------------------------- */
-/* Records the hash of this member's state after entry 'index'. */
+/* Records the hash of this member's state after entry 'index', compares it with
+** the other members' hashes, and sends it to them. 'state' is the machine's
+** report of how reliable the hash is. */
 void replica_compare_own (struct replica *replica, raft_index index,
                           uint64_t hash,
                           const struct machine_state_request *state);
 /* Called when another member's snapshot has replaced the local state. */
 void replica_compare_reset (struct replica *replica);
-/* Returns whether this member has found a different state hash on
-** another member, and needs a reliable hash of its own next snapshot. */
+/* Returns whether this member's next snapshot must yield a reliable hash, in
+** order to confirm or refute a difference between its state and another
+** member's. */
 bool replica_compare_needs_proof (const struct replica *replica);
 /* Returns whether another member's state differed when last compared. */
 bool replica_compare_has_difference (const struct replica *replica);

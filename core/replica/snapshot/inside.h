@@ -2,10 +2,10 @@
 **
 ** inside.h - private declarations of the snapshot module.
 **
-** Rule: disk and machine callbacks only record their result. The process_…
-**       functions act on it.
-** Invariant: one snapshot file is written at a time: one that is taken, or one
-**            that is received. */
+** Rule: the callback of a disk or machine request only records the result. The
+**       process_… functions act on that result later.
+** Invariant: a member writes one snapshot file at a time: either its own
+**            snapshot, or one that it receives from the leader. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_INSIDE_H
 #define RAFT_REPLICA_SNAPSHOT_INSIDE_H
@@ -41,7 +41,7 @@ struct replica_restore {
   bool is_known;            /* the caller supplied 'meta': do not decode it */
   struct replica_meta_reader decoding;
   struct replica_meta meta;
-  /* Bytes of this block not yet given to the machine. */
+  /* The bytes of the last block read that the machine has not received yet. */
   const uint8_t *rest;
   size_t rest_size;
   int status;
@@ -115,9 +115,9 @@ enum replica_receive_state {
   RECEIVE_OPEN,       /* waiting for block 'next' */
   RECEIVE_WHOLE,      /* fully received; not yet accepted by the engine */
   RECEIVE_CANCELLING, /* the received file is being deleted */
-  /* A session table is being freed, a part in each loop iteration. After an
-  ** installation it is the member's old table, and otherwise the table of the
-  ** discarded snapshot. */
+  /* A table of client sessions is being freed, a part in each iteration of the
+  ** event loop. It is the member's old table if the snapshot was installed, and
+  ** the snapshot's table if the snapshot was discarded. */
   RECEIVE_FREEING,
   INSTALL_NAMING,     /* accepted; the file is being renamed */
   INSTALL_RESETTING,  /* the log is being emptied */
@@ -150,7 +150,8 @@ struct replica_receive {
   uint64_t installed;       /* snapshots installed since the process started */
   struct wal_snapshot_writer writer;
   bool has_meta;
-  /* This loop iteration has not yet freed its share of sessions. */
+  /* Sessions are freed one portion per iteration of the event loop. True if the
+  ** current iteration has not freed its portion yet. */
   bool may_continue;
   struct replica_meta_reader decoding;
   struct replica_meta meta;
@@ -190,9 +191,9 @@ void replica_opening_free (struct replica *replica);
 /* ---- restore.c -------------------------------------------------------- */
 void replica_restore_init (struct replica_restore *restore,
                            struct raft_memory *memory);
-/* Reads the snapshot of 'index'. 'done' is called once, when no request to disk
-** or machine is pending any more. Only the metadata is read if the machine's
-** own stored state already includes 'index'. */
+/* Restores the machine from the snapshot of 'index'. 'done' is called once,
+** when no request to disk or machine is pending any more. Only the metadata is
+** read if the machine's own stored state already includes 'index'. */
 void replica_restore_start (struct replica *replica, raft_index index,
                             void (*done) (struct replica *replica,
                                           int status));
@@ -200,8 +201,10 @@ void replica_restore_start (struct replica *replica, raft_index index,
 ** while receiving the snapshot, so that it is not decoded again. */
 void replica_restore_reuse (struct replica *replica,
                             struct replica_meta *meta);
-/* Adopts the sessions, result hash, code versions and features of the snapshot
-** that was read. *old receives the previous session table. */
+/* Gives the member the metadata of the snapshot that replica_restore_start has
+** read: the client sessions, the hash of the commands' results, the machine's
+** versions and the protocol features. *old receives the previous session
+** table. */
 void replica_restore_adopt (struct replica *replica,
                             struct session_table *old);
 void replica_restore_free (struct replica *replica);
@@ -211,15 +214,16 @@ void replica_take_init (struct replica_take *take,
                         const struct replica *replica);
 bool replica_process_take (struct replica *replica);
 raft_time replica_take_deadline (const struct replica *replica);
-/* Schedules the removal of all snapshots but the two newest, and of an
-** unfinished one. */
+/* Schedules the removal of old snapshot files, so that the two newest remain,
+** and of any unfinished snapshot file. */
 void replica_take_cleanup (struct replica *replica);
 /* Called while the member closes. Returns false if a request is pending. */
 bool replica_take_close (struct replica *replica);
 void replica_take_free (struct replica *replica);
 
 /* ---- request.c -------------------------------------------------------- */
-/* Answers the operator that asked for the snapshot. */
+/* Called when a snapshot has been taken. Sends its index to the operator that
+** asked for it, if any. */
 void replica_take_done (struct replica *replica);
 
 /* ---- send.c ----------------------------------------------------------- */

@@ -10,10 +10,11 @@
 **       either its old state or a snapshot that is newer than its log. In the
 **       second case it resets the log while opening (choose.c).
 ** Rule: a member that had no usable snapshot keeps its log if the new snapshot
-**       ends within it (raft/snapshot.c). The step 'resetting' then only waits
-**       until the log is durable up to the snapshot's index.
-** Rule: nothing is read from the log during an installation, and while the
-**       machine is being restored it gets no queries. */
+**       ends within it (raft/snapshot.c). Instead of resetting the log, the
+**       member then only waits until the log is durable up to the snapshot's
+**       index.
+** Rule: the member does not read its log during an installation, and sends no
+**       queries to the machine while restoring it. */
 
 #include <string.h>
 
@@ -171,8 +172,9 @@ static bool process_waiting (struct replica *replica) {
   return true;
 }
 
-/* The log is empty now. Updates the configuration, the cache and the waiting
-** requests to match. */
+/* Called when the installation has emptied the log. Switches to the snapshot's
+** configuration, fails the commands that were waiting for their entries, and
+** restarts the cache of entries after 'index'. */
 static void adopt_log (struct replica *replica, raft_index index) {
   const struct replica_meta *meta = &replica->snapshots->restore.meta;
   replica_configuration_replace (replica, &meta->configuration,

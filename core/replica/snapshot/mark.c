@@ -3,23 +3,25 @@
 ** mark.c - makes all members take their snapshots at the same indexes.
 **
 ** When a snapshot is due, the leader appends an empty entry of kind SNAPSHOT,
-** a mark. Each member begins a snapshot right after applying it. Counting
-** bytes on each member would give different indexes, because limits, restarts
-** and the snapshots that operators request differ between members.
+** a mark. Each member begins a snapshot right after applying it. Members can
+** then compare their states (compare.c). If each member decided by the size of
+** its own log, the indexes would differ, because limits, restarts and the
+** snapshots that operators request differ between members.
 **
-** Rule: commands do not wait for a mark. A member that is still busy with
-**       another snapshot skips it.
+** Rule: a member that is still busy with another snapshot skips the mark, so
+**       that the commands after the mark do not have to wait.
 ** Rule: compaction does not depend on marks. If no mark arrives, a member takes
-**       a snapshot by itself after applying 1.75 times the limit
-**       snapshot_bytes, or exactly that limit if its disk is full. A member
-**       that has skipped a mark to avoid a pause (pause.c) counts the 1.75
-**       times from that mark. */
+**       a snapshot by itself once it has applied 1.75 * snapshot_bytes bytes of
+**       entries since its last snapshot, or snapshot_bytes if its disk is full.
+**       A leader that has skipped a mark to avoid a pause (pause.c) counts the
+**       1.75 * snapshot_bytes from that mark. */
 
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
 #define MARK_AGAIN_US RAFT_SECOND /* delay after a refused proposal */
-/* Time between two searches for a successor (pause.c). */
+/* How often the leader looks for a successor when it wants to transfer
+** leadership before a mark (pause.c). */
 #define SUCCESSOR_POLL_US (10 * RAFT_MILLISECOND)
 
 static bool uses_marks (const struct replica *replica) {

@@ -1,22 +1,24 @@
 /* SPDX-License-Identifier: MIT
 **
-** pause.c - keeps the pause of a snapshot away from the leader.
+** pause.c - avoids snapshots that would pause the leader's machine.
 **
-** A machine that cannot fork applies nothing while it copies its state. That
-** delays commands only on the leader. So such a leader skips one SNAPSHOT entry
-** (a mark, see mark.c), and transfers leadership just before the next one.
+** A machine that cannot fork applies nothing while it copies its state. Clients
+** notice this pause only if it happens on the leader. So a leader with such a
+** machine skips the snapshot at one SNAPSHOT entry (a mark, see mark.c), and
+** transfers leadership just before the next one.
 **
 **              mark 1                  mark 2                  mark 3
 **   member 1   leads, skips ──┐        takes           ┌─────► leads, skips
 **   member 2   takes          └──────► leads, skips ───┘       takes
 **   member 3   takes                   takes                   takes
 **
-** Rule: a member never skips two marks in a row for this reason. So its log
+** Rule: a member never skips two marks in a row to avoid a pause. So its log
 **       stays bounded, and its state is compared regularly.
 ** Rule: a member begins at most one transfer per skipped mark. If it still
 **       leads at the next mark, commands wait for its snapshot.
-** Rule: all members take the next snapshot if states differ or too few were
-**       compared, because a majority may need the leader's hash. */
+** Rule: if the members' state hashes (compare.c) differ, or too few members
+**       have sent one, the leader takes the next snapshot too, because its hash
+**       may be needed to form a majority. */
 
 #include "replica/inside.h"
 #include "replica/members/work.h"
@@ -25,7 +27,8 @@
 /* The leader postpones a SNAPSHOT entry for at most this long while it looks
 ** for a successor. */
 #define SEARCH_US (10 * RAFT_SECOND)
-/* With fewer voters, the followers alone are not a majority. */
+/* The leader skips a snapshot only in a cluster of at least this many voters.
+** With fewer, the followers' state hashes alone cannot form a majority. */
 #define VOTERS_MIN 3
 
 /* Returns whether the cluster can do without the leader's next snapshot. */
@@ -80,8 +83,10 @@ bool replica_expects_pause (const struct replica *replica) {
 
 /* ---- transferring leadership ------------------------------------------- */
 
-/* A follower sends its hash at the end of its snapshot, so the hash also shows
-** that the follower's own pause is over. */
+/* Returns a follower that can take over leadership now, or RAFT_ID_NONE. If the
+** machine has state hashes, the follower must have sent its hash for the
+** skipped mark. It sends the hash at the end of its snapshot, so its own pause
+** is then over. */
 static raft_id find_successor (const struct replica *replica) {
   const struct replica_pause *pause = &replica->snapshots->pause;
   struct raft_id_set finished = *replica_voters (replica);
@@ -109,8 +114,9 @@ static void transfer (struct replica *replica, raft_id successor) {
 }
 
 /* Returns whether the leader must stop looking for a successor and propose the
-** SNAPSHOT entry. At 1.75 times snapshot_bytes, followers take snapshots
-** without such an entry, and those snapshots are not compared. */
+** SNAPSHOT entry. The leader must do so before the log has grown by 1.75 times
+** snapshot_bytes: followers then take snapshots without such an entry, and
+** those snapshots are not compared. */
 static bool is_overdue (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return replica->now >= replica->snapshots->pause.search_until
@@ -138,8 +144,9 @@ bool replica_pause_avoid (struct replica *replica) {
 
 /* Returns whether a leadership transfer is likely to be due to a snapshot.
 ** Messages do not give the reason, so the member assumes that the leader's
-** snapshot pause is similar to its own. It compares with half the limit,
-** because the leader's estimate may be higher. */
+** snapshot pause is similar to its own. It compares its own estimate with only
+** half of snapshot_pause_us, the longest pause that a leader accepts, because
+** the leader's estimate may be higher. */
 static bool expects_transfers (const struct replica *replica) {
   return replica->snapshots->pause.expected_us
          > replica->options.limits.snapshot_pause_us / 2;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** pause.h - keeps the pause of a snapshot away from the leader (pause.c). For
-** this directory only. */
+** pause.h - avoids snapshots that would pause the leader (pause.c). A machine
+** that cannot fork applies no commands while it copies its state. So the leader
+** skips the snapshot at one SNAPSHOT entry, and transfers leadership to a
+** successor before the next such entry. For this directory only. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_PAUSE_H
 #define RAFT_REPLICA_SNAPSHOT_PAUSE_H
@@ -11,17 +13,19 @@
 struct replica;
 
 struct replica_pause {
-  /* The SNAPSHOT entry that this member skipped as the leader, or 0 if it has
-  ** taken a snapshot at a later such entry. */
+  /* Index of the SNAPSHOT entry that this member skipped as the leader. It is 0
+  ** again once the member takes a snapshot at a later SNAPSHOT entry. */
   raft_index skipped;
   raft_time expected_us; /* the machine's latest estimate of the pause */
   bool expects_hashes;   /* the machine's snapshots have state hashes */
   bool has_tried;        /* a transfer has begun since the skipped entry */
   /* The time at which the search for a successor ends; 0: it has not begun. */
   raft_time search_until;
-  /* Requests wait for the transfer until this time at most; 0: none wait. */
+  /* Clients' requests wait for the new leader until this time at most; 0: they
+  ** do not wait. */
   raft_time hold_until;
-  /* After a transfer, the SNAPSHOT entry is expected before this time. */
+  /* After transferring leadership, this member expects the new leader's
+  ** SNAPSHOT entry, and thus its own pause, before this time. */
   raft_time expected_until;
 };
 
@@ -30,10 +34,12 @@ RAFT_HIDDEN_BEGIN
 /* Returns the longest acceptable pause for the snapshot that is about to begin,
 ** or 0 if the snapshot has to be taken in any case. */
 raft_time replica_pause_limit (const struct replica *replica);
-/* Called when the machine has declined the snapshot at 'index'. */
+/* Called when the machine has declined the snapshot at 'index', because it
+** would pause for longer than replica_pause_limit allows. */
 void replica_pause_on_declined (struct replica *replica, raft_index index,
                                 const struct machine_state_request *state);
-/* Called when the machine has frozen its state at a SNAPSHOT entry. */
+/* Called when the machine has begun its snapshot at a SNAPSHOT entry. 'state'
+** holds the machine's estimate of the pause. */
 void replica_pause_on_frozen (struct replica *replica,
                               const struct machine_state_request *state);
 /* Called when the leader is about to propose a SNAPSHOT entry. Transfers

@@ -3,7 +3,8 @@
 ** rate_limit.h - limits bytes per second.
 **
 ** Invariant: the bytes that pass in any interval of length t are at most
-**            limit * (t + RATE_AHEAD_US), plus the size of the last piece.
+**            limit * (t + RATE_AHEAD_US), plus the 'bytes' of the last call of
+**            replica_rate_spend.
 **
 ** The field 'paid' is the time at which all bytes so far would have passed at
 ** exactly the allowed rate. More data may pass once that time is at most

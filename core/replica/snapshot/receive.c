@@ -7,14 +7,16 @@
 **            └──┘ each block except the last
 **
 ** Rule: only blocks from the leader of the current term are accepted, in order
-**       and once. Other blocks are dropped, or answered with the number of the
-**       missing one.
-** Rule: a block is acknowledged when it is written. Memory holds a window of
-**       blocks and the metadata; blocks beyond the window are dropped.
+**       and once. The member drops any other block, and may tell the leader
+**       which block it needs next.
+** Rule: the member acknowledges a block once it has written it. It keeps only
+**       the snapshot's metadata and up to SNAPSHOT_HELD_MAX unwritten blocks in
+**       memory, and drops further blocks.
 ** Rule: after a lost link an incomplete snapshot is kept for SNAPSHOT_IDLE_US,
 **       so that the transfer can resume.
-** Rule: a leader sends no snapshot to a follower whose log is complete. So a
-**       member that has lost its own snapshots requests one, repeatedly. */
+** Rule: a leader does not offer a snapshot to a follower that it can send log
+**       entries to. So a member that has lost its own snapshots asks the leader
+**       for one, until one arrives. */
 
 #include <string.h>
 

@@ -5,8 +5,8 @@
 ** The request has no parameters, and returns the index of a durable snapshot.
 **
 ** Rule: a request that cannot be served is refused at once, and changes
-**       nothing. Others are answered when the snapshot is complete, or has
-**       failed. */
+**       nothing. Any other request is answered when the snapshot is complete or
+**       has failed. */
 
 #include <string.h>
 

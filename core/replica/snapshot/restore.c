@@ -2,9 +2,9 @@
 **
 ** restore.c - restores the machine from a snapshot file, block by block.
 **
-** Rule: the machine gets a block after its checksum was verified, and the next
-**       block is read after that. So one block is in memory, whatever the size
-**       of the state. */
+** Rule: the member verifies a block's checksum, passes the block to the
+**       machine, and only then reads the next block. So only one block is in
+**       memory, whatever the size of the state. */
 
 #include <string.h>
 
@@ -151,9 +151,10 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
   return status;
 }
 
-/* Returns whether the machine has to be restored. That includes a machine that
-** converted its own files for an upgrade right after this snapshot. The upgrade
-** may yet be rejected, so the unconverted state is needed. */
+/* Returns whether the machine has to be restored from the snapshot of 'index'.
+** A machine that keeps its state in its own files usually need not be. But it
+** must be if it converted those files for an upgrade right after this snapshot:
+** the upgrade may yet be rejected, so the unconverted state is needed. */
 static bool lacks_state (const struct replica *replica, raft_index index) {
   return replica_machine_needs (
     replica, replica_machine_is_ahead (replica) ? index + 1 : index);

@@ -6,17 +6,17 @@
 **   leader   offer ─►       blocks 7 8 9 ─►    10 11 ─►  (lost)  offer ─►
 **   follower       ◄─ 7 missing   ◄─ 8, ◄─ 9 missing …           ◄─ 10 missing
 **
-** Rule: a window of blocks (snapshot_window) is in flight. The next block is
-**       read when the follower has written one more, and when the rate limit
-**       (snapshot_rate) allows it.
+** Rule: at most snapshot_window blocks are sent but not yet written by the
+**       follower. The leader reads the next block when this window has room and
+**       the rate limit (snapshot_rate) allows it.
 ** Rule: the leader does not store which blocks a follower has. After a timeout,
 **       a lost link or a leader change, it offers the snapshot again, and the
 **       follower replies with the block it needs.
 ** Rule: a follower that has lost its own snapshots requests one. If the
 **       leader's newest snapshot ends before the follower's log begins, the
 **       leader takes a new snapshot.
-** Rule: a failure is reported to the engine after a pause, because the engine
-**       tries again at once. */
+** Rule: this file reports a failed transfer to the engine only after a delay,
+**       because the engine reacts by starting the next transfer at once. */
 
 #include <string.h>
 
@@ -135,9 +135,10 @@ static void close_file (struct replica_send *send) {
   }
 }
 
-/* Requests a new snapshot if the newest one cannot be read. This happens even
-** if nothing was applied since, because this member also needs a readable
-** snapshot for its own next start. */
+/* Called when a snapshot file cannot be read. If it is the newest one, makes
+** this member take a new snapshot. It does so even if it has applied nothing
+** since the unreadable one, because this member also needs a readable snapshot
+** for its own next start. */
 static void take_another (struct replica *replica,
                           const struct replica_send *send, int status) {
   const struct wal_snapshot_reader *reader = &send->reader;
@@ -357,10 +358,10 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   if (result->outcome == WIRE_SNAPSHOT_INSTALLED) {
     replica->snapshots->sent++;
     if (replica_is_diverged (replica)) {
-      /* The members' result hashes differed, and no hash was shared by a
-      ** majority of the voters. The follower has now adopted this leader's hash
-      ** with the snapshot, so discard the hashes collected earlier and count
-      ** again. */
+      /* The members' hashes of their commands' results (machine/divergence.c)
+      ** differed, and no hash was shared by a majority of the voters. The
+      ** follower has now adopted this leader's hash with the snapshot, so
+      ** discard the hashes collected earlier and count again. */
       replica_report_hashes (replica);
     }
     send->status = RAFT_OK;
@@ -372,9 +373,10 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   }
 }
 
-/* The engine does not know that this follower needs a snapshot, because the
-** follower's log is complete. The request is ignored if a snapshot is already
-** being sent. */
+/* Handles a follower's request for a snapshot, which it sends when it has lost
+** its own. The engine would not start this transfer, because the follower lacks
+** no log entries. The request is ignored if a snapshot is already being
+** sent. */
 void replica_on_snapshot_wanted (struct replica *replica, raft_id from,
                                  const struct wire_snapshot_request *wanted) {
   if (replica->role == RAFT_LEADER && wanted->term == replica->term

@@ -24,21 +24,23 @@ replica_snapshots_new (const struct replica *replica);
 void replica_snapshots_free (struct replica *replica);
 /* Performs the snapshot work that is due. Returns true if anything changed. */
 bool replica_process_snapshots (struct replica *replica);
-/* Allows the next portion of a session table to be encoded or freed. Called in
-** a new iteration of the event loop. */
+/* Called in a new iteration of the event loop. A large table of client sessions
+** is encoded or freed one portion per iteration, so that it does not block the
+** loop; this call allows the next portion. */
 void replica_snapshots_on_time (struct replica *replica);
 raft_time replica_snapshots_deadline (const struct replica *replica);
 /* Called while the member closes. Returns false if a disk or machine request is
 ** still pending. */
 bool replica_snapshots_close (struct replica *replica);
-/* Adds 'bytes' to the amount applied since the last snapshot. */
+/* Counts 'bytes' of newly applied entries. The total decides when the next
+** snapshot is due. */
 void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes);
 /* Returns the index of the newest complete snapshot, or 0 if there is none. */
 raft_index replica_snapshot_index (const struct replica *replica);
-/* Normally returns 0. If all local snapshots are damaged or are to be replaced,
-** returns the lowest index that a snapshot from the leader must cover. Until
-** that snapshot arrives, the member votes and stores entries but applies
-** none. */
+/* Normally returns 0. If all local snapshots are damaged, or the member was
+** started with --replace-state, returns the lowest index that a snapshot from
+** the leader must cover. Until that snapshot arrives, the member votes and
+** stores entries but applies none. */
 raft_index replica_snapshot_awaited (const struct replica *replica);
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status);
@@ -46,9 +48,12 @@ void replica_snapshots_map (const struct replica *replica,
                             struct status_map *map);
 
 /* ---- choose.c: starting from a snapshot ------------------------------- */
-/* Lists the snapshots, opens the log, the machine and the engine. */
+/* Starts opening the member: lists the snapshot files, and then opens the log,
+** the machine and the engine. */
 void replica_opening_start (struct replica *replica);
-/* Called once the log is open and its first index is known. */
+/* Called once the log is open and its first index is known. Checks that the
+** chosen snapshot fits the log, tries an older one if not, and continues
+** opening the member. */
 void replica_opening_check_log (struct replica *replica);
 /* Returns the index of the newest snapshot in the directory, even if it is
 ** damaged. The log may lack the entries that this snapshot covers. */
@@ -60,13 +65,14 @@ raft_index replica_opening_chosen (const struct replica *replica);
 const char *replica_opening_error (const struct replica *replica);
 
 /* ---- take.c, request.c ------------------------------------------------ */
-/* Returns whether applying has to pause, because a snapshot is to begin at the
-** applied index or its session table is being encoded. */
+/* Returns whether the member must not apply entries now, because a snapshot is
+** due at the applied index, or the client sessions are being encoded for a
+** snapshot. */
 bool replica_is_encoding (const struct replica *replica);
 /* Returns whether a snapshot is being taken. */
 bool replica_is_taking (const struct replica *replica);
-/* Called when the machine runs other code, which may take snapshots even if the
-** earlier code did not. */
+/* Called when the machine's code has changed. The member will try to take
+** snapshots again, even if the earlier code did not support them. */
 void replica_take_on_new_code (struct replica *replica);
 /* Returns whether a snapshot was requested, and has neither succeeded nor
 ** failed yet. */
@@ -81,15 +87,18 @@ void replica_take_failed (struct replica *replica, int status,
                           const char *why);
 
 /* ---- restore.c -------------------------------------------------------- */
-/* Reopens the machine with the code that the encoded 'versions' require and
-** restores its state from the newest snapshot, leaving the sessions unchanged.
-** After a failure the member stops before 'done' is called. */
+/* Reopens the machine and restores its state from the newest snapshot, leaving
+** the client sessions unchanged. 'versions' is the encoded list of machine
+** versions (replica_versions_stored), and selects the code to load. After a
+** failure the member stops before 'done' is called. */
 void replica_restore_machine (struct replica *replica,
                               struct raft_slice versions,
                               void (*done) (struct replica *replica));
 
 /* ---- backup.c --------------------------------------------------------- */
-/* Serves the request 'backup', once the applied state is recent enough. */
+/* Serves the request 'backup': opens a snapshot that covers all entries applied
+** so far, and takes one first if necessary. Call this only once the member has
+** applied all entries that the backup must contain. */
 void replica_backup_begin (struct replica *replica,
                            const struct replica_caller *caller);
 /* Serves the request 'open_snapshot'. */
@@ -104,7 +113,9 @@ void replica_backup_read (struct replica *replica,
 /* ---- mark.c, compare.c ------------------------------------------------ */
 /* Called when this leader has appended an entry of kind SNAPSHOT. */
 void replica_mark_appended (struct replica *replica);
-/* Called when a SNAPSHOT entry is being applied, as the last of its batch. */
+/* Called when the member applies the SNAPSHOT entry at 'index'. Makes a
+** snapshot due at that index. The entry must be the last of those that are
+** applied together. */
 void replica_on_mark (struct replica *replica, raft_index index);
 /* Makes this member take a snapshot at 'index' and compare its state with the
 ** other members'. Used when a new code version takes effect. */
@@ -113,21 +124,24 @@ void replica_on_state_hash (struct replica *replica, raft_id from,
                             const struct wire_state_hash *hash);
 
 /* ---- pause.c ---------------------------------------------------------- */
-/* Returns whether requests wait for a transfer of leadership that precedes a
-** snapshot. They are refused only once the refusal can name the new leader, so
-** that clients need no backoff. */
+/* Returns whether this member holds back clients' requests, because the leader
+** is transferring leadership to avoid being paused by a snapshot. The member
+** refuses the requests only once it can name the new leader, so that clients
+** need no backoff. */
 bool replica_pause_holds (const struct replica *replica);
-/* Makes requests wait for the new leader if 'message' is part of a leadership
-** transfer and this member's snapshots pause its machine. Returns whether the
-** wait has begun. Must be called before the engine gets the message, because
-** the engine then fails the reads in progress. */
+/* Starts to hold back clients' requests (replica_pause_holds) if 'message' is
+** part of a leadership transfer that is probably due to a snapshot. The member
+** assumes so if its own snapshots pause its machine. Returns whether this call
+** started the hold. Call it before the engine gets the message, which makes the
+** engine fail the reads in progress. */
 bool replica_pause_on_message (struct replica *replica,
                                const struct raft_message *message);
 /* Stops holding requests back for a leadership transfer. Called when a leader
 ** is known or the transfer has failed. */
 void replica_pause_release (struct replica *replica);
-/* Returns whether this former leader's machine is paused for the snapshot that
-** it has put off, or soon will be. */
+/* Returns whether this member skipped a snapshot as the leader, no longer
+** leads, and is now taking a snapshot or about to. That snapshot pauses its
+** machine. */
 bool replica_expects_pause (const struct replica *replica);
 
 /* ---- send.c ----------------------------------------------------------- */
@@ -145,11 +159,11 @@ void replica_on_snapshot (struct replica *replica, raft_id from,
 /* Installs the received snapshot, which the engine has accepted. If 'keeps_log'
 ** is set, the entries after the snapshot stay in the log. */
 void replica_install_snapshot (struct replica *replica, bool keeps_log);
-/* Returns whether a snapshot is being installed. The log is not read
-** meanwhile. */
+/* Returns whether a received snapshot is being installed. Callers must not read
+** the log while this is true. */
 bool replica_is_installing (const struct replica *replica);
-/* Returns whether the machine is being restored. It gets no queries
-** meanwhile. */
+/* Returns whether the machine is being restored from a received snapshot.
+** Callers must not send it queries while this is true. */
 bool replica_is_restoring (const struct replica *replica);
 
 RAFT_HIDDEN_END

@@ -11,9 +11,10 @@
 **            durable under its name.
 ** Rule: a failed snapshot is harmless, because the log is still complete. The
 **       member stops only if the machine cannot continue.
-** Rule: sessions, result hash and configuration are saved at the same index as
-**       the machine's state, because no command is being applied when the
-**       snapshot starts. */
+** Rule: the snapshot's metadata (client sessions, the hash of the commands'
+**       results, and the configuration) belongs to the same index as the
+**       machine's state, because no command is being applied when the snapshot
+**       starts. */
 
 #include <string.h>
 
@@ -111,8 +112,9 @@ static bool is_due (const struct replica *replica) {
              && take->log_bytes >= replica_marks_threshold (replica));
 }
 
-/* Uses the configuration at the applied index, because a later one may be
-** truncated. */
+/* Fills in the snapshot's metadata. Uses the configuration at the applied
+** index, because a later one may be truncated. Returns false if that
+** configuration is not known. */
 static bool put_meta (struct replica *replica, struct replica_meta *meta) {
   const struct wire_configuration *value;
   replica_meta_init (meta);
@@ -152,8 +154,9 @@ bool replica_is_encoding (const struct replica *replica) {
          || replica_mark_is_due (replica);
 }
 
-/* Lets applying continue if it was paused for a cluster-wide snapshot (mark.c)
-** to begin. Returns whether it was paused. */
+/* After a SNAPSHOT entry (mark.c), the member applies nothing until its
+** snapshot has begun. Ends that wait, and returns whether the member was
+** waiting. */
 static bool pass_mark (struct replica *replica) {
   bool is_marked = replica_mark_is_due (replica);
   if (is_marked) {
@@ -301,9 +304,9 @@ static int report_snapshot (struct replica *replica) {
   return replica_step (replica, &event);
 }
 
-/* Handles a failed snapshot request. If the machine lacks the snapshot method
-** or that method raised an error, only the snapshot is abandoned. Any other
-** failure stops the member. */
+/* Handles an error that the machine returned while taking a snapshot. If the
+** machine lacks the snapshot method or that method raised an error, only the
+** snapshot is abandoned. Any other failure stops the member. */
 static void machine_refuses (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   take->failed = take->status;
@@ -410,9 +413,10 @@ static bool process_reporting (struct replica *replica) {
 
 /* ---- deleting older snapshots ------------------------------------------ */
 
-/* The two newest snapshots are kept. The older one is dropped if version 1 of
-** the machine's code was logged between them, since the log does not say which
-** code must replay the entries before that version. */
+/* The two newest snapshots are kept. But the older of the two is deleted if
+** version 1 of the machine's code was logged between them. Starting from it
+** would replay entries from before that version, and the log does not say which
+** code applied them. */
 static bool is_kept (const struct replica *replica, raft_index index) {
   raft_index version = replica_versions_since (replica);
   return index == replica->snapshots->index
@@ -420,8 +424,9 @@ static bool is_kept (const struct replica *replica, raft_index index) {
              && (index >= version || replica->snapshots->index < version));
 }
 
-/* Returns whether a file is an abandoned, unfinished snapshot. No new snapshot
-** starts during the cleanup. */
+/* Returns whether a file is an abandoned, unfinished snapshot. The caller can
+** safely delete it, because no new snapshot starts while old files are being
+** deleted. */
 static bool is_leftover (const struct replica *replica, const char *name) {
   return replica->snapshots->receive.state == RECEIVE_IDLE
          && strcmp (name, WAL_SNAPSHOT_NEW) == 0;

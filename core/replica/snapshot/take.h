@@ -42,7 +42,8 @@ struct replica_take {
   /* Size of entries applied since the last snapshot. */
   uint64_t log_bytes;
   uint64_t covered_bytes;   /* 'log_bytes' when this snapshot began */
-  /* The part of 'log_bytes' that a declined snapshot would have covered. */
+  /* The value of 'log_bytes' when the leader skipped a snapshot to avoid a
+  ** pause (pause.c); 0 if it has not skipped one since its last snapshot. */
   uint64_t declined_bytes;
   bool is_marked;           /* this snapshot is cluster-wide (mark.c) */
   struct replica_rate_limit rate; /* limits the rate of writing */
@@ -52,7 +53,8 @@ struct replica_take {
   raft_time pull_at;
   struct wal_snapshot_writer writer;
   struct machine_request request;
-  /* This loop iteration has not yet encoded or freed its share of sessions. */
+  /* Sessions are encoded or freed one portion per iteration of the event loop.
+  ** True if the current iteration has not handled its portion yet. */
   bool may_continue;
   struct replica_meta_writer meta;
   struct fs_request cleanup;

@@ -2,7 +2,8 @@
 **
 ** work.h - tests whether snapshots may have pending work.
 **
-** replica/pending.c states the rules for these tests. */
+** If replica_snapshots_may_work is false, replica_process_snapshots has nothing
+** to do. replica/pending.c has the full rules. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_WORK_H
 #define RAFT_REPLICA_SNAPSHOT_WORK_H
@@ -11,8 +12,8 @@
 #include "replica/snapshot/inside.h"
 
 /* Each predicate below tells whether one snapshot activity can have work or a
-** deadline. Testing it is much cheaper than calling that activity after every
-** event. */
+** deadline. Testing the predicate after every event is much cheaper than
+** calling the activity's process function. */
 
 static inline bool may_mark (const struct replica *replica) {
   const struct replica_marks *marks = &replica->snapshots->marks;

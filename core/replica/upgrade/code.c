@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** code.c - opens the machine with the code that belongs to a state.
+** code.c - opens the machine with the right version of its code.
 **
-** Rule: the machine runs the version in force at the state's index. Entries
-**       before machine version 1 are also applied with that version if the log
-**       has it, because all members ran that code when it was proposed. If the
-**       log has no version, the member runs the machine file that it was
-**       started with. */
+** Rule: the machine runs the version that is in force at the last entry that
+**       its state includes. If the log has version 1, the member also applies
+**       the entries before it with the code of version 1, because all members
+**       were running that code when the leader proposed it. If the log has no
+**       version, the member runs the machine file that it was started with. */
 
 #include <string.h>
 
@@ -40,8 +40,8 @@ void replica_code_unload (struct replica *replica) {
   replica->upgrade->code.is_loaded = false;
 }
 
-/* Records 'version' as the running code. It points into 'bytes', so a reference
-** to those bytes is kept. */
+/* Records 'version' as the running code. Keeps a reference to 'bytes', because
+** 'version' points into them. */
 static void set_running (struct upgrade_code *code, struct raft_slice bytes,
                          const struct upgrade_version *version) {
   raft_slice_release (&code->bytes);

@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
 **
-** convert.c - converts this member's state to the proposed version.
+** convert.c - converts this member's state to the new code that a VERSION entry
+** proposes. The entry after it accepts the version (a SWITCH entry that says
+** yes) or rejects it (any other entry).
 **
 **   idle ─► (saving) ─► prepared ─┬─ yes ─► switched
 **                                 └─ no ──► discarded
 **
 ** While its log ends with the VERSION entry, a member converts its state as a
-** trial, and reports the result to the leader. If the log already has a later
-** entry, the member waits until the next entry is committed, and converts only
-** if that entry accepts the version.
+** trial, and reports the result to the leader. If its log already continues
+** after the VERSION entry, the member waits until the entry right after VERSION
+** is committed, and converts only if that entry accepts the version.
 **
-** Rule: during a trial the old state stays open, or is in a durable snapshot.
+** Rule: a trial can be undone: the machine keeps the old state open, or the
+**       member first saves that state in a durable snapshot.
 ** Rule: a member that cannot convert to an accepted version stops. It never
 **       applies a later entry with the old code. */
 
@@ -115,8 +118,8 @@ static void report (struct replica *replica,
 
 static void save (struct replica *replica) {
   replica->upgrade->convert.phase = CONVERT_SAVING;
-  /* The status is ignored. If the snapshot fails, that shows later, because the
-  ** newest snapshot's index has not advanced. */
+  /* The status is ignored. prepare_if_saved detects a failed snapshot later,
+  ** because the newest snapshot's index has then not advanced. */
   (void)replica_snapshot (replica);
 }
 

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** decide.c - the leader's part in an upgrade: it appends VERSION, collects the
-** results of the members, and appends the verdict.
+** decide.c - the leader's part in an upgrade: it appends a VERSION entry with
+** the new code, collects the members' reports on converting their states to
+** that code, and appends a SWITCH entry with its verdict.
 **
 ** Rule: the verdict is yes if the leader and a majority of the voters have
-**       converted their states, all reported hashes are equal, and no member
-**       has failed. The leader waits up to OTHERS_US longer for the remaining
-**       members, unless they are unresponsive.
+**       converted their states, the reported hashes of the converted states are
+**       all equal, and no member has reported a failure. Once it has that
+**       majority, the leader waits up to OTHERS_US for the remaining members,
+**       unless they are unresponsive.
 ** Rule: the leader appends nothing between the VERSION entry and the SWITCH
 **       entry that holds the verdict. */
 
@@ -21,9 +23,9 @@ bool replica_is_upgrading (const struct replica *replica) {
   return replica->upgrade->decide.stage != DECIDE_IDLE;
 }
 
-/* Commands are held back during an upgrade, except when full disks prevent the
-** leader from logging its decision. The engine then refuses the commands, so
-** clients learn the reason. */
+/* The leader holds back commands between VERSION and SWITCH, except when full
+** disks prevent it from appending SWITCH. It then passes commands to the
+** engine, which refuses them, so that clients learn of the full disks. */
 bool replica_upgrade_holds (const struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
   return decide->stage == DECIDE_POLLING
@@ -106,9 +108,9 @@ static bool process_appended (struct replica *replica) {
 /* ---- proposing the VERSION entry --------------------------------------- */
 
 /* Checks whether an upgrade can start now. Unapplied entries of earlier terms
-** may still change the version. The leader also waits for the end of its own
-** snapshot. The other members are probably writing theirs too, and cannot
-** convert their states meanwhile. */
+** may still change the version. If the leader is taking a snapshot, it also
+** waits for that to end, because the other members are probably taking theirs
+** too, and cannot convert their states meanwhile. */
 static int check_moment (const struct replica *replica,
                          struct raft_detail *why) {
   raft_term term = 0;
@@ -131,8 +133,9 @@ static int check_moment (const struct replica *replica,
 }
 
 /* Appends the VERSION entry, or first starts the background trial of the new
-** code (preflight.c). A request that changes nothing, or expects to replace a
-** different version, is answered at once instead. */
+** code (preflight.c). Answers the operator at once instead if the request
+** changes nothing, or if the version that it expects to replace is not the
+** current one. */
 static void propose (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   const struct upgrade_request *request = &decide->request;
@@ -305,8 +308,8 @@ static bool process_polling (struct replica *replica) {
 }
 
 /* Appends the SWITCH entry, which accepts or rejects the upgrade. If the engine
-** refuses the entry, it is proposed again after each event, so that no command
-** can get ahead of it. */
+** refuses the entry, the leader proposes it again after each event, so that no
+** command is appended before it. */
 static bool process_decided (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   uint8_t verdict = decide->failure[0] == '\0' ? WIRE_SWITCH_YES

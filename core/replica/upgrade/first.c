@@ -1,19 +1,22 @@
 /* SPDX-License-Identifier: MIT
 **
-** first.c - version 1: the code that all members run when the log has no
-** version yet.
+** first.c - writes version 1 of the machine's code to the log. Until the log
+** has a version, each member runs the source file that it was started with. The
+** leader records its own code as version 1, a VERSION entry, once it knows that
+** the other members run the same code.
 **
-** Each follower sends the hashes of its code and limits to the leader. A leader
-** that cannot write version 1 yet replies with the reason.
+** Each follower announces its code by sending the leader the hashes of that
+** code and of its session limits. A leader that cannot write version 1 yet
+** replies with the reason.
 **
 ** Rule: the leader writes version 1 when stored format 2 is in use and every
 **       member has announced the leader's own code in this term. In a new
 **       cluster without older builds, a majority is enough: no member can have
 **       applied a command with other code.
-** Rule: a member that knows no version applies nothing until it becomes leader
-**       or learns that the leader has no version either. Its machine file may
-**       have changed while it was down, and a later log entry may contain a
-**       version. */
+** Rule: a member whose log has no version applies nothing until it becomes
+**       leader or learns that the leader's log has none either. Otherwise it
+**       might apply entries with a source file that was edited while it was
+**       down, although an entry that it lacks records the right code. */
 
 #include <string.h>
 
@@ -23,10 +26,11 @@
 /* Interval at which a follower tells the leader which code it runs, once the
 ** leader has answered for the first time. */
 #define ANNOUNCE_US RAFT_SECOND
-/* How long a new leader waits for the other members to announce their code. It
-** holds back the cluster's first command meanwhile. If version 1 precedes all
-** commands, it need not stay compatible with earlier results and can use the
-** newest sandbox rules. It also needs no snapshot. */
+/* How long a new leader waits for the other members to announce their code.
+** Meanwhile it holds back the cluster's first command, so that version 1 can
+** precede all commands. Such a version 1 can use the newest revision of the
+** sandbox, since there are no earlier results to reproduce, and members need
+** not take a snapshot after it. */
 #define EXPECT_US RAFT_SECOND
 /* Replaces EXPECT_US if only a majority has to announce its code, not every
 ** member. A leader is in contact with a majority, so this timeout expires only
@@ -91,9 +95,10 @@ raft_index replica_first_version_index (const struct replica *replica) {
 /* Returns whether the machine runs the right code for the entries before
 ** version 1. The entry of version 1 may be truncated after the machine has
 ** loaded its code. If commands were applied, that code is still right, because
-** all members were already running it. If none were applied, the loaded code
-** may use newer sandbox rules than the other members, so the member reloads its
-** local source file. */
+** all members were already running it. If none were applied, the truncated
+** version may use a newer revision of the sandbox than the other members do.
+** The result is then false, so that the member reloads its local source
+** file. */
 static bool has_right_code (const struct replica *replica) {
   const struct upgrade_first *first = &replica->upgrade->first;
   return replica_code_is (replica, &first->version)
@@ -140,7 +145,8 @@ static struct wire_upgrade_report announcement (const struct replica *replica) {
   return report;
 }
 
-/* Describes how another member's code or limits differ; NULL: they do not. */
+/* Describes how another member's code or session limits differ from this
+** member's. Returns NULL if they are the same. */
 static const char *difference (const struct wire_upgrade_report *own,
                                const struct upgrade_report *other) {
   if (other->hash == own->hash) {
@@ -267,10 +273,10 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* Returns when the leader stops delaying commands in order to log version 1
-** first. If the leader waits for all members and the election timeout was set
-** explicitly, the delay is at most three such timeouts, because clients do not
-** expect to wait longer. */
+/* The leader of a new cluster delays commands so that it can log version 1
+** before them. Returns the time at which that delay ends. If the leader waits
+** for all members and the election timeout was set explicitly, the delay is at
+** most three such timeouts, because clients do not expect to wait longer. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
   if (is_majority_enough (replica)) {

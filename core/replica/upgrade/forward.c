@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: MIT
 **
-** forward.c - passes an operator's upgrade from a follower or learner to the
-** leader, and the leader's answer back.
+** forward.c - passes an operator's request to upgrade the machine's code from a
+** follower or learner to the leader, and the leader's answer back.
 **
 **   follower ── request: a number, the operator's params ──► leader
 **            ◄─ answer: that number, a status, a text ────
 **
-** Rule: neither message is repeated. If the leader changes or is unreachable,
-**       the operator gets 'unknown', and may repeat the upgrade.
-** Rule: before it reports success, this member waits up to APPLY_US until it
-**       has applied the upgrade too. Otherwise the operator's next upgrade
-**       would name the wrong version to replace. */
+** Rule: members resend neither the request nor the answer. If the leader
+**       changes or becomes unreachable before it answers, the operator gets
+**       RAFT_EUNKNOWN, and may repeat the upgrade.
+** Rule: before it reports success, the forwarding member waits up to APPLY_US
+**       until it has applied the upgrade too. Otherwise the operator could
+**       still read the old version number from it, and name that as the version
+**       to replace in the next upgrade. */
 
 #include <string.h>
 
@@ -94,8 +96,9 @@ int replica_forward_start (struct replica *replica,
     (void)replica_first_obstacle (replica, why);
     return RAFT_EUNSUPPORTED;
   }
-  /* The leader may wait for the whole timeout three times: until the upgrade
-  ** can start, for its preflight, and for the conversions of the members. */
+  /* The leader may use up the request's timeout three times: while it waits
+  ** until the upgrade can start, while it tries the new code (preflight.c), and
+  ** while the members convert their states. */
   *forward = (struct upgrade_forward){
     .is_pending = true, .caller = request->caller, .term = replica->term,
     .deadline = replica->now + 3 * request->timeout_us + APPLY_US

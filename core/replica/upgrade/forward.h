@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** forward.h - passes upgrade requests to the leader, and their answers to the
+** forward.h - a follower forwards an operator's request to upgrade the
+** machine's code to the leader, and passes the leader's answer back to the
 ** operator. For this directory only. */
 
 #ifndef RAFT_REPLICA_UPGRADE_FORWARD_H
@@ -20,7 +21,8 @@ RAFT_HIDDEN_BEGIN
 void replica_upgrade_reply (struct replica *replica,
                             const struct upgrade_caller *caller, int status,
                             struct wire_view answer);
-/* If 'why' is NULL or empty, the caller gets the standard text of 'status'. */
+/* Answers an upgrade request with the error 'status' and the text 'why'. If
+** 'why' is NULL or empty, the operator gets the standard text of 'status'. */
 void replica_upgrade_refuse (struct replica *replica,
                              const struct upgrade_caller *caller, int status,
                              const char *why);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
 ** inside.h - private declarations of the module that upgrades machine code.
-** Each struct is changed by the file that its comment names. */
+** In an upgrade, the leader appends a VERSION entry with the new code, each
+** member converts its state to that code, and the leader appends a SWITCH entry
+** that accepts or rejects the version (upgrade.h). Version 1, the first code in
+** the log, needs no conversion and no SWITCH. A struct whose comment names a
+** file is changed by that file. */
 
 #ifndef RAFT_REPLICA_UPGRADE_INSIDE_H
 #define RAFT_REPLICA_UPGRADE_INSIDE_H
@@ -15,8 +19,8 @@
 /* Interval at which a member repeats an upgrade message to the leader. */
 #define UPGRADE_REPEAT_US (50 * RAFT_MILLISECOND)
 
-/* A decoded VERSION entry. It points into the encoded bytes, which the
-** enclosing struct keeps alive. */
+/* A decoded VERSION entry. Its fields point into the encoded entry. The struct
+** that contains this one holds a reference to those bytes. */
 struct upgrade_version {
   uint64_t number; /* 0: there is none */
   struct wire_machine_version value;
@@ -37,8 +41,9 @@ struct upgrade_code {
   struct raft_slice bytes;         /* 'running' and 'fresh' point into it */
   /* running.number is 0 if the code is from the local source file. */
   struct upgrade_version running;
-  /* The code of the local source file, marked to use the newest sandbox rules.
-  ** It is proposed as machine version 1 if the log has no commands yet. */
+  /* The code of the source file that this member was started with, encoded with
+  ** the newest revision of the sandbox. A leader proposes it as machine version
+  ** 1 if the log has no commands yet. */
   struct wire_view fresh;
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing; /* the member was started without a source file */
@@ -58,7 +63,8 @@ enum upgrade_outcome { OUTCOME_OPEN, OUTCOME_YES, OUTCOME_NO };
 /* convert.c: this member's part in an upgrade. */
 struct upgrade_convert {
   enum upgrade_phase phase;
-  /* Whether the committed entry after VERSION accepts the upgrade. */
+  /* Whether the entry after the VERSION entry accepts the upgrade; OUTCOME_OPEN
+  ** until that entry is committed. */
   enum upgrade_outcome outcome;
   bool is_busy;                 /* 'request' is pending in the machine */
   bool is_closed;               /* the unconverted state was closed */
@@ -85,7 +91,8 @@ struct upgrade_first {
   struct raft_slice entry;        /* machine version 1, even if uncommitted */
   raft_index index;               /* index of that entry; 0: none */
   struct upgrade_version version;
-  /* The leader's log has no code version, so the local file may be used. */
+  /* The leader's log has no machine version, so this member may apply entries
+  ** with the source file that it was started with. */
   bool may_run_file;
   raft_term term;                 /* the term that the fields below belong to */
   raft_time since;                /* when that term's leader became known */
@@ -136,9 +143,9 @@ struct upgrade_decide {
   ** disk. */
   bool is_disk_full;
   bool is_preflight_due;
-  /* The background trial of the new code (preflight.c) has succeeded, so the
-  ** leader's conversion need not check that the new code restores its own
-  ** snapshots. */
+  /* The background trial of the new code (preflight.c) has succeeded. The trial
+  ** checks that the new code can restore its own snapshots, so the leader skips
+  ** that check when it converts its state. */
   bool has_passed_preflight;
   struct upgrade_reports ready;
   /* Why the upgrade is rejected; empty if it is accepted. */
@@ -197,7 +204,8 @@ const struct upgrade_report *replica_reports_find (
 ** Errors: RAFT_EMALFORMED. */
 int replica_version_decode (struct wire_view payload,
                             struct upgrade_version *version);
-/* Decodes all code versions that a snapshot stores; 'stored' is borrowed. */
+/* Decodes 'stored', the machine versions as encoded in a snapshot. *versions
+** points into 'stored', but takes no reference to it. */
 int replica_versions_decode (struct raft_slice stored,
                              struct upgrade_versions *versions);
 /* Discards the proposed version. Returns false if the member has stopped. */
@@ -207,7 +215,8 @@ int replica_version_propose (struct replica *replica,
                              struct wire_machine_version version);
 /* Returns how many bytes of source code fit into one VERSION entry. */
 size_t replica_version_code_max (const struct replica *replica);
-/* Returns the session limits that are in force now. */
+/* Returns the limits on client sessions that are in force now: those of the
+** machine version in the log, or this member's own if the log has none. */
 struct wire_session_limits replica_version_limits (
   const struct replica *replica);
 
@@ -216,8 +225,8 @@ struct wire_session_limits replica_version_limits (
 ** the source file that the member was started with. */
 bool replica_code_is (const struct replica *replica,
                       const struct upgrade_version *version);
-/* Reopens the machine and restores the newest snapshot. No command may have
-** been applied since that snapshot. */
+/* Reopens the machine and restores the newest snapshot. Call this only if no
+** command has been applied since that snapshot. */
 void replica_code_reload (struct replica *replica);
 /* Opens the machine with the proposed code, without a conversion. Used if the
 ** state that the machine keeps on disk is already converted. */
@@ -230,7 +239,9 @@ void replica_code_unload (struct replica *replica);
 /* ---- convert.c -------------------------------------------------------- */
 bool replica_process_convert (struct replica *replica);
 raft_time replica_convert_deadline (const struct replica *replica);
-/* Returns whether 'next', the committed entry after VERSION, may be applied. */
+/* Returns whether the member may apply 'next', the committed entry after a
+** VERSION entry. If 'next' accepts the upgrade, the result is false until the
+** machine has switched to the new code. */
 bool replica_convert_admits (struct replica *replica, struct raft_slice next);
 void replica_convert_cancel (struct replica *replica);
 /* Resets the conversion after the proposed version was activated, rejected or
@@ -240,14 +251,15 @@ void replica_convert_reset (struct replica *replica);
 /* ---- first.c ---------------------------------------------------------- */
 bool replica_process_first (struct replica *replica);
 raft_time replica_first_deadline (const struct replica *replica);
-/* Returns whether entries before machine version 1 may be applied with the
-** running code. */
+/* Returns whether the member may use the code that its machine now runs to
+** apply the log entries that precede machine version 1. */
 bool replica_first_admits (const struct replica *replica);
 void replica_first_on_report (struct replica *replica, raft_id from,
                               const struct wire_upgrade_report *report);
-/* Returns 0 if the leader can write machine version 1, RAFT_EBUSY if the
-** obstacle is temporary, and RAFT_EUNSUPPORTED otherwise. The obstacle is
-** described in *why unless 'why' is NULL. */
+/* Checks whether anything prevents the leader from writing machine version 1 to
+** the log. Returns 0 if nothing does, RAFT_EBUSY for a temporary obstacle, and
+** RAFT_EUNSUPPORTED for any other. Describes the obstacle in *why unless 'why'
+** is NULL. */
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why);
 
@@ -258,12 +270,13 @@ void replica_decide_start (struct replica *replica,
 bool replica_process_decide (struct replica *replica);
 void replica_decide_on_report (struct replica *replica, raft_id from,
                                const struct wire_upgrade_report *report);
-/* Abandons the upgrade. The operator gets the error 'refusal' if nothing was
-** appended yet, and RAFT_EUNKNOWN otherwise. */
+/* Abandons the upgrade. The operator gets the error 'refusal' if the leader has
+** not appended the VERSION entry yet, and RAFT_EUNKNOWN otherwise. */
 void replica_decide_abandon (struct replica *replica, int refusal);
 
 /* ---- request.c -------------------------------------------------------- */
-/* Checks an upgrade, and starts, forwards or refuses it. */
+/* Checks an operator's upgrade request. Then starts the upgrade, forwards the
+** request to the leader, or refuses it. */
 void replica_upgrade_request (struct replica *replica,
                               struct upgrade_caller caller,
                               struct wire_view params);
@@ -273,7 +286,8 @@ void replica_upgrade_request (struct replica *replica,
 ** members support. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers a successful upgrade request with the number, index and hash of the
-** version now in force. */
+** version now in force. 'is_changed' is false if that version was already in
+** force before the request. */
 void replica_upgrade_answer (struct replica *replica,
                              const struct upgrade_caller *caller,
                              bool is_changed);

@@ -3,8 +3,9 @@
 ** preflight.c - has the leader's machine try an upgrade in the background,
 ** before the VERSION entry makes commands wait (MACHINE_PREFLIGHT).
 **
-** Rule: a preflight can only refuse an upgrade. It converts an earlier state,
-**       so members still convert and report their states at the VERSION entry.
+** Rule: this trial, the preflight, can reject an upgrade but not accept it. It
+**       converts a state from before the VERSION entry, so all members must
+**       still convert their states at that entry and report the result.
 ** Rule: a preflight that is no longer needed is cancelled at once, also when
 **       the member stops, because the new code may be in an endless loop. */
 

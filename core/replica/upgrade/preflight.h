@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** preflight.h - the leader's trial of new code in the background. For this
+** preflight.h - before an upgrade begins, the leader's machine tries the new
+** code in the background (the machine request MACHINE_PREFLIGHT). For this
 ** directory only. */
 
 #ifndef RAFT_REPLICA_UPGRADE_PREFLIGHT_H
@@ -23,8 +24,8 @@ RAFT_HIDDEN_BEGIN
 
 void replica_preflight_start (struct replica *replica,
                               const struct upgrade_request *upgrade);
-/* Returns the status of MACHINE_PREFLIGHT, which is RAFT_EBUSY until the result
-** is known. *message explains any other error. */
+/* Returns the result of the trial, or RAFT_EBUSY while it is still running.
+** *message explains any other error. */
 int replica_preflight_poll (struct replica *replica, const char **message);
 raft_time replica_preflight_deadline (const struct replica *replica);
 void replica_preflight_cancel (struct replica *replica);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** status.c - what operators see of versions: keys of the status page, and the
-** admin request 'version'.
+** status.c - shows the versions of the machine's code to operators, in the
+** status page and through the admin request 'version'.
 **
 ** The request returns the active version's number, hash, log index, code, Lua
 ** VM and session limits, and a list of earlier versions. Two more fields say
@@ -58,8 +58,9 @@ void replica_upgrade_answer (struct replica *replica,
   begin_version (replica, &map, in_force (replica));
   map_boolean (&map, "changed", is_changed);
   if (map_end (&map, out) != RAFT_OK) {
-    /* The upgrade has succeeded, so answer 'unknown'. Any other error would
-    ** tell the operator that nothing has changed. */
+    /* There is no memory for the answer, but the upgrade has succeeded. So send
+    ** RAFT_EUNKNOWN: any other error would tell the operator that nothing has
+    ** changed. */
     replica_upgrade_refuse (replica, caller, RAFT_EUNKNOWN,
                             "the leader has no memory for its answer");
     return;

@@ -73,7 +73,8 @@ static bool has_state (const struct replica_upgrade *upgrade) {
          && !upgrade->code.is_reloading;
 }
 
-/* Returns whether the next entry needs no change of code. */
+/* Returns whether the machine can apply the next entry with the code that it
+** runs now: its state is loaded, and no upgrade is pending. */
 static bool is_settled (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;
   return has_state (upgrade) && upgrade->versions.proposed.number == 0

@@ -1,21 +1,22 @@
 /* SPDX-License-Identifier: MIT
 **
-** upgrade.h - versions of the machine's code: the log says which one applies.
-** Other directories call these functions; the state, struct replica_upgrade,
-** is private (inside.h).
+** upgrade.h - upgrades the machine's code. The log records each version of the
+** code, so all members change to it at the same index. In an upgrade, each
+** member converts its state to the new code. Other directories call these
+** functions; the state, struct replica_upgrade, is private (inside.h).
 **
 **   log        … │ u: VERSION 3                  │ u+1: SWITCH yes │ …
 **   leader       │ holds all proposals           │ once members are ready
 **   member    v2 │ converts a copy, and reports  │ drops v2        │ v3
 **
 ** Rule: the leader decides whether an upgrade succeeds, and logs that decision.
-**       It can thus reject a conversion that never ends, which would otherwise
-**       block every member for good.
+**       It can thus reject new code whose conversion never ends, which would
+**       otherwise block every member for good.
 ** Rule: a VERSION entry has no effect unless the next entry is a SWITCH that
 **       accepts it. A new leader's no-op therefore cancels an undecided
 **       upgrade.
-** Rule: machine version 1 needs no SWITCH, because all members run it
-**       already. */
+** Rule: machine version 1, the first in the log, needs no SWITCH. It only
+**       records the code that all members were started with. */
 
 #ifndef RAFT_REPLICA_UPGRADE_UPGRADE_H
 #define RAFT_REPLICA_UPGRADE_UPGRADE_H
@@ -42,19 +43,20 @@ void replica_on_upgrade_report (struct replica *replica, raft_id from,
 /* Answers the waiting operator and cancels any conversion, because the member
 ** is stopping or closing. */
 void replica_upgrade_fail (struct replica *replica);
-/* Returns whether the machine has the right code for the next committed
-** entry. */
+/* Returns whether the machine runs the right code to apply 'next', the next
+** committed entry. If not, the caller must try again later. */
 bool replica_upgrade_admits (struct replica *replica, struct raft_slice next);
 bool replica_upgrade_allows_queries (const struct replica *replica);
 bool replica_upgrade_allows_snapshot (const struct replica *replica);
-/* Called before a received snapshot replaces the state. Abandons any conversion
-** and any committed entries that wait for the right machine code to be loaded.
-** Returns false if it has to be called again later. */
+/* Called before a received snapshot replaces the state. Cancels any conversion,
+** and skips the committed entries that were waiting for a change of the
+** machine's code, since the snapshot covers them. Returns false if it has to be
+** called again later. */
 bool replica_upgrade_yield (struct replica *replica);
 
 /* ---- versions.c ------------------------------------------------------- */
-/* Applies a VERSION or SWITCH entry, which forms a batch of its own. Returns
-** false if the member has stopped. */
+/* Applies a VERSION or SWITCH entry. The caller must apply it alone, not in a
+** batch with other entries. Returns false if the member has stopped. */
 bool replica_versions_apply (struct replica *replica,
                              const struct wire_entry *entry);
 /* Returns the log index of the oldest known code version, or 0 if there is
@@ -63,19 +65,22 @@ raft_index replica_versions_since (const struct replica *replica);
 /* Returns the code versions as encoded for a snapshot, without a new reference.
 ** The slice is empty if there is no version. */
 struct raft_slice replica_versions_stored (const struct replica *replica);
-/* Returns whether sessions store results of any size, as they do from version 2
-** of the sandbox rules on. Under version 1, results above the member's own
-** entry_bytes limit are not stored. */
+/* Returns whether client sessions store the results of commands whatever their
+** size. They do if the current machine version uses revision 2 or later of the
+** sandbox. Under revision 1, a session does not store a result that exceeds the
+** member's own limit entry_bytes. */
 bool replica_version_keeps_results (const struct replica *replica);
-/* Takes over the encoded code versions of a snapshot, which replica_code_load
-** has accepted. */
+/* Replaces this member's machine versions with 'stored', the encoded versions
+** of a snapshot. replica_code_load must have accepted 'stored' before. */
 void replica_versions_adopt (struct replica *replica,
                              struct raft_slice stored);
 
 /* ---- code.c ----------------------------------------------------------- */
-/* Opens the machine with the code that the encoded versions in 'stored'
-** require, unless it already runs that code. Calls 'done' once, possibly before
-** returning. After a failure the member stops before 'done' is called. */
+/* Opens the machine with the current version in 'stored', the encoded versions
+** of a snapshot, unless it already runs that code. If 'stored' is empty, uses
+** version 1 from the log, or else the member's local source file. Calls 'done'
+** once, possibly before returning. After a failure the member stops before
+** 'done' is called. */
 void replica_code_load (struct replica *replica, struct raft_slice stored,
                         void (*done) (struct replica *replica));
 /* Returns the number of the code version that the machine runs, or 0 if it runs
@@ -88,7 +93,8 @@ bool replica_code_is_missing (const struct replica *replica);
 void replica_code_stop_missing (struct replica *replica);
 
 /* ---- convert.c -------------------------------------------------------- */
-/* Returns whether a request of the conversion is pending in the machine. */
+/* Returns whether the machine is working on a request that converts its state
+** to new code, or that tries this in the background (preflight.c). */
 bool replica_is_converting (const struct replica *replica);
 
 /* ---- first.c ---------------------------------------------------------- */
@@ -96,7 +102,8 @@ bool replica_is_converting (const struct replica *replica);
 ** machine's code. */
 void replica_first_version_note (struct replica *replica,
                                  struct raft_slice entry);
-/* Called when the log is truncated from 'first' on. */
+/* Called when the log is truncated from index 'first' on. Forgets version 1 of
+** the machine's code if its entry was removed. */
 void replica_first_version_cut (struct replica *replica, raft_index first);
 /* Returns the index of code version 1 if it is in the log but not applied yet,
 ** and 0 otherwise. */
@@ -106,8 +113,8 @@ raft_index replica_first_version_index (const struct replica *replica);
 bool replica_first_version_holds (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */
-/* Returns whether this leader has accepted an upgrade, and not answered it
-** yet. */
+/* Returns whether this leader is working on an operator's upgrade request,
+** which it has not answered yet. */
 bool replica_is_upgrading (const struct replica *replica);
 /* Returns whether the leader holds back all proposals, because the next log
 ** entry must be its decision on a pending upgrade. */

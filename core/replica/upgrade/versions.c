@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** versions.c - the version in force, the one that is proposed, and the earlier
-** ones. They depend on the applied entries alone.
+** versions.c - keeps the versions of the machine's code: the one in force, the
+** one that is proposed, and the earlier ones. They depend on the applied
+** entries alone.
 **
-** They are kept in the encoding that snapshots store, so a member that has
-** restored a snapshot has the same bytes as one that has applied the log. */
+** The member keeps the versions in the same encoding as snapshots do, so a
+** member that has restored a snapshot has the same bytes as one that has
+** applied the log. */
 
 #include <stdio.h>
 #include <string.h>
@@ -131,10 +133,11 @@ static bool store (struct replica *replica, const struct wire_versions *value,
   return true;
 }
 
-/* Activates a version of the machine's code. Unless it is version 1 of a log
-** without commands, a snapshot follows, so that a restart does not need the
-** earlier code. That snapshot also shows whether all members begin the version
-** with the same state. */
+/* Activates the version of the machine's code that 'payload' encodes, at log
+** entry 'index'. Returns false if the member has stopped. Unless it is version
+** 1 of a log without commands, the member then takes a snapshot, so that a
+** restart does not need the earlier code. That snapshot also shows whether all
+** members begin the version with the same state. */
 static bool activate (struct replica *replica, struct wire_view payload,
                       raft_index index) {
   const struct upgrade_versions *versions = &replica->upgrade->versions;

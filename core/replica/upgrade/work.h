@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether versions of the machine may have pending work.
+** work.h - tests whether upgrades of the machine's code may have pending work.
 **
-** replica/pending.c states the rules for these tests. */
+** Each replica_PART_may_work is a cheap test: if it is false,
+** replica_process_PART has nothing to do. replica/pending.c has the full
+** rules. */
 
 #ifndef RAFT_REPLICA_UPGRADE_WORK_H
 #define RAFT_REPLICA_UPGRADE_WORK_H
