@@ -5,9 +5,10 @@
 **   submit ─► | waiting … | ─► below ─► done
 **                 └ a slow sync delays all requests after it
 **
-** A request that is to fail is replaced with FS_LIST before it is passed on.
-** Listing the directory changes nothing, but keeps the completions in order. If
-** memory runs out, an assertion fails, since this code is for tests only. */
+** For a request that is to fail, the wrapper submits an FS_LIST to the wrapped
+** disk ('below') instead, and reports the error when that completes. Listing
+** the directory changes nothing, and this way requests still complete in order.
+** If memory runs out, an assertion fails, since this code is for tests only. */
 
 #include "fault/disk.h"
 

@@ -4,12 +4,13 @@
 ** disk, or makes writes and syncs fail.
 **
 ** The wrapped disk ('below') can be the real disk, the simulated disk, or the
-** wrapper in fault/fs.h. The requests reach it in the order of their
-** submission, and complete in that order, never inside submit().
+** wrapper in fault/fs.h. This wrapper passes requests to it in the order of
+** their submission, and completes them in that order, never inside submit().
 **
-** A request with an injected failure never reaches the wrapped disk. A callback
-** (fault_disk_on_sync_failed) therefore reports failed syncs to fault/fs.h,
-** which then never writes the unsynced changes. */
+** A request with an injected failure never reaches the wrapped disk. The
+** wrapper in fault/fs.h must learn of a failed sync, so that it never writes
+** the changes that the sync covered. A callback (fault_disk_on_sync_failed)
+** tells it. */
 
 #ifndef RAFT_FAULT_DISK_H
 #define RAFT_FAULT_DISK_H
@@ -27,8 +28,8 @@ RAFT_HIDDEN_BEGIN
 ** out of memory. */
 struct fault_disk *fault_disk_new (struct port_fs *below,
                                    struct port_clock *clock);
-/* Frees the wrapper and drops its pending requests. The wrapped disk must not
-** complete these requests afterwards. */
+/* Frees the wrapper and drops its pending requests. The caller must ensure that
+** the wrapped disk does not complete them afterwards. */
 void fault_disk_free (struct fault_disk *fault);
 
 /* Returns the port_fs that injects the faults. Valid until fault_disk_free. */
@@ -49,8 +50,8 @@ void fault_disk_on_sync_failed (struct fault_disk *fault,
                                               const struct fs_request *sync),
                                 void *owner);
 
-/* The time at which fault_disk_on_time must be called; RAFT_TIME_MAX:
-** never. */
+/* Returns when the caller must call fault_disk_on_time, which passes on the
+** delayed requests; RAFT_TIME_MAX: never. */
 raft_time fault_disk_deadline (const struct fault_disk *fault);
 void fault_disk_on_time (struct fault_disk *fault);
 

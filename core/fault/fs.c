@@ -2,11 +2,12 @@
 **
 ** fs.c - holding writes and renames back until they are synced.
 **
-** Each request of the caller ('above') becomes one or more requests to the
-** wrapped disk ('below'), and completes when the last of these completes.
-** The requests therefore complete in the order of their submission. For a write
-** that is held back, an empty read is submitted to preserve that order. If
-** memory runs out, an assertion fails, since this code is for tests only. */
+** Each request of the caller ('above') becomes one or more "calls", which are
+** requests to the wrapped disk ('below'), and completes when its last call
+** completes. The caller's requests therefore complete in the order of their
+** submission. For a write that is held back, an empty read is submitted to
+** preserve that order. If memory runs out, an assertion fails, since this code
+** is for tests only. */
 
 #include "fault/fs.h"
 
@@ -93,7 +94,8 @@ static void merge_held (const struct fault_call *call) {
   }
 }
 
-/* Inserts a name into the sorted names that begin at 'start'. */
+/* Inserts 'name' into the sorted list of zero-terminated names that begins at
+** offset 'start' of 'out'. */
 static void insert_name (struct raft_buffer *out, size_t start,
                          const char *name) {
   size_t size = strlen (name) + 1;
@@ -277,8 +279,9 @@ static struct fault_call *write_out (struct fault_fs *fault,
   return first;
 }
 
-/* Submits the final call, whose completion also completes the caller's request
-** 'above'. */
+/* Submits the last call for the caller's request 'above', which completes when
+** that call does. 'first' is the first call made for 'above', or NULL if this
+** is the only one. */
 static void finish_with (struct fault_fs *fault, struct fs_request *above,
                          struct fault_call *first,
                          enum fs_operation operation) {
@@ -398,8 +401,9 @@ static void do_named (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
-/* Returns whether the request needs a file under a name that exists only in the
-** wrapped disk, because a rename is being held back. */
+/* Returns whether the request names a file that the caller has already renamed
+** or replaced. That name still exists in the wrapped disk until the next sync
+** of the directory, but the request must not find it. */
 static bool uses_old_name (struct fault_fs *fault,
                            const struct fs_request *above) {
   return (above->operation == FS_OPEN || above->operation == FS_REMOVE
@@ -488,7 +492,7 @@ void fault_fs_on_sync_failed (struct fault_fs *fault,
 }
 
 /* Simulates a power loss by dropping some unsynced writes and cutting others
-** short at a sector boundary. */
+** short at a sector boundary. 'bits' is the seed that selects these writes. */
 static void drop_unsynced (struct fault_fs *fault, struct held_file *file,
                            uint64_t bits) {
   uint64_t number = 0;

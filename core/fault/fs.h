@@ -9,8 +9,9 @@
 ** process. With this wrapper, a killed process loses its unsynced changes as in
 ** a power loss.
 **
-** Removals, and the creation of empty files, are not held back: losing them
-** does no harm to the log. */
+** The wrapper removes files and creates empty files at once. It need not
+** simulate the loss of these operations, because that does no harm to the
+** log. */
 
 #ifndef RAFT_FAULT_FS_H
 #define RAFT_FAULT_FS_H
@@ -26,7 +27,8 @@ RAFT_HIDDEN_BEGIN
 ** memory. */
 struct fault_fs *fault_fs_new (struct port_fs *below);
 /* Frees the wrapper and drops its unsynced changes and pending requests. The
-** wrapped disk must not complete these requests afterwards. */
+** caller must ensure that the wrapped disk does not complete these requests
+** afterwards. */
 void fault_fs_free (struct fault_fs *fault);
 
 /* Returns the port_fs that injects the faults. Valid until fault_fs_free. */
@@ -36,22 +38,22 @@ struct port_fs *fault_fs_port (struct fault_fs *fault);
 ** disk behaves this way. */
 void fault_fs_lie (struct fault_fs *fault, bool lies);
 
-/* To be called when a sync of a file or of the directory has failed. The
-** changes stay visible, but no later sync writes them, and they are lost after
-** a restart. Operating systems do the same: after an error the pages count as
-** clean (Rebello et al., "Can applications recover from fsync failures?",
-** ATC'20). */
+/* Call this when 'sync', a sync of a file or of the directory, has failed. The
+** changes that it should have made durable stay visible, but no later sync
+** writes them, and they are lost after a restart. Operating systems do the
+** same: after an error the pages count as clean (Rebello et al., "Can
+** applications recover from fsync failures?", ATC'20). */
 void fault_fs_on_sync_failed (struct fault_fs *fault,
                               const struct fs_request *sync);
 
 #define FAULT_FS_ALL UINT64_MAX
 
-/* Call this function before the process kills itself. It writes the unsynced
-** contents of open files to the wrapped disk, because some sectors may survive
-** a real power loss. 'bits' is the seed that selects the surviving data, or
-** FAULT_FS_ALL to write everything. Unsynced renames are never performed. At
-** the end last->done is called. The caller need not set the other fields of
-** 'last'. */
+/* Call this function before the process kills itself. It writes a random part
+** of the unsynced contents of open files to the wrapped disk, because some
+** sectors may survive a real power loss. 'bits' is the seed that selects the
+** surviving data, or FAULT_FS_ALL to write everything. Unsynced renames are
+** never performed. When the writes are complete, the wrapper calls last->done.
+** The caller need not set the other fields of 'last'. */
 void fault_fs_write_held (struct fault_fs *fault, uint64_t bits,
                           struct fs_request *last);
 

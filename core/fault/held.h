@@ -50,7 +50,7 @@ struct held {
 
 RAFT_HIDDEN_BEGIN
 
-/* Allocates zeroed memory. */
+/* Allocates zeroed memory. Never returns NULL. */
 void *held_need (size_t size);
 void held_free (struct held *held);
 
@@ -73,10 +73,11 @@ struct held_write *held_copy (uint64_t offset, const uint8_t *data,
                               size_t size);
 void held_append (struct held_file *file, struct held_write *write);
 void held_free_writes (struct held_write *first);
-/* Removes and returns the writes that a sync must perform. Any writes whose
-** earlier sync failed stay in the list, because reads must still see them. If
-** such a write exists, a copy of each later write stays as well, or else reads
-** would see the failed write in place of newer data at the same offset. */
+/* Removes the writes that a sync must perform from the file's list, and returns
+** them. A write whose earlier sync failed stays in the file's list, because
+** reads must still see it. A copy of each write after it stays as well, or else
+** reads would see the failed write in place of newer data at the same
+** offset. */
 struct held_write *held_take (struct held_file *file);
 /* Marks all held writes of the file so that they never reach the disk. Returns
 ** the total size in bytes of the writes that were not marked before. */

@@ -6,8 +6,9 @@
 **                                          └─► a copy, later
 **
 ** Delayed messages to one member keep their order, except for duplicates and
-** messages that the setting 'reorder' selects. Random numbers are taken from
-** port_clock, and only for faults with a probability above 0. */
+** messages that the setting 'reorder' selects. The wrapper takes its random
+** numbers from port_clock, and draws none for a fault whose probability is
+** 0. */
 
 #include "fault/net.h"
 
@@ -87,8 +88,9 @@ static bool happens (struct fault_net *fault, uint64_t permille) {
   return permille > 0 && draw (fault, PERMILLE) < permille;
 }
 
-/* Returns a delay of at most tail_us. As in the simulator, a delay above 2t is
-** about half as likely as a delay above t. */
+/* Returns a random extra delay of at most tail_us, for the few messages that
+** the setting 'tail' selects. As in the simulator, for any time t, a delay
+** above 2t is about half as likely as a delay above t. */
 static raft_time draw_tail (struct fault_net *fault) {
   return fault->tail_us / (1 + draw (fault, 1000));
 }
@@ -133,8 +135,10 @@ static void put (struct fault_net *fault, const struct fault_late *given,
   fault->late_count++;
 }
 
-/* Returns the arrival time of a message. The replies to clients go to many
-** different connections, so their order is not preserved. */
+/* Returns the arrival time of a message. A message to a member does not
+** overtake earlier ones, unless the setting 'reorder' selects it. Replies to
+** clients may overtake each other, because they go to many different
+** connections. */
 static raft_time arrival (struct fault_net *fault, struct fault_peer *peer,
                           raft_time now) {
   raft_time time = now + (peer != NULL ? peer->slow_us : 0);

@@ -3,15 +3,17 @@
 ** net.h - a wrapper around a port_net that loses, delays, duplicates and
 ** damages messages.
 **
-** Links are blocked or slowed down per peer. The other faults apply to all
-** peers, except that replies to clients are never damaged. Messages without a
-** fault are forwarded at once. This layer does not see connections, so code
-** that opens a connection must call fault_net_reaches first.
+** The caller can block or slow down the link to a single peer. The other faults
+** apply to all peers, except that replies to clients are never damaged.
+** Messages without a fault are forwarded at once. This wrapper cannot block the
+** opening of a connection, so code that opens one must first ask
+** fault_net_reaches whether the peer is blocked.
 **
-** Faults are injected at the sender. To block one direction of a link, set the
-** block at both ends: the sender then drops its messages, and the receiver
-** refuses greetings. Peer 0 stands for all clients. Clients do not use this
-** wrapper, so their requests are dropped by the receiving member. */
+** Faults are injected at the sender. To block the direction from A to B, call
+** fault_net_block_outgoing on A and fault_net_block_incoming on B: A then drops
+** its messages, and B refuses A's greetings. Peer 0 stands for all clients.
+** Clients do not use this wrapper, so the receiving member drops their requests
+** instead (fault_net_hears_client). */
 
 #ifndef RAFT_FAULT_NET_H
 #define RAFT_FAULT_NET_H
@@ -43,9 +45,9 @@ struct fault_net;
 
 RAFT_HIDDEN_BEGIN
 
-/* 'below' and 'clock' must stay valid until fault_net_free. 'is_exempt' says
-** whether a connection is exempt from faults. Returns NULL when out of
-** memory. */
+/* 'below' and 'clock' must stay valid until fault_net_free. The wrapper calls
+** 'is_exempt' for each reply to a client, and injects no faults into the reply
+** if the result is true. Returns NULL when out of memory. */
 struct fault_net *fault_net_new (struct port_net *below,
                                  struct port_clock *clock,
                                  bool (*is_exempt) (struct port_net *below,
@@ -57,24 +59,28 @@ void fault_net_free (struct fault_net *fault, bool release);
 /* Returns the port_net that injects the faults. Valid until fault_net_free. */
 struct port_net *fault_net_port (struct fault_net *fault);
 
-/* Blocks messages to a peer, or from it. */
+/* Block the messages to a peer and from a peer, respectively. Passing false
+** lifts the block. */
 void fault_net_block_outgoing (struct fault_net *fault, raft_id peer,
                                bool is_cut);
 void fault_net_block_incoming (struct fault_net *fault, raft_id peer,
                                bool is_deaf);
-/* Returns whether messages pass in both directions, as the exchange of
-** greetings requires. */
+/* Returns whether neither direction of the link to 'peer' is blocked. The
+** exchange of greetings needs both directions. */
 bool fault_net_reaches (const struct fault_net *fault, raft_id peer);
-/* Returns whether the next client request is delivered. A request is dropped if
-** clients are blocked, or at random according to the setting 'loss'. */
+/* Call this for each request from a client. Returns false if the member must
+** drop the request: always if clients are blocked, and otherwise at random with
+** the probability 'loss' (FAULT_NET_SETTINGS). */
 bool fault_net_hears_client (struct fault_net *fault);
 /* Delays each message to 'peer' by 'by' microseconds; 0: no delay. */
 void fault_net_slow (struct fault_net *fault, raft_id peer, raft_time by);
-/* Changes a setting. Returns RAFT_OK or RAFT_ENOT_FOUND. */
+/* Changes one of FAULT_NET_SETTINGS. Returns RAFT_OK, or RAFT_ENOT_FOUND for an
+** unknown name. */
 int fault_net_set (struct fault_net *fault, const char *name,
                    uint64_t value);
 
-/* The time at which fault_net_on_time must be called; RAFT_TIME_MAX: never. */
+/* Returns when the caller must call fault_net_on_time, which sends the delayed
+** messages that are due; RAFT_TIME_MAX: never. */
 raft_time fault_net_deadline (const struct fault_net *fault);
 void fault_net_on_time (struct fault_net *fault);
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state of one recovery.
+** inside.h - the state of one recovery, which reads a surviving member's
+** directory (the old directory) and creates the directory of a new cluster from
+** it (recover.h).
 **
 ** read_directory.c reads the old directory, and copy_snapshot.c copies its
 ** snapshot. recover.c creates the new directory, and write_log.c fills it.
@@ -43,7 +45,8 @@ struct rescue {
   struct wal_snapshot_head head;
   struct wal_snapshot_reader reader;
   uint64_t block;             /* the next block to read */
-  /* An empty table that supplies the session limits for decoding. */
+  /* An empty table of client sessions. The decoder of the snapshot's metadata
+  ** takes the session limits from it. */
   struct session_table like;
   struct replica_meta_reader decoding;
   struct replica_meta meta;
@@ -96,15 +99,16 @@ void rescue_read_segment (struct rescue *rescue, uint64_t number,
 void rescue_look_at_backup (struct rescue *rescue);
 /* Sets rescue->value to the configuration of the restored cluster. */
 void rescue_backup_configuration (struct rescue *rescue);
-/* Adapts the backup's metadata in 'meta' to the restored cluster. */
+/* Adapts the backup's metadata, rescue->meta, to the restored cluster: replaces
+** the configuration and closes all client sessions. */
 void rescue_backup_meta (struct rescue *rescue);
 
 /* ---- copy_snapshot.c ------------------------------------------------ */
 
 /* Reads all blocks of the snapshot of 'index'. If the new log is open
 ** (rescue->wal), also writes the blocks into the new directory. Calls 'done' at
-** the end. On success, 'head' and 'meta' describe the snapshot. On failure,
-** 'snapshot_status' and 'detail' describe the error. */
+** the end. On success, rescue->head and rescue->meta describe the snapshot. On
+** failure, rescue->snapshot_status and rescue->detail describe the error. */
 void rescue_read_snapshot (struct rescue *rescue, raft_index index,
                            void (*done) (struct rescue *rescue));
 
@@ -112,8 +116,8 @@ void rescue_read_snapshot (struct rescue *rescue, raft_index index,
 
 /* Fills in the options for the log of the new directory. */
 void rescue_log_options (struct rescue *rescue, struct wal_options *options);
-/* Opens the new log and writes its contents, the snapshot first. Ends with
-** rescue_end. */
+/* Opens the log of the new directory, copies the snapshot and then the entries
+** into that directory, and finally calls rescue_end. */
 void rescue_open_log (struct rescue *rescue);
 
 RAFT_HIDDEN_END

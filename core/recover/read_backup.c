@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** read_backup.c - a backup as the source of a new directory.
+** read_backup.c - reads a backup, from which recovery creates the directory of
+** a member of a new cluster.
 **
-** A backup is a snapshot file. It is restored like a directory that has this
-** snapshot and no entries, once for each member of the new cluster.
+** A backup is a snapshot file. Recovery treats it like an old directory that
+** has this snapshot and no entries. The operator restores it once for each
+** member of the new cluster.
 **
-** Rule: entry 1, the snapshot and the last entry depend only on the backup and
-**       the new configuration. So members that are restored from the same file
-**       have equal logs (Log Matching, Paper 5.3), and members restored from
+** Rule: what recovery writes (entry 1, the snapshot, and a configuration entry
+**       after the snapshot) depends only on the backup and the new
+**       configuration. So members that are restored from the same file have
+**       equal logs (Log Matching, Paper 5.3), and members restored from
 **       different files belong to different clusters.
 ** Rule: the new directory does not refer to the old members, because they may
 **       still be running. */

@@ -2,9 +2,9 @@
 **
 ** read_directory.c - reads the directory of a member that is not running.
 **
-** Rule: the log is verified in the usual way (wal/recovery/survey.h), and the
-**       snapshot is chosen as when a member starts (replica/snapshot/choose.c).
-**       Nothing is repaired. */
+** Rule: this file verifies the log (wal/recovery/survey.h) and chooses the
+**       snapshot (replica/snapshot/choose.c) as a starting member does, but
+**       repairs nothing. */
 
 #include <string.h>
 
@@ -38,8 +38,8 @@ static void fail (struct rescue *rescue, int status, const char *text) {
   rescue_fail (rescue, status, &why);
 }
 
-/* Returns whether the last request succeeded. If it failed, records the
-** error. */
+/* Returns whether the last disk request succeeded. If it failed, records the
+** error "FILE cannot be WHAT", where 'what' is a word such as "read". */
 static bool is_good (struct rescue *rescue, const char *what) {
   struct raft_detail why;
   int status = rescue->request.status;
@@ -107,8 +107,8 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
 
 /* Returns whether the log contains the snapshot's last entry, or begins right
 ** after it (as in replica/snapshot/choose.c). The result is also true if there
-** is no snapshot. Any other log is left over from an interrupted snapshot
-** installation, and a starting member would discard it. */
+** is no snapshot. If the result is false, the log is left over from an
+** interrupted snapshot installation, and a starting member would discard it. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;

@@ -3,9 +3,9 @@
 ** recover.c - coordinates a recovery, and creates the identity, the
 ** configuration and entry 1 of the new directory.
 **
-** Rule: the directory is created like any other (wal.h), with an extra file
-**       that marks it as unfinished. Once that file is removed, a member starts
-**       from the directory in the normal way. */
+** Rule: recovery creates the new directory like any member's directory (wal.h),
+**       but with an extra file that marks it as unfinished. Once that file is
+**       removed, a member starts from the directory in the normal way. */
 
 #include "recover/recover.h"
 

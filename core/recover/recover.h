@@ -11,19 +11,22 @@
 **         |   snapshot   |
 **   new   1' [2 … 40]  41 … 57  58     1' and 58 are { 1 }; 58 has term 5
 **
-** Rule: the old directory is not changed, and must not be in use. Appending to
-**       it would be unsafe: two members recovered in that way would have
-**       different entries with the same index and term, and no later check
-**       could notice (Log Matching, Paper 5.3).
-** Rule: entry 1 is replaced, and contains a random number, so the new cluster
-**       has a different id. Members of the old and the new cluster refuse each
-**       other's connections.
+** Rule: the old directory is not changed, and must not be in use. Simply
+**       appending a one-voter configuration to the old log would be unsafe: two
+**       members recovered in that way would have different entries with the
+**       same index and term, and no later check could notice (Log Matching,
+**       Paper 5.3).
+** Rule: the new directory gets a new entry 1 that contains a random number. A
+**       cluster's id is the hash of entry 1, so the new cluster has a different
+**       id. Members of the old and the new cluster refuse each other's
+**       connections.
 ** Rule: until the new directory is complete and durable, it is marked as
-**       unfinished and cannot be opened (wal/record.h). The marker file is
-**       created first and removed last. After an error it remains.
-** Rule: all other entries, the sessions and the machine's state are unchanged.
-**       Committed entries that this member lacks are lost; its uncommitted
-**       entries become committed.
+**       unfinished and cannot be opened (wal/record.h). Recovery creates the
+**       marker file first and removes it last, so the marker remains after an
+**       error.
+** Rule: the entries after entry 1, the client sessions and the machine's state
+**       are copied unchanged. Committed entries that this member lacks are
+**       lost; its uncommitted entries become committed.
 ** Source: Raft has no such operation (Diss. 4.3), and the engine does not know
 **         about it. */
 
@@ -47,9 +50,10 @@ struct replica_survivor {
   raft_index last_index;
   raft_time last_time;
   raft_index snapshot_index;    /* the newest usable snapshot; 0: none */
-  /* Explains the damage if no snapshot is usable and the log lacks its first
-  ** entries. The text is empty otherwise. A member with such damage can still
-  ** take part in its cluster, but a new cluster cannot be created from it. */
+  /* Says why the snapshots are damaged, if none is usable although the log has
+  ** been compacted. The text is empty otherwise. A member with such damage can
+  ** still take part in its cluster, but a new cluster cannot be created from
+  ** it. */
   struct raft_detail damage;
   raft_index configuration_index;
   struct wire_configuration configuration;
@@ -63,8 +67,8 @@ struct replica_survivor {
 /* A backup to read instead of a member's directory (read_backup.c). */
 struct replica_backup_source {
   const char *name;             /* name of the backup file in 'from' */
-  /* The member to restore, which must be listed in 'value'. Used only if 'into'
-  ** is set. */
+  /* The member to restore, which must be listed in 'value'. Used only if a new
+  ** directory is created (replica_recover_options.into). */
   raft_id id;
   const struct wire_configuration *value; /* members of the new cluster */
 };
@@ -78,11 +82,11 @@ struct replica_recover_options {
   struct port_clock *clock;
   struct raft_limits limits;
   void *owner;
-  /* Called once. On success 'survivor' describes the old directory. If 'into'
-  ** was set, it describes the new directory instead, which is durable by then.
-  ** 'survivor' is valid only during the call. Errors, explained in *detail:
-  ** RAFT_ENOT_INITIALISED, RAFT_ELOCKED, RAFT_ECORRUPT (file and offset),
-  ** RAFT_EUNSUPPORTED, RAFT_ENOT_FOUND (the member is not in its own
+  /* Called once, when the recovery ends. On success 'survivor' describes the
+  ** new directory, which is durable by then, or the directory 'from' if 'into'
+  ** is NULL. 'survivor' is valid only during the call. Errors, explained in
+  ** *detail: RAFT_ENOT_INITIALISED, RAFT_ELOCKED, RAFT_ECORRUPT (file and
+  ** offset), RAFT_EUNSUPPORTED, RAFT_ENOT_FOUND (the member is not in its own
   ** configuration); those of wal_init; RAFT_EDISK_FULL, RAFT_EIO,
   ** RAFT_ENOMEM. */
   void (*done) (void *owner, int status,
@@ -94,12 +98,14 @@ RAFT_HIDDEN_BEGIN
 
 struct rescue;
 
-/* Starts the recovery, which ends by calling 'done'. Errors: RAFT_ENOMEM (then
-** 'done' is not called). */
+/* Starts the recovery, which ends by calling options->done. Sets *rescue to a
+** handle that the caller must pass to replica_recover_free. Errors: RAFT_ENOMEM
+** (then 'done' is not called). */
 int replica_recover (struct rescue **rescue,
                      const struct replica_recover_options *options);
-/* Frees the recovery. Call this function after 'done' has returned, or when no
-** pending request will complete any more. NULL is ignored. */
+/* Frees the recovery. Call this function after options->done has returned, or
+** once it is certain that none of the recovery's pending disk requests will
+** complete. NULL is ignored. */
 void replica_recover_free (struct rescue *rescue);
 
 RAFT_HIDDEN_END

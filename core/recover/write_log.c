@@ -111,9 +111,11 @@ static int persist (struct rescue *rescue, struct wal_write *write,
 
 /* ---- entries ----------------------------------------------------------- */
 
-/* Collects the entries [next, end) of a batch as slices of its bytes. If the
-** log was truncated within the batch, an index occurs twice, and the later
-** record wins. Returns false if an entry is missing. */
+/* Fills 'entries' with the log entries from rescue->next up to 'end'
+** (exclusive). They come from the batch at offset 'at' of the segment that was
+** read last, and point into its bytes. If the log was truncated within the
+** batch, an index occurs twice, and the later record wins. Returns false if an
+** entry is missing. */
 static bool note_entries (const struct rescue *rescue, uint64_t at,
                           raft_index end, struct raft_slice *entries) {
   const uint8_t *data = rescue->bytes.data + at;
@@ -136,9 +138,9 @@ static bool note_entries (const struct rescue *rescue, uint64_t at,
   return noted == end;
 }
 
-/* Copies the entries of a batch into one block. The new log needs them until
-** they are durable, and the buffer of the old segment may be reused before
-** then. */
+/* Writes 'entries' to the new log, and sets *bytes to their total size. Copies
+** them first, because the new log needs them until they are durable, and the
+** buffer of the old segment may be reused before then. */
 static int copy_entries (struct rescue *rescue, struct wal_write *write,
                          struct raft_slice *entries, uint64_t *bytes) {
   struct raft_block *block;
