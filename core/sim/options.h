@@ -2,11 +2,12 @@
 **
 ** options.h - the options of a simulated run.
 **
-** Each option is a number with a name, a default and a unit, so that Lua can
-** set it by name and lower it while reducing a failed run to a minimal one.
-** Probabilities are in permille or in parts per million, because floating point
-** could differ between machines. A weight says how often a fault is chosen,
-** relative to the other faults. */
+** Each option is a number with a name, a default and a unit, so that Lua code
+** can set it by name, and can lower it while shrinking a failed run to the
+** simplest run that still fails. Probabilities are in permille or in parts per
+** million, because floating point could differ between computers. An option
+** with the unit "weight" says how often its fault is chosen, relative to the
+** other faults. */
 
 #ifndef RAFT_SIM_OPTIONS_H
 #define RAFT_SIM_OPTIONS_H
@@ -224,8 +225,8 @@ void sim_options_default (struct sim_options *options);
 /* Sets the option of that name. Returns RAFT_OK or RAFT_ENOT_FOUND. */
 int sim_options_set (struct sim_options *options, const char *name,
                      uint64_t value);
-/* The name of an option or counter by its position, from 0; NULL after the
-** last. */
+/* Return the name of option or counter number 'at', counted from 0 in
+** SIM_OPTIONS or SIM_COUNTERS. Return NULL if 'at' is past the end. */
 const char *sim_option_name (size_t at);
 const char *sim_counter_name (size_t at);
 uint64_t sim_counter_value (const struct sim_counters *counters, size_t at);

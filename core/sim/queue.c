@@ -9,8 +9,9 @@
 
 #include "base/panic.h"
 
-/* Larger buffers are freed when an event is kept for reuse. Otherwise one
-** large message could leave a large buffer in every event. */
+/* An event that is kept for reuse keeps its buffer only up to this size.
+** Otherwise large messages could in time leave a large buffer in every
+** event. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024)
 
 #define TICK_US 256
@@ -98,8 +99,9 @@ void sim_event_recycle (struct sim_queue *queue, struct sim_event *event) {
 
 /* ---- the heap ---------------------------------------------------------- */
 
-/* Compares (time, number) without branching, because the processor would often
-** mispredict the branch. */
+/* Returns whether 'a' is due before 'b'; at equal times the lower 'number' is
+** first. The expression avoids a branch, which the processor would often
+** mispredict. */
 static bool comes_before (const struct sim_event *a,
                           const struct sim_event *b) {
   return a->time < b->time + (a->number < b->number);
@@ -265,7 +267,8 @@ struct sim_event *sim_queue_pop (struct sim_queue *queue, raft_time end) {
     return NULL;
   }
   sim_queue_remove (queue, event);
-  /* No remaining event is earlier, so the wheel can turn to this time. */
+  /* No remaining event is earlier than this one, so the start of the timing
+  ** wheel can advance to this event's time. */
   queue->first_tick = event->time / TICK_US / 64 * 64;
   return event;
 }

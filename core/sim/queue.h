@@ -7,11 +7,13 @@
 **
 ** Most events are due soon. They are stored in a timing wheel: a circular array
 ** with one slot for each tick of 256 microseconds. Each slot is a short sorted
-** list. Two levels of bitmaps find the first occupied slot in constant time. An
-** event goes into a binary heap instead if its time is beyond the end of the
-** wheel, or if too many events precede it in its slot.
+** list. Two bitmaps (used_words and used_slots) let the queue find the first
+** occupied slot in constant time. An event goes into a binary heap instead if
+** its time is beyond the end of the wheel, or if too many events precede it in
+** its slot.
 **
-** Handled events are reused, so most events need no allocation. */
+** The structs of handled events are reused, so most events need no
+** allocation. */
 
 #ifndef RAFT_SIM_QUEUE_H
 #define RAFT_SIM_QUEUE_H
@@ -21,7 +23,8 @@
 enum sim_event_kind {
   SIM_EVENT_MEMBER_TIME = 1, /* a member's timer fires */
   SIM_EVENT_MESSAGE,         /* a message arrives at a member */
-  SIM_EVENT_DIAL, /* a greeting arrives at the member that was dialled */
+  /* the greeting of a connecting ("dialling") member arrives at its peer */
+  SIM_EVENT_DIAL,
   /* the greeting of the dialled member arrives at the dialler */
   SIM_EVENT_GREETED,
   SIM_EVENT_LINK_DOWN,       /* a member notices that its link has ended */
@@ -50,17 +53,17 @@ struct sim_event {
   uint64_t number;       /* order among events of the same time */
   uint32_t position; /* index in the heap, SIM_IN_WHEEL or SIM_NOT_QUEUED */
   uint8_t kind;          /* enum sim_event_kind */
-  /* The meaning depends on the event's 'kind'. This is the reason why a link
-  ** went down (enum net_down), a fault (enum sim_fault), a client's endpoint
-  ** number, or 1 for a message with flipped bits. */
+  /* The meaning depends on 'kind'. LINK_DOWN and DISCONNECTED: the cause (enum
+  ** net_down). NEMESIS: the fault (enum sim_fault). CONNECT: the client's
+  ** endpoint number (client/client.h). MESSAGE: 1 if bits were flipped. */
   uint8_t reason;
   bool is_owned;         /* embedded in another struct; never recycled */
   uint32_t target;       /* the member or client that handles it, from 1 */
   uint32_t source;       /* the sending member or client, from 1; 0: none */
-  /* If the target is a member, this is the process (sim_member.process) that
-  ** the event is meant for, or 0 for any. The event is dropped if that process
-  ** has ended. If the target is a client, this is the number of its connection
-  ** attempt. */
+  /* If the target is a member, this field says which of its successive
+  ** processes (sim_member.process) the event is meant for; 0 means any. The
+  ** event is dropped if that process has ended. If the target is a client, this
+  ** field is the number of the client's connection attempt. */
   uint64_t process;
   /* identifies what the event is about, depending on 'kind': for example a link
   ** (sim_link.epoch), a client connection or a disk request */
@@ -73,7 +76,8 @@ struct sim_event {
   uint8_t *bytes;
   size_t size;
   size_t capacity;
-  /* next event in a slot, in the free list or in a paused member's backlog */
+  /* next event in the same list: a slot of the wheel, the unused events, or the
+  ** events that wait for a paused member */
   struct sim_event *next;
 };
 
@@ -93,7 +97,7 @@ struct sim_queue {
 RAFT_HIDDEN_BEGIN
 
 void sim_queue_init (struct sim_queue *queue);
-/* Frees queued and unused events. */
+/* Frees the queued events, and those kept for reuse. */
 void sim_queue_free (struct sim_queue *queue);
 
 /* Returns an empty event. If malloc fails, an assertion ends the run. */

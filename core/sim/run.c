@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** run.c - the phases of a run. */
+** run.c - the phases of a run: faults, convergence, and a quiet phase in which
+** the leader must stay and answer. A "violation" is a failed check. */
 
 #include "sim/run.h"
 
@@ -24,8 +25,10 @@ struct sim_client *sim_run_client (struct simulation *sim) {
   bool has_session = sim_chance (sim, SIM_DECISION_SESSIONLESS, subject,
                                  sim->options.sessionless, 1)
                      == 0;
-  /* Random runs never tie a client to a member: with a bound of 1, sim_decide
-  ** returns 0. Only a replayed schedule can supply other values. */
+  /* In a random run a client has no preferred member ('home') and is not
+  ** restricted to one ('is_pinned'), because sim_decide returns 0 for a bound
+  ** of 1. The calls are here so that a replayed schedule can supply other
+  ** values. */
   raft_id home = sim_decide (sim, SIM_DECISION_HOME, subject, 1);
   bool is_pinned = sim_decide (sim, SIM_DECISION_PINNED, subject, 1) != 0;
   return sim_client_new_at (sim, has_session,
@@ -71,9 +74,10 @@ static void end_faults (struct simulation *sim, void *argument) {
   sim_partial_heal_begin (sim);
 }
 
-/* Restarts members that have stopped since the fault phase ended, and checks
-** for convergence. Wiped members are not restarted, because the other members
-** refuse them and calls that reach them would fail. */
+/* Restarts members that have stopped since the fault phase ended, and sets the
+** bool at 'argument' to whether the cluster has converged. Wiped members are
+** not restarted: the other members would refuse them, so client calls that
+** reach a wiped member would fail. */
 static void restart_and_check (struct simulation *sim, void *argument) {
   for (unsigned id = 1; id <= sim->member_count; id++) {
     struct sim_member *member = sim->members[id];
@@ -98,8 +102,9 @@ static void step_partial_heal (struct simulation *sim, void *argument) {
   sim_partial_heal_step (sim);
 }
 
-/* Runs for 'duration'. Members that are not healed (faults/partial_heal.h)
-** keep their faults. Returns false when the run has a violation. */
+/* Runs for 'duration'. If the run leaves a minority of members faulty for good
+** (faults/partial_heal.h), their faults continue meanwhile. Returns false when
+** the run has a violation. */
 static bool run_for (struct simulation *sim, raft_time duration) {
   raft_time end = sim->now + duration;
   while (sim->now < end) {
@@ -112,9 +117,9 @@ static bool run_for (struct simulation *sim, raft_time duration) {
   return true;
 }
 
-/* Runs until all healed members have equal logs and no request is pending.
-** Taking longer than settle_us is a violation. Returns false when the run has a
-** violation. */
+/* Runs until all members whose faults have ended have equal logs, and no
+** request is pending. Taking longer than settle_us is a violation. Returns
+** false when the run has a violation. */
 static bool converge (struct simulation *sim) {
   raft_time end = sim->now + sim->options.settle_us;
   bool is_quiet = false;
@@ -165,14 +170,15 @@ static void end_dead_connections (struct simulation *sim, void *argument) {
 }
 
 /* Without faults the leader must answer every call, and keep its leadership.
-** The one exception is a leader that transfers leadership so that its snapshot
-** does not make clients wait. */
+** The one exception: a leader may transfer leadership before it takes a
+** snapshot that would pause its machine and make clients wait. */
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };
-  /* A clock jump may have expired sessions. A command that is lost on a broken
-  ** connection cannot be retried safely in an expired session, so its call
-  ** would fail. To prevent that, close the broken connections first. */
+  /* Close the client connections that silently lose all messages, before the
+  ** test calls of this phase are sent. A command that is lost on such a
+  ** connection needs a retry. If a clock jump has expired the client's session,
+  ** a retry is unsafe, and the call would fail. */
   if (sim->counters.jumps > 0 && sim->provider == NULL) {
     sim_guarded (sim, end_dead_connections, NULL);
     if (!converge (sim)) {
@@ -214,9 +220,9 @@ struct transfer {
   raft_id to;
 };
 
-/* Asks the leader to transfer leadership to the next voter. A voter that waits
-** for a snapshot which it cannot request from this leader is skipped: it has no
-** state, so it must refuse the transfer. */
+/* Asks the leader to transfer leadership to the next voter. A voter is skipped
+** if it has no state and the leader's luaraft version is too old to send it a
+** snapshot on request. Such a voter must refuse the transfer. */
 static void request_transfer (struct simulation *sim, void *argument) {
   struct transfer *transfer = argument;
   struct sim_member *leader = simulation_leader (sim);
@@ -291,8 +297,8 @@ bool sim_run (struct simulation *sim) {
   if (!simulation_run (sim, sim->options.duration_us)) {
     return false;
   }
-  /* 'is_settling' is already set if a replayed schedule has run the remaining
-  ** phases through SIM_ACTION_SETTLE. */
+  /* If 'is_settling' is set, a replayed schedule contained SIM_ACTION_SETTLE,
+  ** so sim_run_settle has already run. */
   return sim->options.settle_us == 0 || sim->options.checks == 0
          || sim->is_settling
          || sim_run_settle (sim);

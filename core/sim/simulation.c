@@ -100,7 +100,7 @@ struct simulation *simulation_new (const struct sim_options *options,
   sim->record = options->record > 0 ? sim_schedule_new () : NULL;
   if (options->keep_traces > 0
       && options->keep_traces <= SIZE_MAX / sizeof *sim->traces) {
-    /* The ring is not cleared, because most runs use only a small part. */
+    /* The ring buffer is not zeroed, because most runs use little of it. */
     sim->traces = malloc ((size_t)options->keep_traces * sizeof *sim->traces);
     sim->trace_capacity
       = sim->traces != NULL ? (size_t)options->keep_traces : 0;
@@ -185,9 +185,9 @@ uint32_t simulation_events_at (const struct simulation *sim, raft_time time) {
   return sim->event_time == time ? sim->events_now : 0;
 }
 
-/* Counts and hashes an event, unless it generates a random fault or client
-** operation. A replay has no such events and must still produce the same trace
-** hash. */
+/* Counts an event and adds it to the trace hash. Events that generate random
+** faults or client operations are left out: a replay has none of them, but must
+** produce the same trace hash as the recorded run. */
 static void count_event (struct simulation *sim,
                          const struct sim_event *event) {
   if (event->kind != SIM_EVENT_NEMESIS && event->kind != SIM_EVENT_WORKLOAD) {
@@ -209,9 +209,9 @@ static inline void handle (struct simulation *sim, struct sim_event *event) {
   sim->current = event;
   count_event (sim, event);
   dispatch (sim, event);
-  /* A handler that keeps the event (the backlog of a paused member) sets
-  ** 'current' to NULL. After a failed assertion it is unknown whether the
-  ** handler kept the event, so the event stays in 'current' until
+  /* Recycle the event, unless the handler has kept it and set 'current' to
+  ** NULL, as a paused member does. After a failed assertion it is unknown
+  ** whether the handler kept the event, so the event stays in 'current' until
   ** simulation_free. */
   if (sim->current != NULL && !simulation_has_ended (sim)) {
     sim->current = NULL;
@@ -245,7 +245,7 @@ bool simulation_has_next (const struct simulation *sim, raft_time end) {
                         : event != NULL && event->time <= end;
 }
 
-/* Handles the events up to the time in *argument, within one call of
+/* Handles the events up to the time in *argument. Must run inside
 ** sim_guarded. */
 static void handle_until (struct simulation *sim, void *argument) {
   raft_time end = *(const raft_time *)argument;

@@ -4,13 +4,15 @@
 **
 ** A simulation runs members and clients in one thread. They are the same code
 ** as in production (core/replica, core/client); only the interfaces of
-** core/port are simulated: clock, network, disks and state machines.
+** core/port are simulated: clock, network, disks and state machines. The first
+** failed check, called a violation, ends the run.
 **
-** Invariant: the options and the calls from outside determine the run. Equal
-**            options and calls give an equal trace hash.
+** Invariant: the options, and the calls that a test makes to the simulator,
+**            determine the run. Equal options and calls give an equal trace
+**            hash, which is a hash of everything that happened.
 ** Rule:      every random outcome is drawn by the functions of
 **            schedule/decision.h, so that it can be recorded, replayed and
-**            left out when a failure is shrunk. */
+**            left out when a failed run is reduced to a minimal one. */
 
 #ifndef RAFT_SIM_SIMULATION_H
 #define RAFT_SIM_SIMULATION_H
@@ -55,7 +57,7 @@ struct simulation {
   struct sim_decisions decisions;
   struct sim_schedule *record;   /* records the run; NULL: not recorded */
   size_t replayed; /* number of actions of options.replay that were performed */
-  /* the actions of options.replay are held back while this is false */
+  /* a replay performs the actions of its schedule only while this is true */
   bool has_begun;
   uint32_t events_now;           /* number of events handled at event_time */
   raft_time event_time;
@@ -109,19 +111,22 @@ static inline bool simulation_has_ended (const struct simulation *sim) {
 
 /* Whether an event or a replayed action is due at 'end' or earlier. */
 bool simulation_has_next (const struct simulation *sim, raft_time end);
-/* Number of events that were handled at 'time' so far. Events that generate
-** random faults or client operations do not count. A replay has no such events,
-** because it reads faults and operations from the schedule. */
+/* Returns how many events have been handled so far in the microsecond 'time'. A
+** schedule stores this count with each action, so that a replay performs the
+** action between the same two events. Events that generate random faults or
+** client operations do not count, because a replay has no such events: it reads
+** faults and operations from the schedule. */
 uint32_t simulation_events_at (const struct simulation *sim, raft_time time);
 
-/* Ends the run with a violation of check 'name'. Later violations are ignored.
-** */
+/* Ends the run with a violation of check 'name'. Does nothing if the run
+** already has a violation. */
 void sim_violate (struct simulation *sim, const char *name,
                   const char *format, ...)
   __attribute__ ((cold, format (printf, 3, 4)));
 
 /* Runs 'call' so that a failed assertion in it becomes a violation named
-** "assert". Needed for calls into members from outside the event loop. */
+** "assert". The event loop does this itself; any other code that calls into a
+** member must use this function. */
 void sim_guarded (struct simulation *sim,
                   void (*call) (struct simulation *sim, void *argument),
                   void *argument);

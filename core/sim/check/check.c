@@ -110,8 +110,8 @@ static void check_recovered (struct simulation *sim,
                  (unsigned long long)status->term,
                  (unsigned long long)status->vote);
   }
-  /* The process ended while it installed a snapshot. Entries that the snapshot
-  ** replaces may be gone (Paper 7). */
+  /* If the previous process ended while it installed a snapshot, the entries
+  ** that the snapshot replaces may rightly be gone (Paper 7). */
   if (own->installing != 0 && status->base == own->installing) {
     return;
   }
@@ -139,8 +139,9 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
     return; /* 'is_open' stays false, so no check is run */
   }
   /* A member whose disk was emptied or rolled back must never take part again.
-  ** The entries that it stored before that loss still count towards commits,
-  ** but are not compared with its new log. */
+  ** So the checker keeps its copy of the member's old log, whose entries still
+  ** count when it checks that a commit had a majority. It does not look at the
+  ** new log. */
   if (member->is_wiped) {
     return;
   }
@@ -164,9 +165,10 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
   }
 }
 
-/* The event in which a member stops is not checked. In that event the member
-** may have completed a sync or enabled new features. Both are recorded here,
-** because checks of other members depend on them. */
+/* Called when a member's process ends. If the member has stopped by itself,
+** sim_check_member has skipped its last event, in which it may have completed a
+** sync or enabled protocol features. This function records the stable index and
+** the features, because checks of other members depend on them. */
 void sim_check_ended (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   if (own->is_open && member->state == SIM_MEMBER_STOPPED) {
@@ -335,10 +337,11 @@ static void check_order (struct simulation *sim, struct sim_member *member,
 static void check_bounds (struct simulation *sim, struct sim_member *member,
                           const struct raft_status *status) {
   const struct sim_counters *counters = &sim->counters;
-  /* Compute an upper bound on the log length. Besides its no-op, a new leader
-  ** may append entries that enable protocol features and store the initial code
-  ** of the state machine. An upgrade takes two entries, and any entry may be
-  ** followed by an entry that tells the members to take a snapshot. */
+  /* Compute 'most', an upper bound on the log length. Besides its no-op, a new
+  ** leader may append an AGREED entry, which enables protocol features, and a
+  ** VERSION entry with the machine's initial code. An admin request ('orders')
+  ** may be an upgrade, which takes two entries. Any entry may be followed by a
+  ** SNAPSHOT entry. */
   bool is_format_2 = sim->options.format >= 2;
   uint64_t most = 1 + counters->requests + counters->configurations
                   + counters->leaders * (sim->options.features != 0 ? 2 : 1);
@@ -393,8 +396,9 @@ static void check_leading (struct simulation *sim, struct sim_member *member,
   update_highest_id (sim->checks, &status->configuration->learners);
 }
 
-/* Compares the engine with its state at the previous check. A field that one of
-** these checks compares must also be listed in has_changed. */
+/* Runs the checks that compare the engine's status with the status at the
+** previous check. They run only if has_changed returns true, so has_changed
+** must test every field that they compare. */
 static void check_changes (struct simulation *sim, struct sim_member *member,
                            const struct raft_status *status) {
   struct check_member *own = &sim->checks->members[member->id];
@@ -436,7 +440,8 @@ static bool has_changed (const struct check_member *own,
           | (own->awaits != status->awaits_snapshot)) != 0;
 }
 
-/* Inlining would slow down the events that do not reach the engine. */
+/* Not inlined, so that sim_check_member stays fast for the many events that
+** leave the engine unchanged and skip this function. */
 __attribute__ ((noinline))
 static void check_engine (struct simulation *sim, struct sim_member *member,
                           const struct raft *raft) {

@@ -18,7 +18,7 @@
 **   order                applied <= commit <= last, match < next
 **   invariant            the invariants of core/raft
 **   match_is_true        a follower has the entries up to its match index
-**   probing              a leader finds the last common entry in few steps
+**   probing              a leader soon finds where a follower's log matches
 **   late_message         a response from an earlier term is ignored
 **   leader_append_only   a leader never overwrites its log
 **   log_matching         entries of equal index and term have equal bytes and
@@ -27,7 +27,7 @@
 **   committed_on_quorum  a committed entry is durable on a majority
 **   leader_completeness  a new leader has all entries committed before
 **   durable_ack          votes and acknowledgements are durable when sent
-**   acknowledged_matches an acknowledged entry equals that of the leader
+**   acknowledged_matches a follower acknowledges only entries of its leader
 **   durability           what was durable is still there after a restart
 **   applied_order        a process applies each command once, in order
 **   state_machine_safety commands have equal results on all members
@@ -41,7 +41,7 @@
 **   lease                while a leader has a lease, no later term has a
 **                        leader, and the leader has every committed entry
 **   transfer_ends        a leadership transfer ends within a time limit
-**   own_term             a leader commits only by entries of its own term
+**   own_term             a leader counts replicas only for entries of its term
 **   configuration        a new leader is a voter; a committed configuration is
 **                        the same on all members
 **   changes              one configuration change at a time, of one voter or by
@@ -49,22 +49,23 @@
 **                        committed in its term
 **   removed              a member stops as removed only if it was removed
 **   snapshot_committed   a snapshot covers only committed entries
-**   snapshot_needed      no snapshot replaces committed entries
+**   snapshot_needed      a member installs only snapshots past its commit index
 **   restored_state       a snapshot restores the state that was saved in it
 **   format_agreed        no entry uses stored format 2 before members agreed
 **   identity             a wiped directory is refused
 **   growth               only requests and elections make a log grow
 **   memory               a member stays within its memory limit
 **   leak                 a process that ended has freed its memory
-**   must_start           a member that has lost nothing opens its log
+**   must_start           a member that has lost no data can start
 **   must_halt            a member that has lost necessary data refuses to start
 **                        and names the damaged file
 **   liveness             after the faults the cluster converges and answers
 ** versions.h lists the checks of machine versions.
 **
-** If the option 'checks' is 2, the checks 'own_term' and 'changes' do not
-** examine what a leader commits or appends. Breaking these rules is then
-** detected only by the damage that results. */
+** With the option checks = 2, 'own_term' and 'changes' do not examine what a
+** leader commits or appends. A leader that breaks these two rules is then
+** caught only if another check fails as a result, for example on a lost
+** entry. */
 
 #ifndef RAFT_SIM_CHECK_CHECK_H
 #define RAFT_SIM_CHECK_CHECK_H
@@ -77,7 +78,7 @@
 #include "sim/simulation.h"
 #include "wire/message.h"
 
-#define SIM_CHECKS_HARM 2 /* skip the checks 'own_term' and 'changes' */
+#define SIM_CHECKS_HARM 2 /* option 'checks': skip 'own_term' and 'changes' */
 /* number of acks to verify on the disk after a restart or log truncation */
 #define SIM_INSPECTIONS 4
 /* at most this many sent votes and acks of a member wait to be checked */
@@ -154,7 +155,7 @@ struct check_member {
   raft_time transfer_us; /* the timeout when the current transfer began */
   raft_index commit;
   raft_index applied;
-  /* last index of the snapshot that is being installed; 0: none */
+  /* last index that the snapshot being installed covers; 0: none */
   raft_index installing;
   raft_index stable; /* last durable index, also while the member is down */
   raft_term durable_term;
@@ -169,7 +170,7 @@ struct check_member {
   bool has_left_leadership;
   /* the member received a message of an earlier term during this event */
   bool got_late_message;
-  /* term for which 'match', 'next' and 'steps' are valid */
+  /* the member's term as leader to which 'match', 'next' and 'steps' belong */
   raft_term match_term;
   raft_index match[SIM_MEMBERS_MAX + 1];
   raft_index next[SIM_MEMBERS_MAX + 1];
@@ -188,7 +189,7 @@ struct check_member {
   unsigned claim_count;
 };
 
-/* Records when a client first saw the write to 'key' at index 'version'. */
+/* When a client first saw the write to 'key' whose log index is 'version'. */
 struct check_known_version {
   raft_time time;
   uint64_t key;
@@ -261,8 +262,8 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
 
 void sim_check_trace (struct simulation *sim, struct sim_member *member,
                       const struct raft_trace *trace);
-/* Checks a message before it is sent. Returns the kind under which random
-** decisions about the message, such as its delay, are recorded. */
+/* Checks a message before it is sent. Returns the message's kind, which the
+** caller needs to draw random decisions about it, such as its delay. */
 enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       struct sim_member *member, raft_id to,
                                       const struct wire_envelope *envelope);
@@ -285,8 +286,8 @@ bool sim_check_has_applied (const struct simulation *sim, raft_index index);
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 
-/* Returns whether 'other' presents the id ('incarnation') of a new, empty data
-** directory, while member 'id' has stored the id of the previous directory. */
+/* Returns whether member 'id' must refuse 'other' as wiped: 'other' presents a
+** new 'incarnation', and 'id' has stored the one from before the wipe. */
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
 

@@ -2,15 +2,18 @@
 **
 ** client.c - comparing the answers to clients with the log.
 **
-** The version of a register (one key of the test machine) is the log index of
-** its last write. So the order of all writes is known, and linearizability
-** needs only comparisons: a write must get a later version than every operation
-** that completed before it began, and a read must see at least the versions of
-** those operations. No operation may see a version that does not exist yet.
+** The built-in test machine stores a register (one value) for each key. The
+** "version" of a register is the log index of its last write, and every answer
+** includes it. So linearizability can be checked by comparing versions. Let V
+** be the highest version of a key that any write or linearizable read had
+** returned when an operation on that key began. If the operation is a write, it
+** must get a version above V. If it is a linearizable read, it must see V or a
+** later version. No operation may see a version that does not exist yet.
 **
 ** A bounded read that begins at time t with a maximum age A must see at least
-** the versions that clients knew at time t - A. A small tolerance is added,
-** because the member measures the age with its own clock.
+** the version of its key that clients had received by time t - A. The check
+** adds a small tolerance to A, because the member measures the age with its own
+** clock.
 **
 ** These version checks need the built-in register machine. The check that no
 ** command is applied too often works with any state machine. */

@@ -3,8 +3,10 @@
 ** convergence.c - whether the cluster has converged after the fault phase.
 **
 ** The cluster has converged when there is one leader, all healed members have
-** its log and have applied it, and no request is pending. From then on the
-** leader and the term must stay the same, and every call must succeed. */
+** its log and have applied it, and no request is pending. A member is "healed"
+** if all its faults have ended; some runs leave a minority faulty
+** (faults/partial_heal.h). After convergence the leader and the term must stay
+** the same, and every call must succeed. */
 
 #include "sim/check/convergence.h"
 
@@ -22,7 +24,8 @@ static bool has_log (const struct sim_member *member,
     return false;
   }
   raft_get_status (replica_raft (member->replica), &status);
-  /* A member goes on reporting a full disk until one of its writes succeeds. */
+  /* A member that reports a full disk has not converged, even if space has been
+  ** freed: it goes on reporting that until one of its writes succeeds. */
   return !replica_is_full (member->replica) && status.term == leading->term
          && status.last == leading->last && status.applied == leading->last
          && status.stable == leading->last;
@@ -39,8 +42,9 @@ static bool is_reported_full (const struct raft_status *leading, raft_id id) {
   return false;
 }
 
-/* A flapping member (one whose links keep going up and down) that has a higher
-** term will depose the leader when it reconnects. */
+/* Returns whether the member will depose the leader when it reconnects: its
+** links keep going up and down ("flapping"), and its term is higher than the
+** leader's. 'leading' is the leader's status. */
 static bool will_end_term (struct simulation *sim,
                            const struct sim_member *member,
                            const struct raft_status *leading) {
@@ -75,10 +79,10 @@ bool sim_check_waits_for_old_leader (const struct sim_member *member,
   return status.awaits_snapshot;
 }
 
-/* Returns whether every fault-free member that must take part has the leader's
-** log. In some runs a member keeps broken links forever and may still lead
-** (faults/partial_heal.h). Then only a majority connected to the leader needs
-** the log. */
+/* Returns whether a majority of the voters, and every healed member that is
+** expected to run, have the leader's log. In some runs a member keeps a few
+** broken links forever and may still lead, so healed members may be unable to
+** reach the leader. In those runs the majority is enough. */
 static bool have_log (struct simulation *sim,
                       const struct sim_member *leader,
                       const struct raft_status *leading) {
@@ -130,8 +134,8 @@ static bool has_pending_change (const struct simulation *sim) {
 }
 
 /* Returns false while another running member still considers itself leader.
-** Any calls that reach that member cannot succeed until it steps down (Diss.
-** 6.2). */
+** Client calls that reach such a member cannot succeed until it steps down
+** (Diss. 6.2). */
 static bool is_sole_leader (const struct simulation *sim,
                             const struct sim_member *leader) {
   for (raft_id id = 1; id <= sim->member_count; id++) {

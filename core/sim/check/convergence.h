@@ -13,7 +13,8 @@ RAFT_HIDDEN_BEGIN
 ** luaraft version does not support snapshot requests. */
 bool sim_check_waits_for_old_leader (const struct sim_member *member,
                                      const struct sim_member *leader);
-/* Whether members agree on one leader and log, and no request is pending. */
+/* Returns whether the cluster has converged: the members agree on one leader
+** and one log, and no request is pending. */
 bool sim_check_converged (struct simulation *sim);
 /* Ends the run with a violation that says why the cluster has not converged. */
 void sim_check_give_up (struct simulation *sim);

@@ -2,9 +2,10 @@
 **
 ** disk.c - whether the log of a member is really durable.
 **
-** Copies the disk, drops all unsynced changes, and opens the log on the copy,
-** as after a power loss at this moment. Everything that the member has
-** promised as durable must be there, or in a complete snapshot. */
+** The check copies the member's disk, drops all unsynced changes from the copy,
+** and opens the log on it, as after a power loss at this moment. Everything
+** that the member reports as durable must be in that log, or in a complete
+** snapshot. */
 
 #include "sim/check/internal.h"
 #include "sim/disk/disk.h"
@@ -20,6 +21,7 @@ struct inspection {
   struct sim_member *member;
   const struct raft_status *status;
   bool is_opened;
+  /* last index and term that the newest complete snapshot covers; 0: none */
   raft_index covered;
   raft_term covered_term;
 };
@@ -64,9 +66,10 @@ static void compare (const struct inspection *inspection,
                  (number)status->durable_term,
                  (number)status->durable_vote);
   }
-  /* A snapshot received from the leader is already durable, but the member has
-  ** not handled the completion of that write yet. Entries that the snapshot
-  ** replaces may be gone (Paper 7). */
+  /* Skip the entries if a snapshot from the leader is already durable, but the
+  ** member has not yet handled the completion of that write. Its status then
+  ** still counts the entries that the snapshot replaces, although they may
+  ** rightly be gone (Paper 7). */
   if (own->installing != 0
       && (recovered->base_index == own->installing
           || (inspection->covered == own->installing

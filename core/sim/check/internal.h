@@ -14,8 +14,8 @@ RAFT_HIDDEN_BEGIN
 void *sim_check_grow (void *array, size_t *capacity, size_t needed,
                       size_t element_size);
 
-/* Fills *engine with the defaults, and with the run's heartbeat_us and
-** election_us if these options are set. */
+/* Tells a check which timeouts the engines use: fills *engine with the default
+** options, and with the run's heartbeat_us and election_us if they are set. */
 void sim_check_times (const struct simulation *sim,
                       struct raft_options *engine);
 
@@ -30,7 +30,8 @@ void sim_check_log (struct simulation *sim, struct sim_member *member,
 ** covers only committed entries. */
 void sim_check_base (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status);
-/* To be called when the state machine was restored from a snapshot. */
+/* To be called when the state machine was restored from a snapshot that covers
+** the log up to index 'base'. */
 void sim_check_restored (struct simulation *sim, struct sim_member *member,
                          raft_index base);
 void sim_check_members (struct simulation *sim, struct sim_member *member,
@@ -39,8 +40,10 @@ void sim_check_match (struct simulation *sim, struct sim_member *member,
                       const struct raft_status *status);
 void sim_check_commit (struct simulation *sim, struct sim_member *member,
                        const struct raft_status *status);
-/* For a leader, sim_check_election runs before the log checks and
-** sim_check_leader runs after them. */
+/* Two checks of a new leader. Call sim_check_election (one leader per term)
+** before sim_check_log. Call sim_check_leader (the leader is a voter and has
+** all committed entries) after sim_check_log has updated the checker's copy of
+** the log. */
 void sim_check_election (struct simulation *sim, struct sim_member *member,
                          const struct raft_status *status);
 void sim_check_leader (struct simulation *sim, struct sim_member *member,
@@ -60,6 +63,8 @@ void sim_check_hash (struct simulation *sim, struct sim_member *member);
 ** would survive a power loss at this moment. */
 void sim_check_disk (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status);
+/* Records that 'member' votes for 'candidate' in 'term', and checks that it has
+** voted for no other candidate in that term. */
 void sim_check_vote (struct simulation *sim, raft_id member, raft_term term,
                      raft_id candidate);
 

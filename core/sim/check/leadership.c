@@ -3,13 +3,13 @@
 ** leadership.c - checks leader leases and leadership transfers.
 **
 ** Lease (Diss. 6.4.1): a leader with a lease answers reads without asking the
-** others. So no later term may have a leader meanwhile, whatever the clocks
-** show, and the leader must have every committed entry.
+** others. So while the lease lasts, no later term may have a leader, however
+** the clocks drift, and the leader must have every committed entry.
 **
 ** Transfer (Diss. 3.10): during a leadership transfer the leader accepts no
-** proposals. It must give the transfer up once its vote timeout
-** (raft_timing_status.vote_us) has passed on its own clock. Time in which it
-** was paused does not count. */
+** proposals. It must give the transfer up once the time allowed for an election
+** (raft_timing_status.vote_us) has passed on its own clock. Time in which the
+** leader's process was paused does not count. */
 
 #include "sim/check/internal.h"
 #include "sim/member/clock_drift.h"
@@ -69,8 +69,9 @@ static void check_transfer (struct simulation *sim,
   }
 }
 
-/* Returns whether the status was computed at the current time. A process that
-** was paused may show an expired lease until it handles its next event. */
+/* Returns whether the status was computed at the current time. After a pause of
+** the process, the status may still say 'has_lease' for an expired lease, until
+** the engine handles its next event. */
 static bool is_current (const struct simulation *sim,
                         const struct sim_member *member,
                         const struct raft_status *status) {

@@ -78,8 +78,9 @@ static void check_format (struct simulation *sim,
   }
 }
 
-/* Log Matching by induction: entries of equal index and term have equal bytes,
-** and the entries before them have equal terms. */
+/* Checks that all entries with this index and term, in any log, have equal
+** bytes and follow an entry of the same term ('previous'). Log Matching follows
+** from that by induction. */
 static void check_matching (struct simulation *sim,
                             const struct sim_member *member,
                             raft_index index, struct check_entry entry,
@@ -136,9 +137,9 @@ static void take_committed (struct simulation *sim, struct check_member *own,
   own->dirty = 1;
 }
 
-/* Checks that the member's snapshot covers only committed entries. The term of
-** the last covered entry may be unknown if the member's snapshot files are
-** damaged. */
+/* Checks that the member's snapshot covers only committed entries. A member
+** whose snapshot files are damaged waits for a new snapshot, and may report 0
+** as the term of the last covered entry; the check accepts that. */
 void sim_check_base (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status) {
   struct sim_checks *checks = sim->checks;
@@ -235,9 +236,9 @@ static bool is_on_quorums (const struct simulation *sim,
                           self, status);
 }
 
-/* Checks that a newly committed entry is durable on a majority. The majority
-** may belong to the previous configuration, because the next configuration
-** change can begin in the same event as the commit. */
+/* Checks that a newly committed entry is durable on a majority. A majority of
+** the configuration from before this event is enough too, because the next
+** configuration change can begin in the same event as the commit. */
 static void check_first_commit (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status,
@@ -313,9 +314,10 @@ void sim_check_commit (struct simulation *sim, struct sim_member *member,
 /* ---- leaders ----------------------------------------------------------- */
 
 /* Leader Completeness: if an entry was committed in term T, all leaders of
-** terms after T must have it. A candidate of an earlier term whose votes arrive
-** late may become leader without that entry. By Log Matching, it is enough to
-** check the last entry that was committed in an earlier term. */
+** terms after T must have it. A candidate of a term before T whose votes arrive
+** late may rightly become leader without that entry. So only entries committed
+** before the new leader's term count, and by Log Matching it is enough to check
+** the last of them. */
 static void check_completeness (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status) {

@@ -23,9 +23,10 @@ static uint64_t chain_of (uint64_t chain, const struct machine_entry *entry,
   return raft_mix (chain);
 }
 
-/* Stores a command that is applied for the first time, and checks that a client
-** has sent it, that it was not refused, and that no earlier entry has applied
-** the same request. */
+/* Records in *applied an entry that no member has applied before. Checks that a
+** client has sent its command, that the client was not told that the command
+** had no effect, and that the command is not applied more often than
+** requested. */
 static void add_applied (struct simulation *sim,
                          const struct machine_entry *entry,
                          struct check_applied *applied) {
@@ -69,9 +70,9 @@ static void add_applied (struct simulation *sim,
   }
 }
 
-/* Reports the command whose result differs between members. The compared hash
-** chains all commands and results so far, and it matched before this entry, so
-** the members diverged here. */
+/* Reports the command whose result differs between members. The checker
+** compares a running hash of all commands and results. That hash matched up to
+** the previous command, so 'entry' is the first that differs. */
 static void report_difference (struct simulation *sim,
                                const struct sim_member *member,
                                const struct machine_entry *entry,
@@ -87,7 +88,8 @@ static void report_difference (struct simulation *sim,
 }
 
 /* Returns false when a command or its result differs from that of another
-** member. */
+** member. 'chain' is this member's hash of all commands and results up to and
+** including 'entry'. */
 static bool check_one (struct simulation *sim,
                        const struct machine_entry *entry, uint64_t chain) {
   struct sim_checks *checks = sim->checks;
@@ -140,9 +142,10 @@ void sim_check_applied (struct simulation *sim, struct sim_member *member,
 
 /* ---- snapshots --------------------------------------------------------- */
 
-/* After a restore the state machine continues from the last command that the
-** snapshot contains. Some member has applied that command before, so the
-** checker knows the hash of all results up to it. */
+/* After a member has restored a snapshot, resets the checker's record of the
+** member's last command and its running hash of results. Both continue from the
+** last command that the snapshot contains. Some member has applied that command
+** before, so the checker knows the hash up to it. */
 void sim_check_restored (struct simulation *sim, struct sim_member *member,
                          raft_index base) {
   struct sim_checks *checks = sim->checks;

@@ -29,8 +29,9 @@ static void check_match_is_true (struct simulation *sim,
                                  const struct raft_member_status *peer) {
   const struct check_member *own = &sim->checks->members[member->id];
   const struct check_member *other = &sim->checks->members[peer->id];
-  /* Skip stopped members, because the checker has not seen their last event.
-  ** The check durable_ack verified their acknowledgements at sending time. */
+  /* Skip a follower that is not running, because the checker may have missed
+  ** its last event. Its acknowledgements were already verified when it sent
+  ** them (check durable_ack). */
   if (other->term > status->term || peer->match > status->last
       || !sim_member_is_up (sim->members[peer->id])) {
     return;
@@ -55,7 +56,8 @@ static unsigned runs_of (const struct check_member *own) {
   return runs;
 }
 
-/* extra decreases of the next index that duplicated responses may cause */
+/* A leader may lower a follower's next index once for each term in its log, and
+** this many times more, because responses can be duplicated. */
 #define STEPS_FREE 8
 
 static void check_steps (struct simulation *sim, struct check_member *own,

@@ -9,9 +9,9 @@
 ** leader that is not in the new configuration stays leader until that
 ** configuration is committed.
 **
-** Once a member's commit index covers a configuration, the member must use that
-** configuration or a later one. This holds whether it learned the configuration
-** from entries, from a snapshot or from its own disk. */
+** Once a member's commit index reaches a configuration entry, the member must
+** use that configuration or a later one. This holds whether the member learned
+** the configuration from entries, from a snapshot or from its own disk. */
 
 #include "raft/membership.h"
 #include "sim/check/internal.h"

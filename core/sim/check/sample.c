@@ -42,8 +42,9 @@ void sim_questions_free (struct sample_questions *questions) {
 
 /* ---- recording a sample of a state ------------------------------------- */
 
-/* Queries the machine for the given view of its state. The caller must free
-** request->bytes. */
+/* Asks the machine for the given view of its state, and returns whether that
+** succeeded. The answer is in *request; the caller must free request->bytes. If
+** the machine names a position in its source, that is written to 'place'. */
 static bool look (struct machine *machine, enum machine_view view,
                   struct machine_request *request, char place[80]) {
   memset (request, 0, sizeof *request);
@@ -76,8 +77,8 @@ static bool ask (struct machine *machine, const struct raft_buffer *question,
   return is_answered;
 }
 
-/* Queries are sampled only for sandboxed machines. Without a sandbox, members
-** may legitimately give different answers. */
+/* The sample includes answers to queries only if the machine runs in the
+** sandbox. Without a sandbox, members may legitimately answer differently. */
 struct state_sample *sim_sample_new (struct machine *machine,
                                      const struct sample_questions *questions) {
   struct state_sample *sample = calloc (1, sizeof *sample);

@@ -3,10 +3,10 @@
 ** sample.h - samples of a state machine's state, for comparing members.
 **
 ** A sample holds the value returned by the machine's digest() or snapshot(). A
-** faulty snapshot() may omit data, so a "thorough" sample also holds the
-** machine's answers to some client queries. The fields of the machine's Lua
-** object may contain caches, so they are used only to explain a difference,
-** never to detect one. */
+** faulty snapshot() may omit data, so some samples also hold the machine's
+** answers to client queries, and the fields of the machine's Lua object. These
+** fields may contain caches that rightly differ between members, so the checker
+** uses them only to explain a difference, never to detect one. */
 
 #ifndef RAFT_SIM_CHECK_SAMPLE_H
 #define RAFT_SIM_CHECK_SAMPLE_H
@@ -30,8 +30,8 @@ struct state_sample {
   uint64_t hash;
   /* the encoded state; empty if only its hash is available */
   struct raft_buffer state;
-  /* source position that prefixes error messages, like "shop.lua:12: "; may be
-  ** empty */
+  /* where the machine's source defines apply() and snapshot(), as a prefix for
+  ** violation messages, like "shop.lua:12: "; may be empty */
   char apply_place[80];
   char snapshot_place[80];
   struct raft_buffer fields;
@@ -47,8 +47,9 @@ void sim_questions_add (struct sample_questions *questions,
                         const struct machine_entry *query);
 void sim_questions_free (struct sample_questions *questions);
 
-/* Records the machine's current state. Unless 'questions' is NULL, the sample
-** also holds a sandboxed machine's answers to these queries. */
+/* Records the machine's current state. If 'questions' is not NULL and the
+** machine runs in the sandbox, the sample also holds the machine's answers to
+** the queries in 'questions'. */
 struct state_sample *sim_sample_new (struct machine *machine,
                                      const struct sample_questions *questions);
 void sim_sample_free (struct state_sample *sample);

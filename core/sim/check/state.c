@@ -2,12 +2,13 @@
 **
 ** state.c - checks that members have equal states after equal commands.
 **
-** The first member to apply a command may take a sample of its state. All other
-** members then compare their state with that sample at the same index. The cost
-** of a sample is proportional to the size of the state. Early in a run every
-** command is sampled. Later, samples are taken at random indexes, and less
-** often as the state grows. Samples that also include the answers to queries
-** are taken at snapshots, after a restore and at the end of a run. */
+** When the first member applies a command, the checker may record that member's
+** state: a "sample". When another member reaches the same index, the checker
+** compares its state with the sample. The cost of a sample is proportional to
+** the size of the state. Early in a run a sample is taken after every command.
+** Later, samples are taken at random indexes, and less often as the state
+** grows. At snapshots, after a restore and at the end of a run, a sample also
+** includes the machine's answers to some client queries. */
 
 #include "sim/check/state.h"
 
@@ -24,20 +25,22 @@
 /* Once FIRST_BYTES is used up, samples are spaced so that they average this
 ** many bytes per command. */
 #define BYTES_PER_COMMAND 16
-#define SAMPLE_BYTES 256            /* overhead counted for each sample */
-#define HASH_BYTES 1024             /* size counted for a hash-only sample */
+#define SAMPLE_BYTES 256 /* added to a sample's size to give its cost */
+#define HASH_BYTES 1024             /* cost of a sample that has only a hash */
 /* once the stored samples reach this size, new samples keep only a hash */
 #define KEPT_BYTES (256 * RAFT_MIB)
 
 typedef unsigned long long number;
 
 struct state_member {
-  /* Equals sim_member.process while the machine has a complete state that can
-  ** be sampled. It is 0 during a restore or an upgrade. */
+  /* Tells whether the machine has a complete state that can be sampled. If so,
+  ** this field equals sim_member.process, the number of the running process.
+  ** During a restore or an upgrade it is 0. */
   uint64_t process;
   uint64_t version;     /* version of the code that runs */
   uint64_t prepared;    /* version of the prepared upgrade */
-  raft_index unchecked; /* the first command since the last sample; 0: none */
+  /* log index of the first command since the last sample; 0: none */
+  raft_index unchecked;
 };
 
 struct check_states {
@@ -87,8 +90,8 @@ static struct state_sample **slot_of (struct check_states *states,
   return slot;
 }
 
-/* Stores the sample in *slot, unless the slot already holds a sample with at
-** least as many query answers. */
+/* Stores 'sample' in *slot. If the slot already holds a sample with at least as
+** many query answers, frees 'sample' instead. */
 static void keep (struct check_states *states, struct state_sample **slot,
                   struct state_sample *sample) {
   if (*slot != NULL && (*slot)->answer_count >= sample->answer_count) {
@@ -111,8 +114,9 @@ static void keep (struct check_states *states, struct state_sample **slot,
   }
 }
 
-/* Describes in 'text' which entries may have caused the states to differ.
-** 'entry' is the entry applied last, or NULL. */
+/* Describes in 'text' which entries may have caused the states to differ: those
+** from index 'first' to 'last', or only 'last' if 'first' is 0. 'entry' is the
+** entry at 'last', or NULL if it is not at hand. */
 static void write_since (raft_index first, raft_index last,
                          const struct machine_entry *entry,
                          struct raft_detail *text) {
@@ -128,8 +132,10 @@ static void write_since (raft_index first, raft_index last,
   }
 }
 
-/* Samples the member's state and compares it with the stored sample. If 'entry'
-** is NULL, the answers to queries are compared too. */
+/* Samples the member's state and compares it with the stored sample of the same
+** index, if there is one. 'entry' is the command that the member has just
+** applied. It is NULL at a snapshot, after a restore ('is_restored') and at the
+** end of the run; in these cases the answers to queries are compared too. */
 static void compare (struct simulation *sim, struct sim_member *member,
                      const struct machine_entry *entry, bool is_restored) {
   struct check_states *states = states_of (sim);
@@ -178,7 +184,8 @@ static bool wants_sample (struct simulation *sim, raft_index index) {
 
 /* ---- requests ---------------------------------------------------------- */
 
-/* Applies one command at a time, to see the states between them. */
+/* Applies the commands of the request one at a time, so that the state can be
+** sampled after each of them. */
 static void apply_each (struct simulation *sim, struct sim_member *member,
                         struct machine_request *request) {
   struct state_member *own = &states_of (sim)->members[member->id];

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** versions.c - checks of machine versions. */
+** versions.c - checks of machine versions. An upgrade takes two log entries:
+** VERSION proposes new code for the machine, and SWITCH accepts or rejects
+** it. */
 
 #include "sim/check/versions.h"
 
@@ -15,18 +17,19 @@
 
 typedef unsigned long long number;
 
-/* A log entry that proposes a new version of the machine's code, as seen in
-** some member's log. */
+/* A VERSION entry that has appeared in some member's log. */
 struct proposal {
   raft_index index;
   raft_term term;
-  /* Index of the entry that activates this version, or 0 if there is none. The
-  ** activation counts only if the entry committed at this index has 'term'. */
+  /* Index of the entry that activates this version, or 0 if there is none: the
+  ** SWITCH entry that accepts it, or for version 1 the VERSION entry itself. A
+  ** later leader may overwrite that entry, so the version becomes active only
+  ** if the entry committed at 'from' has the term 'term'. */
   raft_index from;
   uint64_t number;
   uint64_t hash;
   enum sim_edition edition;
-  uint64_t tag; /* see SIM_UPGRADE_TAG */
+  uint64_t tag; /* identifies the upgrade request; see SIM_UPGRADE_TAG */
 };
 
 /* The versions that a member has asked its machine to run and to prepare. */
@@ -165,8 +168,8 @@ static struct proposal *add_proposal (struct simulation *sim,
   return &versions->proposals[versions->count++];
 }
 
-/* Returns the upgrade that the same leader proposed directly before 'entry', or
-** NULL. */
+/* Returns the VERSION entry of an upgrade if it directly precedes 'entry' and
+** has the same term. Otherwise returns NULL. */
 static struct proposal *proposal_before (struct simulation *sim,
                                          const struct wire_entry *entry) {
   struct check_versions *versions = versions_of (sim);
@@ -284,10 +287,10 @@ void sim_check_version_request (struct simulation *sim,
 
 /* ---- clients ----------------------------------------------------------- */
 
-/* Checks which version of the machine's code answered a client. For a write, it
-** must be the version that was active at the write's log index. For a read, it
-** must be a committed version, and at least the version that applied the latest
-** write that the read has to see. */
+/* Checks which version of the machine's code answered a client. A write must be
+** answered by the version that was active at the write's log index. A read must
+** be answered by a committed version. That version must not be older than the
+** one that applied the latest write that the read has to see. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation) {
   struct wire_cursor cursor = { operation->bytes, operation->size, 0 };

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** versions.h - checks of machine versions. The checks derive the active version
-** from the committed entries instead of trusting any member.
+** versions.h - checks of machine versions. The version "in force" at a log
+** index is the one that the committed entries up to that index have activated
+** last. The checks derive it from the log instead of trusting any member.
 **
 ** An upgrade takes two log entries: VERSION proposes new code for the machine,
 ** and SWITCH accepts or rejects that code.
@@ -16,7 +17,7 @@
 **                           at the snapshot's index
 **   answer_of_version       a client's answer comes from the version in force
 **   answer_of_upgrade       an upgrade is proposed at most once, and the answer
-**                           to its request says truly whether it was accepted
+**                           to its request agrees with the SWITCH entry
 **   refused_is_untouched    a refused upgrade does not change the machine's
 **                           state */
 
@@ -27,10 +28,11 @@
 #include "sim/simulation.h"
 
 /* The check answer_of_upgrade must know which upgrade request produced a
-** VERSION entry, but the entry has no field for a request id. So request 'id'
-** carries this tag as its value for session_bytes, an unrelated limit that the
-** entry does store. Requests are tagged only with the simulator option
-** 'forwards', under which followers forward upgrade requests to the leader. */
+** VERSION entry, but the entry has no field for a request id. So the simulator
+** puts SIM_UPGRADE_TAG(id) into request 'id' as the value of session_bytes, an
+** unrelated limit that the entry does store. Requests are tagged only with the
+** simulator option 'forwards', under which followers forward upgrade requests
+** to the leader. */
 #define SIM_UPGRADE_TAG(id) (((uint64_t)1 << 30) + (id))
 
 struct check_versions;
@@ -59,11 +61,12 @@ void sim_check_version_request (struct simulation *sim,
                                 const struct machine_request *request);
 /* Checks that the version in force answered a client's operation. The test
 ** machine (sim/member/editions.h) puts its version before each answer; this
-** function removes that prefix. */
+** function removes that prefix from operation->bytes. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation);
 /* Checks that the upgrade request 'id' was answered with RAFT_OK if and only if
-** a leader accepted the upgrade. The status RAFT_EUNKNOWN always passes. */
+** a leader accepted the upgrade. 'status' is the answer; RAFT_EUNKNOWN (outcome
+** unknown) is never a violation. */
 void sim_check_upgrade_answer (struct simulation *sim, uint32_t id, int status);
 
 RAFT_HIDDEN_END

@@ -2,10 +2,11 @@
 **
 ** vote.c - checks votes and other messages that promise durability.
 **
-** A vote, a vote request and an acknowledgement promise that something is
-** durable. These messages are decoded from the bytes that a member sends, and
-** compared with what the member reports as durable. For some of them the disk
-** is read back too (check/disk.c). */
+** A vote, a vote request and an acknowledgement promise that the sender's term,
+** vote or entries are durable. The checker decodes these messages ("claims")
+** from the bytes that a member sends, and compares them with what the member's
+** status reports as durable. For some claims it also reads the member's disk
+** (check/disk.c). */
 
 #include "sim/check/internal.h"
 #include "sim/member/version.h"
@@ -197,10 +198,10 @@ static void check_acknowledged (struct simulation *sim,
   const struct sim_checks *checks = sim->checks;
   const struct check_member *own = &checks->members[member->id];
   const struct check_member *leader = &checks->members[claim->to];
-  /* An acknowledgement is sent only after a sync. While it waits, a leader of a
-  ** later term may remove the acknowledged entry. This is correct: the
-  ** acknowledgement was given before the member knew of the later term, and
-  ** counts as if it had been sent then. */
+  /* A follower holds an acknowledgement back until a sync completes. Meanwhile
+  ** a leader of a later term may make it remove the acknowledged entry. That is
+  ** no violation: the follower created the acknowledgement before it knew of
+  ** the later term, so the message is like one that the network has delayed. */
   bool is_past = status->term > claim->term;
   if (status->durable_term < claim->term
       || (!is_past && status->stable < claim->match)) {
@@ -222,10 +223,10 @@ static void check_acknowledged (struct simulation *sim,
   }
 }
 
-/* Reading a disk back costs as much as a hundred events. It is done for every
-** vote, for the first acknowledgements after a restart or a truncation, which
-** are most likely to be wrong, and for a random sample of the later
-** acknowledgements. */
+/* Returns whether to verify the claim by reading the member's disk, which costs
+** as much as a hundred events. The disk is read for every vote, and for the
+** first acknowledgements after a restart or a truncation, which are most likely
+** to be wrong. Of the later acknowledgements, a random sample is verified. */
 static bool is_worth_inspecting (struct simulation *sim,
                                  struct check_member *own,
                                  const struct check_claim *claim) {

@@ -24,9 +24,10 @@ static raft_time clock_now (struct port_clock *clock) {
   return of_clock (clock)->sim->now;
 }
 
-/* core/client draws its first random number to select the member that it
-** contacts first. If the client is to start at the member 'home', this function
-** returns 0 for that draw, because 'home' is first in the address list. */
+/* Supplies random numbers to core/client. While a client is being created, it
+** draws one to select the address that it contacts first. If the test has
+** chosen that member ('home'), make_inner has put its address first in the
+** list, so this function returns 0 for that draw. */
 static uint64_t clock_random (struct port_clock *clock) {
   if (of_clock (clock)->client == NULL
       && of_clock (clock)->home != RAFT_ID_NONE) {
@@ -73,7 +74,7 @@ static void dial_connect (struct port_dial *dial, unsigned endpoint,
   at->attempt++;
   at->member = member_at (client->sim, address);
   if (client->is_pinned && at->member != client->home) {
-    at->member = RAFT_ID_NONE; /* the client was redirected to another member */
+    at->member = RAFT_ID_NONE; /* refuse: it may connect only to 'home' */
   }
   if (at->member == RAFT_ID_NONE) {
     push_disconnected (client, endpoint, at->attempt);
@@ -198,8 +199,8 @@ void sim_client_free (struct sim_client *client) {
   client->is_over = true;
   sim_queue_remove (queue, &client->time_event);
   sim_queue_remove (queue, &client->work_event);
-  /* After a failed assertion the client may be in any state. It is not called
-  ** again; freeing its arena is enough. */
+  /* After a failed assertion the client may be in any state, so client_free is
+  ** skipped. Clearing the arena below frees all the client's memory. */
   if (client->client != NULL && !client->sim->has_panicked) {
     sim_guarded (client->sim, free_inner, client->client);
     if (client->arena.bytes != 0) {

@@ -28,16 +28,16 @@ struct sim_operation {
   struct client_call call;
   uint64_t number;             /* sequence number within the run, from 1 */
   enum sim_operation_kind kind;
-  /* started by the simulator itself, so the result is not kept for
-  ** sim_client_take */
+  /* the simulator started the operation itself, not a Lua scenario, so
+  ** sim_client_take does not return it */
   bool is_random;
   bool is_refused;             /* it failed before anything was sent */
   uint64_t key;                /* checksum of the encoded key */
   uint64_t payload;            /* checksum of the encoded command */
   raft_time max_age_us;        /* limit of a bounded read; otherwise 0 */
-  /* log index of the key's latest write that any client had seen when the
-  ** operation began; a write must get a higher index, and a read must see this
-  ** write or a later one */
+  /* Log index of the key's latest write that any client had seen when the
+  ** operation began. If the operation is a write, it must get a higher index.
+  ** If it is a linearizable read, it must see that write or a later one. */
   raft_index known_version;
   raft_time invoked;
   int status;
@@ -69,11 +69,13 @@ struct sim_client {
   raft_id home;                /* the member that it contacts first; 0: any */
   bool is_over;
   bool is_worker;              /* belongs to the random workload */
-  /* When a message of this client was last duplicated. If an operation began by
-  ** then, its refusal does not prove that it had no effect. */
+  /* The time at which the network last duplicated a message to or from this
+  ** client. An operation that began at or before that time may take effect even
+  ** if it was refused, because a copy of its request may still be applied. */
   raft_time copied;
-  /* set while the client sends the final operations that check that the healed
-  ** cluster answers; these operations are not recorded for replay */
+  /* Set while sim_workload_probe starts the operations that test the cluster
+  ** after all faults have ended. These operations are not recorded for
+  ** replay. */
   bool is_probing;
   struct raft_arena arena;
   struct client *client;
@@ -123,7 +125,8 @@ void sim_client_give_back (struct sim_client *client,
 
 void sim_client_handle (struct sim_client *client, struct sim_event *event);
 
-/* Starts the random workload of a client, as the options say. */
+/* Makes the client issue random reads and writes, at the rates that the
+** simulation's options set. */
 void sim_workload_start (struct sim_client *client);
 void sim_workload_on_event (struct sim_client *client);
 /* Starts operations that must succeed once all faults have ended: a read, and

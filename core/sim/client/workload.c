@@ -10,9 +10,9 @@
 #include "sim/client/client.h"
 #include "wire/value.h"
 
-/* Deadline of the operations that test the cluster at the end of a run, if some
-** members remain unreachable. It is long because the client may have to try
-** several members. */
+/* Deadline of the operations that test the cluster at the end of a run. It is
+** used only in runs that leave some members faulty, and is long because the
+** client may have to try several members. */
 #define PROBE_US (10 * RAFT_SECOND)
 
 #define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */
@@ -33,7 +33,8 @@ static char *put_decimal (char *at, uint64_t number) {
 }
 
 /* The operations that test the cluster at the end of a run always use key 0.
-** They are not recorded, so a replay could not reproduce a random key. */
+** The schedule does not record these operations, so a replay could not
+** reproduce a key that was chosen at random. */
 static int encode_key (struct sim_client *client, struct raft_buffer *out) {
   char key[24 + KEY_PADDING_MAX];
   uint64_t padding = client->sim->options.key_padding_bytes;

@@ -278,6 +278,9 @@ static bool is_sync (enum fs_operation operation) {
   return operation == FS_SYNC || operation == FS_SYNC_DIRECTORY;
 }
 
+/* If 'fails' is true, the request has only the partial effect of a failed write
+** or sync, or none, and the caller replaces the returned status by the
+** error. */
 static int perform (struct sim_disk *disk, struct fs_request *request,
                     bool fails) {
   if (disk->lies && !fails && is_sync (request->operation)) {
@@ -484,8 +487,9 @@ uint32_t sim_disk_unsynced (const struct sim_disk *disk) {
   return count;
 }
 
-/* The contents must be compared, because a failed sync leaves them different
-** although no change is pending. */
+/* Clears the bool at 'argument' if the file's visible and durable contents may
+** differ. Counting unsynced changes is not enough: after a failed sync there
+** are none, but the contents differ. */
 static void check_same (struct sim_file *file, void *argument) {
   *(bool *)argument &= file->is_same
                        || (sim_file_unsynced (file) == 0

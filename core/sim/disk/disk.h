@@ -7,13 +7,14 @@
 ** would be after a power loss. The difference between the two is kept as an
 ** ordered list of unsynced changes. That list contains written sectors, new
 ** file sizes, and created, renamed and removed names. The disk has no clock and
-** draws no random numbers. Its owner decides when the oldest request completes
-** (sim_disk_step), which request fails, and what survives a crash.
+** draws no random numbers. The code that uses it (storage.c, or a test) decides
+** when the oldest request completes (sim_disk_step), which request fails, and
+** what survives a crash.
 **
 ** Invariant: only a successful sync makes changes durable. After a failed sync
-**            the lost sectors count as clean, so a later sync does not write
-**            them either (Rebello et al., "Can applications recover from fsync
-**            failures?", ATC'20).
+**            the sectors that it did not write are no longer marked as
+**            unsynced, so a later sync does not write them either (Rebello et
+**            al., "Can applications recover from fsync failures?", ATC'20).
 **
 ** The same requests and decisions always produce the same disk contents. If
 ** memory runs out, an assertion ends the run. */
@@ -33,8 +34,8 @@
 ** roll over to a new segment often. */
 #define SIM_SEGMENT_BYTES (128 * RAFT_KIB)
 
-/* Decides whether an unsynced change survives. Called once per change, in
-** order. */
+/* Decides which unsynced changes survive a crash or a failed write or sync. The
+** disk calls 'keep' once per change, in order; true keeps the change. */
 struct sim_keep_policy {
   bool (*keep) (struct sim_keep_policy *policy);
 };
@@ -94,15 +95,15 @@ void sim_disk_drain (struct sim_disk *disk);
 
 /* To be called when the process ends: drops its pending requests without
 ** calling 'done', and closes its files and its lock. Unsynced changes stay
-** visible. */
+** visible to the next process. */
 void sim_disk_kill (struct sim_disk *disk);
 /* A power loss: as sim_disk_kill, but unsynced changes are lost unless
 ** 'policy' keeps them. */
 void sim_disk_crash (struct sim_disk *disk, struct sim_keep_policy *policy);
 
-/* Lets a sim_keep_policy find out what it is being asked about during a crash.
-** Returns true for a change of a file name, and false for a change of file
-** contents. */
+/* For the 'keep' callback of a sim_keep_policy during a crash. Returns true if
+** the change that 'keep' must decide on is to a file name, and false if it is
+** to file contents. */
 bool sim_disk_asks_names (const struct sim_disk *disk);
 /* The number of unsynced changes. A crash calls the policy once for each. */
 uint32_t sim_disk_unsynced (const struct sim_disk *disk);
@@ -110,8 +111,10 @@ uint32_t sim_disk_unsynced (const struct sim_disk *disk);
 ** equal the durable ones. */
 bool sim_disk_is_synced (const struct sim_disk *disk);
 
-/* Selects the process that performs the following requests. The locks and files
-** of the earlier process stay open until sim_disk_release. */
+/* These two functions let a test simulate several processes on one disk. After
+** sim_disk_become, requests count as those of 'process', which is any nonzero
+** number. A process keeps its lock and its open files until sim_disk_release is
+** called for it. */
 void sim_disk_become (struct sim_disk *disk, uint64_t process);
 void sim_disk_release (struct sim_disk *disk, uint64_t process);
 
@@ -123,8 +126,8 @@ void sim_disk_release (struct sim_disk *disk, uint64_t process);
 void sim_disk_fail (struct sim_disk *disk, enum sim_disk_fault fault,
                     uint64_t after, int status);
 /* Sets the policy that decides how much of a failed write or sync reaches the
-** disk. NULL, the default, keeps nothing. The policy is borrowed until it is
-** replaced. */
+** disk. NULL, the default, keeps nothing. The disk does not copy the policy,
+** which must stay valid until it is replaced. */
 void sim_disk_set_keep_policy (struct sim_disk *disk,
                                struct sim_keep_policy *policy);
 
@@ -152,9 +155,9 @@ void sim_disk_put (struct sim_disk *disk, const char *name,
 
 /* ---- reading ----------------------------------------------------------- */
 
-/* Appends the sorted names of all files, each with a terminating zero.
-** 'durable' selects those that would survive a power loss. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+/* Appends to 'out' the sorted names of all files, each with a terminating zero:
+** the names that a process sees, or with 'durable' those that would survive a
+** power loss. Returns RAFT_OK or RAFT_ENOMEM. */
 int sim_disk_names (const struct sim_disk *disk, bool durable,
                     struct raft_buffer *out);
 /* Appends the contents of a file: what a process reads, or with 'durable' what
@@ -172,7 +175,8 @@ struct sim_disk *sim_disk_copy (const struct sim_disk *disk);
 struct sim_disk *sim_disk_copy_durable (const struct sim_disk *disk);
 
 /* Returns a hash of the visible files, the durable files and the unsynced
-** changes. Planned faults and the capacity do not count. */
+** changes. Failures scheduled with sim_disk_fail, and the capacity, do not
+** affect the hash. */
 uint64_t sim_disk_hash (const struct sim_disk *disk);
 
 void sim_disk_get_counts (const struct sim_disk *disk,

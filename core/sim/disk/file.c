@@ -156,8 +156,9 @@ static void apply_change (struct sim_file *file, size_t number) {
   sim_image_put (&file->stored, change->sector, change->contents);
 }
 
-/* If 'keeps_size' is false, the durable file keeps its old size, so data
-** written beyond that size is lost. */
+/* Ends a sync. 'keeps_size' says whether the file's new size becomes durable.
+** If not, the durable file stays at its old size, so data written beyond that
+** size is lost. */
 static void finish_sync (struct sim_file *file, bool keeps_size) {
   sim_image_resize (&file->stored,
                     keeps_size ? file->seen.size : file->stored.size);

@@ -43,8 +43,9 @@ struct sim_file *sim_file_copy (const struct sim_file *file);
 /* Returns a copy without the unsynced changes. */
 struct sim_file *sim_file_copy_durable (const struct sim_file *file);
 
-/* Begins a request. All writes of the request to the same sector count as a
-** single unsynced change. */
+/* Call this before the sim_file_write calls of one write request. If several of
+** these calls write to the same sector, they form a single unsynced change,
+** which a crash keeps or loses as a whole. */
 void sim_file_begin (struct sim_file *file);
 /* Writes only the sectors that 'policy' keeps, or all sectors if it is NULL. */
 void sim_file_write (struct sim_file *file, uint64_t offset,
@@ -62,7 +63,8 @@ void sim_file_sync_failed (struct sim_file *file,
 void sim_file_crash (struct sim_file *file, struct sim_keep_policy *policy);
 uint32_t sim_file_unsynced (const struct sim_file *file);
 
-/* Makes everything that is visible durable. */
+/* Makes the contents that a process reads durable. Unlike sim_file_sync, this
+** includes sectors that an earlier failed sync did not write. */
 void sim_file_settle (struct sim_file *file);
 
 uint64_t sim_file_hash (const struct sim_file *file, uint64_t hash);

@@ -40,7 +40,7 @@ void sim_image_share (struct sim_image *to, const struct sim_image *from);
 
 /* Returns sector 'number' for writing, after copying it if it is shared. */
 struct sim_sector *sim_image_edit (struct sim_image *image, uint64_t number);
-/* Replaces the sector with that number, and retains the new one. */
+/* Makes 'sector' the image's sector 'number', and adds a reference to it. */
 void sim_image_put (struct sim_image *image, uint64_t number,
                     struct sim_sector *sector);
 /* Sets the file size. Truncated bytes read as zeros if the file grows later. */

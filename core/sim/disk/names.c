@@ -121,8 +121,9 @@ static struct sim_name_operation *add_operation (struct sim_names *names) {
   return &names->operations[names->count - 1];
 }
 
-/* Applies an operation to a list of names. The old name is not removed if it
-** refers to another file by now. */
+/* Applies a creation, rename or removal to a list of names. The name
+** operation->from is removed only if it refers to operation->file in that
+** list. */
 static void apply (struct sim_entries *entries,
                    const struct sim_name_operation *operation) {
   if (operation->from[0] != '\0'
@@ -186,8 +187,9 @@ void sim_names_each (const struct sim_names *names,
                      void (*visit) (struct sim_file *file, void *argument),
                      void *argument) {
   const struct sim_entries *seen = &names->seen, *stored = &names->stored;
-  /* A file can be in several lists. After a crash or a failed sync, it can also
-  ** have two names in one list. */
+  /* Visit each file only once, although it can be among the visible names, the
+  ** durable names and the unsynced operations. After a crash or a failed sync,
+  ** it can also have two names in one list. */
   for (size_t i = 0; i < seen->count; i++) {
     if (!has_file (seen, i, seen->items[i].file)) {
       visit (seen->items[i].file, argument);

@@ -4,8 +4,8 @@
 **
 ** The directory has two sorted lists of names: those visible to a process, and
 ** those that would survive a power loss. It also lists the creations, renames
-** and removals that are not synced yet. Each entry and each operation holds a
-** reference to its file. */
+** and removals that are not synced yet. Each name and each of these unsynced
+** operations holds a reference to its file. */
 
 #ifndef RAFT_SIM_DISK_NAMES_H
 #define RAFT_SIM_DISK_NAMES_H
@@ -27,7 +27,8 @@ struct sim_entries {
   size_t capacity;
 };
 
-/* 'from' is empty for a creation, 'to' for a removal. */
+/* An unsynced rename from 'from' to 'to'. An empty 'from' means that the file
+** was created, and an empty 'to' that it was removed. */
 struct sim_name_operation {
   char from[SIM_NAME_BYTES];
   char to[SIM_NAME_BYTES];

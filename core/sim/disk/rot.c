@@ -2,23 +2,25 @@
 **
 ** rot.c - damaging a file of a member that is not running.
 **
-** The disk must have no unsynced changes. Otherwise a later crash could discard
-** the last batch, and recovery would mistake damage before that batch for an
-** interrupted write.
+** A file is damaged only if the disk has no unsynced changes. Otherwise a later
+** crash could discard the last batch of the log. The damaged batch might then
+** be the last one, and recovery would mistake the damage for an interrupted
+** write.
 **
-** A segment of the log is only damaged in ways that the log can distinguish
-** from the effects of a crash. Bits are flipped only before the last durable
-** batch, because that batch proves that all earlier data was written
-** completely. Truncation is always detectable, because the header of a segment
-** states its size. A file is removed only if a later segment exists. The first
-** segment is removed only if a later segment contains a batch (the last two
-** segments may be empty). A member can detect all such damage and must refuse
-** to start (faults/loss_limit.h), unless a snapshot has made the damaged
-** segment unnecessary.
+** This file damages a segment of the log only in ways that recovery can
+** distinguish from the effects of a crash. Bits are flipped only before the
+** last durable batch, because that batch proves that all earlier data was
+** written completely. Truncation is always detectable, because the header of a
+** segment states its size. A segment is removed only if a later segment exists.
+** The first segment is removed only if there are at least four, so that a later
+** segment contains a batch even if the last two are empty. A member can detect
+** all such damage and must refuse to start (faults/loss_limit.h), unless a
+** snapshot has made the damaged segment unnecessary.
 **
-** Other files may be damaged at any position. A member fetches a lost snapshot
-** from other members, provided that the damaged file's name is still there to
-** show that the snapshot existed. Unfinished files are recreated. */
+** Files other than segments may be damaged at any position. If a snapshot file
+** is damaged but not removed, the member must start and fetch a snapshot from
+** other members. Damage to a temporary file is harmless, because the member
+** creates such a file anew. */
 
 #include <string.h>
 
@@ -87,8 +89,9 @@ static size_t content_of (const uint8_t *batch) {
   return size;
 }
 
-/* Adjusts a bit position that falls into the padding after a batch so that it
-** hits the batch itself, because damage to padding has no effect. */
+/* Returns the position of the bit to flip in a segment. This is 'place', unless
+** 'place' is in the padding after a batch, where damage has no effect. In that
+** case the result is a position in the batch itself. */
 static uint64_t place_in (const struct raft_buffer *bytes, uint64_t place) {
   size_t batch = WAL_SECTOR;
   size_t content;
@@ -137,8 +140,9 @@ static bool damage_other (struct sim_disk *disk, const char *name,
          && flip (disk, name, action->more % (bytes->size * 8));
 }
 
-/* Whether a snapshot may contain the entries of a segment. Always false for the
-** last segment, because it also stores the term and vote. */
+/* Returns whether a snapshot may have made segment 'which' unnecessary, which
+** is assumed if any snapshot file exists. The last segment is always necessary,
+** because it also stores the term and vote. */
 static bool is_covered (const struct files *files, size_t which) {
   size_t at = files->segments;
   while (at < files->count
@@ -176,8 +180,9 @@ static bool damage (struct sim_member *member, const struct files *files,
   return is_done;
 }
 
-/* Returns false for the lock file and for unfinished files. Damage to them is
-** harmless, because a starting member does not use their contents. */
+/* Returns false for the lock file and for the temporary files in which a new
+** segment or snapshot is written. Damage to them is harmless, because a
+** starting member does not use their contents. */
 static bool is_needed (const char *name) {
   return strcmp (name, WAL_NAME_NEW) != 0
          && strcmp (name, WAL_NAME_LOCK) != 0

@@ -171,8 +171,9 @@ void sim_storage_set_back (struct sim_storage *storage, uint32_t number) {
                          storage->member->sim->options.disk_bytes);
 }
 
-/* Returns whether this write or sync fails, either as scheduled or at random.
-** A write and a sync have separate failure probabilities. */
+/* Returns whether the request fails, either because the countdown 'fails_in'
+** has reached it or at random. Only writes and syncs fail, each with their own
+** probability. */
 static bool fails_now (struct sim_storage *storage,
                        const struct fs_request *request,
                        struct sim_subject subject) {

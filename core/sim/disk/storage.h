@@ -8,9 +8,10 @@
 **
 ** To add a fault that affects single requests, add its rate to sim/options.h
 ** and its outcome to sim/schedule/decision.h, and draw it in storage.c (see
-** SIM_DECISION_FAIL). To add a fault that lasts for a while, add its weight to
-** sim/options.h and its start and end to sim/schedule/action.h, and choose it
-** in sim/faults/nemesis.c (see SIM_ACTION_SLOW). */
+** SIM_DECISION_FAIL). To add a fault that lasts for a while, add its weight
+** (relative frequency) to sim/options.h and its start and end to
+** sim/schedule/action.h, and choose it in sim/faults/nemesis.c (see
+** SIM_ACTION_SLOW). */
 
 #ifndef RAFT_SIM_DISK_STORAGE_H
 #define RAFT_SIM_DISK_STORAGE_H
@@ -32,8 +33,8 @@ enum sim_keep {
 /* What a disk durably contained at an earlier time. */
 struct sim_older {
   struct sim_disk *disk;
-  /* number of the last log batch that the member could have reported to others
-  ** when the copy was taken */
+  /* number of the last log batch that the member had synced, and so could have
+  ** reported in its messages, when the copy was taken */
   uint64_t batch;
 };
 
@@ -69,18 +70,19 @@ RAFT_HIDDEN_BEGIN
 int sim_storage_init (struct sim_storage *storage,
                       struct sim_member *member);
 void sim_storage_free (struct sim_storage *storage);
-/* Performs the oldest request. 'number' identifies the request
-** (sim_subject.code), and is hashed with the seed to decide whether it
-** fails. */
+/* Performs the oldest pending request, or makes it fail. 'number' identifies
+** the request (sim_subject.code); a hash of 'number' and the seed decides
+** whether the request fails at random. */
 void sim_storage_step (struct sim_storage *storage, uint64_t number);
 /* Performs all pending requests immediately. Used while a member's data
 ** directory is initialised. */
 void sim_storage_drain (struct sim_storage *storage);
 /* Returns whether old copies of disks are kept so that a fault can roll a disk
-** back. A replay keeps them regardless of its options, because the schedule may
-** contain a rollback. */
+** back. A replay always keeps such copies, even if the option 'set_back' is 0,
+** because the schedule may contain a rollback. */
 bool sim_storage_keeps_older (const struct simulation *sim);
-/* Replaces the disk by the older copy 'number'. The process must be down. */
+/* Replaces the disk by the copy storage->older[number]. The member's process
+** must be down. */
 void sim_storage_set_back (struct sim_storage *storage, uint32_t number);
 /* Simulate a power loss and a killed process, respectively. Both functions drop
 ** pending requests. */

@@ -5,9 +5,10 @@
 ** Invariant: fewer than half of the members are ever wiped or damaged, so that
 **            a majority keeps everything that was committed.
 **
-** A member that has lost nothing, or only a snapshot that others have too,
-** must start (violation must_start). A member that has lost data it needs must
-** refuse to start and name the damaged file (violation must_halt). */
+** A member that has lost nothing, or only a snapshot that it can fetch from
+** others, must start; otherwise the check must_start fails. A member that has
+** lost data it needs must refuse to start and name the damaged file; otherwise
+** the check must_halt fails. */
 
 #ifndef RAFT_SIM_FAULTS_LOSS_LIMIT_H
 #define RAFT_SIM_FAULTS_LOSS_LIMIT_H
@@ -23,8 +24,8 @@ RAFT_HIDDEN_BEGIN
 ** a majority must keep its data. */
 bool sim_loss_may_damage (const struct simulation *sim, raft_id member);
 /* Whether the member's directory may be replaced by an empty one. Every other
-** member must have stored the incarnation (unique id) of the old directory;
-** otherwise that member could not detect the replacement. */
+** member must have stored the incarnation (unique id) of the old directory; a
+** member without that id could not detect the replacement. */
 bool sim_loss_may_wipe (const struct simulation *sim, raft_id member);
 /* Counts a member that was wiped or damaged. */
 void sim_loss_count (struct simulation *sim);

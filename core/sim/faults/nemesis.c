@@ -34,6 +34,9 @@ static uint64_t draw (struct sim_nemesis *nemesis, uint64_t bound) {
   return sim_draw (nemesis->sim, SIM_DECISION_FAULT, 0, bound);
 }
 
+/* Queues the event that ends 'fault' in 'after' microseconds or, for
+** SIM_FAULT_NEXT, starts the next fault. 'tag' identifies the partition, slow
+** link or paused process that the event concerns. */
 static void schedule (struct sim_nemesis *nemesis, enum sim_fault fault,
                       raft_id member, uint64_t tag, raft_time after) {
   struct simulation *sim = nemesis->sim;
@@ -284,8 +287,8 @@ static void drift (struct sim_nemesis *nemesis, struct sim_member *member) {
   schedule (nemesis, SIM_FAULT_drift, member->id, 1, length (nemesis));
 }
 
-/* Power loss that keeps the unsynced contents of files, but no unsynced
-** creation, renaming or removal. */
+/* Simulates a power loss after which unsynced writes to files survive, but
+** unsynced creations, renames and removals of files are lost. */
 static void lose_names (struct sim_nemesis *nemesis,
                         struct sim_member *member) {
   struct sim_action action = { .kind = SIM_ACTION_CRASH,

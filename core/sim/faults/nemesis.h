@@ -12,8 +12,8 @@
 
 #include "sim/simulation.h"
 
-/* Each fault has an option of the same name that sets its relative
-** frequency. */
+/* The kinds of faults. Each has an option of the same name in sim/options.h,
+** which describes the fault and sets its relative frequency. */
 #define SIM_FAULTS(X)                                                       \
   X(crash) X(crash_all) X(kill) X(split) X(isolate) X(bridge) X(ring)       \
   X(one_way) X(deaf) X(client_cut) X(pause) X(reset) X(disk_failure)        \
@@ -59,14 +59,14 @@ void sim_nemesis_start (struct sim_nemesis *nemesis);
 void sim_nemesis_handle (struct sim_nemesis *nemesis,
                          struct sim_event *event);
 
-/* Ask the leader for a random membership change and for a leadership transfer,
-** respectively (operator.c). */
+/* sim_nemesis_change asks the leader for a random membership change, and
+** sim_nemesis_transfer asks it for a leadership transfer (operator.c). */
 void sim_nemesis_change (struct sim_nemesis *nemesis);
 void sim_nemesis_transfer (struct sim_nemesis *nemesis);
 
 /* Ends all faults: heals the links, resumes or restarts the members, and stops
-** disk faults and clock drift. Damaged files stay damaged, and wall clocks keep
-** their offsets. */
+** disk faults and clock drift. Damaged files stay damaged, and wall clocks that
+** have jumped stay wrong. */
 void sim_nemesis_end (struct sim_nemesis *nemesis);
 
 RAFT_HIDDEN_END

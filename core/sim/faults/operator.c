@@ -8,8 +8,8 @@
 #include "sim/member/member.h"
 #include "sim/schedule/action.h"
 
-/* A run never combines configuration changes with data loss, because the set of
-** voters determines which losses the cluster can survive. */
+/* A run never combines configuration changes with data loss, because the wiped
+** or damaged members could be a majority of the new voters. */
 static bool may_change (const struct sim_nemesis *nemesis) {
   return nemesis->losses == 0 && nemesis->sim->counters.wipes == 0;
 }

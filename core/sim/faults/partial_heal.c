@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** partial_heal.c - selecting members that keep a fault, and applying it. */
+** partial_heal.c - selects a minority of members that stay faulty ("unhealed")
+** after the fault phase, and applies their fault. */
 
 #include "sim/faults/partial_heal.h"
 
@@ -11,8 +12,9 @@
 ** instead, so the two files get independent sequences. */
 #define SCOPE_PARTIAL_HEAL 1
 #define FLAP_ONE_IN 8
-/* mean time until a flapping member is next disconnected or reconnected: run.c
-** steps every 50 ms, and one step in 8 toggles the links */
+/* A flapping member is disconnected and reconnected repeatedly. This is the
+** mean time between two such changes: run.c calls sim_partial_heal_step every
+** 50 ms, and one call in 8 toggles the member's links. */
 #define FLAP_MEAN_US (400 * RAFT_MILLISECOND)
 
 static uint64_t draw (struct simulation *sim, uint64_t bound) {
@@ -42,7 +44,8 @@ bool sim_unhealed_may_lead (const struct simulation *sim) {
          || sim->partial_heal.heal == SIM_HEAL_RINGED;
 }
 
-/* A damaged member may refuse to start, so it does not count as healed. */
+/* Returns whether the member can be part of the healed majority. A wiped or
+** damaged member cannot, because it may be unable to take part again. */
 static bool is_sound (const struct sim_member *member) {
   return !member->is_wiped && !member->is_damaged;
 }
@@ -64,8 +67,9 @@ static bool has_requested_change (const struct sim_member *member) {
   return status.ordered;
 }
 
-/* Returns the set of voters. Returns 0 if the members' logs disagree about the
-** voters, or if a configuration change is requested or in progress. */
+/* Returns the voters as a set in which bit i is member i. Returns 0 if the
+** members' logs disagree about the voters, or if a configuration change is
+** requested or in progress. */
 static uint32_t settled_voters (const struct simulation *sim) {
   uint32_t voters = 0;
   for (raft_id id = 1; id <= sim->member_count; id++) {
@@ -84,9 +88,9 @@ static uint32_t settled_voters (const struct simulation *sim) {
   return voters;
 }
 
-/* Returns the voters that stay faulty, as a bit set. The remaining voters are
-** chosen at random among the undamaged ones and form a bare majority of all
-** voters. */
+/* Returns the voters that stay faulty, as a bit set. The function picks a
+** smallest majority at random among the undamaged voters, to be healed; all
+** other voters stay faulty. */
 static uint32_t draw_members (struct simulation *sim) {
   uint32_t unhealed = sim->partial_heal.voters;
   unsigned missing = 0;
@@ -195,9 +199,9 @@ static void apply_fault (struct simulation *sim, raft_id id) {
   }
 }
 
-/* Returns whether a member runs on an older copy of its disk. Only the
-** greetings of the other members can reveal that, so no link may be cut before
-** it has stopped (set_back.c). */
+/* Returns whether a member runs on an older copy of its disk. Such a member
+** must stop, but it learns of the rollback only from the greetings of the other
+** members (set_back.c). So the caller must cut no link while it runs. */
 static bool has_unnoticed_rollback (const struct simulation *sim) {
   for (unsigned id = 1; id <= sim->member_count; id++) {
     if (sim->members[id]->is_set_back && sim->members[id]->replica != NULL) {
@@ -218,7 +222,8 @@ void sim_partial_heal_begin (struct simulation *sim) {
   /* A flapping member is disconnected and reconnected repeatedly. If that
   ** member is the leader, and its disconnections are on average shorter than
   ** the check-quorum timeout, it may remain leader while serving clients only
-  ** slowly. In that case, cut the members off permanently instead. */
+  ** slowly. So if the timeout is that long, cut the unhealed members off
+  ** permanently instead. */
   if (state->heal == SIM_HEAL_FLAPPING
       && sim->options.check_quorum_us > FLAP_MEAN_US) {
     state->heal = SIM_HEAL_SILENT;

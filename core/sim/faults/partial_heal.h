@@ -51,13 +51,14 @@ RAFT_HIDDEN_BEGIN
 /* Selects the members that are not healed, and applies their fault. All other
 ** faults must have ended. */
 void sim_partial_heal_begin (struct simulation *sim);
-/* To be called regularly: randomly disconnects and reconnects flapping
-** members. */
+/* To be called regularly. With SIM_HEAL_FLAPPING, randomly disconnects and
+** reconnects the unhealed members; otherwise does nothing. */
 void sim_partial_heal_step (struct simulation *sim);
 
 bool sim_is_unhealed (const struct simulation *sim, raft_id member);
-/* Returns whether a member that stays faulty has enough working links to be
-** leader. Some healthy members may then be unable to reach the leader. */
+/* Returns whether this run's fault leaves an unhealed member some working
+** links, so that it may be leader. If it is, some healed members may be unable
+** to reach the leader. */
 bool sim_unhealed_may_lead (const struct simulation *sim);
 
 const char *sim_heal_name (enum sim_heal heal);

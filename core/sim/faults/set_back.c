@@ -2,11 +2,13 @@
 **
 ** set_back.c - members that restart with an older copy of their disk.
 **
-** The check does not rely on the replicas' own bookkeeping. From each handled
-** message it records the sender's log position, which is the number of the last
-** batch that the sender has synced. A receiver must remember a position across
-** a restart if the position arrived at least NOTED_AFTER earlier, unless the
-** receiver's disk was slow or full. */
+** Such a member must notice the rollback and stop, if a running, connected
+** member knows of a log batch that the copy lacks. To check that without
+** trusting the replicas, this file tracks what each member knows. From each
+** handled message it records the number of the last batch that the sender has
+** synced. It expects the receiver to remember that number across a restart if
+** the message arrived at least NOTED_AFTER before the receiver's process ended,
+** unless the receiver's disk was slow or full. */
 
 #include "sim/faults/set_back.h"
 
@@ -17,9 +19,10 @@
 #include "sim/schedule/action.h"
 
 #define NOTED_AFTER (2 * RAFT_SECOND)
-/* With adaptive timeouts, a rollback is injected only if slow links add at most
-** this much to a round trip. The restarted member might not wait longer for the
-** greetings that reveal the rollback. */
+/* A restarted member waits only a limited time for the greetings that reveal a
+** rollback. So a rollback is injected only if slow links add at most this much
+** to a round trip. If the election timeout is fixed instead of adaptive, they
+** must add nothing. */
 #define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
 /* ---- tracking what peers know of each member's writes ------------------- */

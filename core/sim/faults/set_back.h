@@ -20,9 +20,10 @@ void sim_set_back_on_message (struct simulation *sim,
                               const struct sim_event *event);
 /* To be called when the member's process has ended. */
 void sim_set_back_on_end (struct sim_member *member);
-/* Restarts a member with the older copy 'number' of its disk, if the other
-** members know enough of its log that the rollback is certain to be detected.
-** Otherwise does nothing and returns false. */
+/* Restarts a member with the older copy 'number' of its disk, and returns true.
+** Does so only if the rollback is certain to be detected, which requires that
+** another member knows of a log batch that the copy lacks. Otherwise does
+** nothing and returns false. */
 bool sim_set_back (struct simulation *sim, struct sim_member *member,
                    uint64_t number);
 

@@ -18,12 +18,14 @@ bool sim_has_editions (const struct simulation *sim) {
          && sim->options.format >= 2;
 }
 
-/* Once machine version 1 is committed, members take the code from the log. To
-** verify that, the local machine file is changed at each start. In two cases a
-** member needs the original file and may stop without it. In the first, the
-** file is missing and the member's snapshot predates version 1. In the second,
-** the file was renamed, and the member receives version 1 after its removal
-** from the cluster. */
+/* Returns the code that the member finds in its local machine file at this
+** start. Once machine version 1 is committed, members must take the code from
+** the log. To verify that, the file then varies from start to start: it is the
+** original, other code, or missing. In two cases a member needs the original
+** file, and 'lacks_file' allows it to stop. In the first, the file is missing
+** and the member's snapshot predates version 1. In the second, the file was
+** renamed, and the member receives version 1 after its removal from the
+** cluster. */
 enum sim_edition sim_upgrade_file (struct sim_member *member) {
   struct simulation *sim = member->sim;
   uint64_t turn = (member->process + member->id) % 3;
@@ -39,9 +41,10 @@ enum sim_edition sim_upgrade_file (struct sim_member *member) {
   return turn == 1 ? SIM_EDITION_THIRD : SIM_EDITION_FIRST;
 }
 
-/* SIM_EDITION_UNSTEADY converts the state differently on each member. It is
-** chosen only with several voters, because a single voter has no other result
-** to compare with. */
+/* Requests an upgrade to a random edition. SIM_EDITION_UNSTEADY converts the
+** state differently on each member, which the members must detect by comparing
+** their results. A single voter cannot do that, so this edition is chosen only
+** if there are several voters. */
 void sim_upgrade_draw (struct simulation *sim) {
   struct sim_member *leader = simulation_leader (sim);
   struct sim_action action = { .kind = SIM_ACTION_UPGRADE };

@@ -25,8 +25,9 @@ bool sim_has_editions (const struct simulation *sim);
 ** local file at this start. */
 enum sim_edition sim_upgrade_file (struct sim_member *member);
 
-/* Requests a random upgrade from the leader, or with the option 'forwards' from
-** a random member. Does nothing while there is no leader. */
+/* Sends a request for a random upgrade to the leader. If the option 'forwards'
+** is set, sends it to a random member, which forwards it to the leader. Does
+** nothing while there is no leader. */
 void sim_upgrade_draw (struct simulation *sim);
 /* Makes the member's state conversions run out of memory. If 'is_on' is false,
 ** ends that fault and restarts the member if it is down. */
@@ -37,7 +38,8 @@ void sim_shortage_set (struct sim_member *member, bool is_on);
 bool sim_upgrade_goes_on (const struct sim_member *member,
                           const struct machine_request *request);
 /* Returns whether the request converts the state for an upgrade and is to fail
-** for lack of memory. A conversion that closes the old state first loses that
+** for lack of memory. If so, and the request has 'closes_first' set, this
+** function also closes the machine, because such a conversion loses the old
 ** state when it fails. */
 bool sim_upgrade_lacks_memory (struct sim_member *member,
                                const struct machine_request *request);

@@ -57,7 +57,8 @@ static int put_members (struct simulation *sim, struct raft_buffer *out,
   return status;
 }
 
-/* 'expected' is the index of the configuration to replace; 0: any. */
+/* Asks for a new configuration. Unless 'expected' is 0, the member must refuse
+** if its latest configuration is not the one at log index 'expected'. */
 static void request_members (struct sim_member *member, uint32_t voters,
                              uint32_t learners, raft_index expected) {
   struct raft_buffer params = begin ();
@@ -75,8 +76,9 @@ static void request_members (struct sim_member *member, uint32_t voters,
   request_admin (member, "set_members", &params);
 }
 
-/* Requests the change with a wrong expected configuration index, either too old
-** or too new. The member must refuse the request immediately. */
+/* Tests that a leader immediately refuses a membership change that names the
+** wrong configuration to replace. The log index in the request is either lower
+** or higher than that of the leader's latest configuration. */
 static void request_with_wrong_index (struct sim_member *member,
                                       uint32_t voters, uint32_t learners) {
   struct simulation *sim = member->sim;
@@ -126,7 +128,8 @@ void sim_admin_snapshot (struct sim_member *member) {
   request_admin (member, "snapshot", &params);
 }
 
-/* Adds the fields 'forward' and 'limits'. The limit session_bytes encodes the
+/* Adds two fields to an upgrade request. 'forward' lets a follower pass the
+** request on to the leader. In 'limits', the value of session_bytes encodes the
 ** request id, so that the check answer_of_upgrade can tell which request a
 ** VERSION entry came from. */
 static int put_forward (struct raft_buffer *params, uint32_t id) {

@@ -3,9 +3,9 @@
 ** admin_request.h - simulates the requests that an operator sends to a running
 ** member through admin.sock.
 **
-** The answers are counted as successes or failures. Only the answer to the
-** latest upgrade request is stored. A member that is down, recovering or paused
-** does not receive the request. */
+** The simulator counts the member's answers as successes or failures. It stores
+** only the answer to the latest upgrade request, in struct sim_machine. A
+** member that is down, recovering or paused does not receive the request. */
 
 #ifndef RAFT_SIM_MEMBER_ADMIN_REQUEST_H
 #define RAFT_SIM_MEMBER_ADMIN_REQUEST_H
@@ -23,8 +23,9 @@ void sim_admin_set_members (struct sim_member *member, uint32_t voters,
 void sim_admin_transfer (struct sim_member *member, raft_id to);
 /* Asks for a snapshot of the state machine. */
 void sim_admin_snapshot (struct sim_member *member);
-/* Asks for a machine upgrade. action->bytes holds either the encoded code or
-** the name of a variant of the test machine (editions.h). */
+/* Asks for a machine upgrade. If the run uses the built-in test machine,
+** action->bytes holds the name of an edition (editions.h). Otherwise it holds
+** the new code, encoded as in the request. */
 void sim_admin_upgrade (struct sim_member *member,
                         const struct sim_action *action);
 void sim_admin_on_answer (struct sim_member *member,

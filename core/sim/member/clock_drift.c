@@ -7,9 +7,9 @@
 
 #include "base/panic.h"
 
-/* Waits longer than this are converted without drift, because the
-** multiplication would overflow. Their events may therefore fire early or
-** late. */
+/* sim_drift_until ignores the drift for waits longer than this, because its
+** multiplication would overflow. A timer that far ahead may therefore fire
+** early or late. */
 #define FAR ((raft_time)1 << 42)
 
 void sim_drift_init (struct sim_drift *drift, raft_time now) {

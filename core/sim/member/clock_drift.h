@@ -24,8 +24,8 @@ struct sim_drift {
 RAFT_HIDDEN_BEGIN
 
 void sim_drift_init (struct sim_drift *drift, raft_time now);
-/* Makes the clock 'parts' per million slower or faster from now on; 0:
-** correct. */
+/* Makes the clock run 'parts' per million slower or faster than simulated time
+** from now on. A 'parts' of 0 ends the drift. */
 void sim_drift_set (struct sim_drift *drift, raft_time now, bool is_slower,
                     uint64_t parts);
 /* What the clock shows at simulated time 'now'. */

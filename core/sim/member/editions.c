@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** editions.c - the register machine with versions. It also asserts that the
-** member sends requests in the order that port/machine.h promises. */
+** editions.c - the key-value test machine ("register machine"), extended so
+** that it can be upgraded. It also asserts that the member sends requests in
+** the order that port/machine.h promises. */
 
 #include "sim/member/editions.h"
 
@@ -33,7 +34,9 @@ struct editions {
   struct instance running;
   struct instance prepared;
   bool is_frozen;
-  uint64_t preflight_polls; /* requests until the preflight ends; 0: none */
+  /* MACHINE_PREFLIGHT requests until the trial run of an upgrade ends; 0: no
+  ** trial is running */
+  uint64_t preflight_polls;
   int preflight_status;
   uint8_t image[LINEAGE_BYTES];
   size_t image_at;
@@ -258,7 +261,7 @@ static void perform (struct machine *machine, struct machine_request *request) {
       raft_assert (self->prepared.version != 0);
       self->running = self->prepared;
       self->prepared.version = 0;
-      /* the hash that the register machine reports on OPEN */
+      /* SWITCH must report the source's hash as OPEN does: here always 1 */
       request->hash = 1;
       break;
     case MACHINE_PREFLIGHT: perform_preflight (self, request); break;

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** editions.h - the register machine with versions, for runs with upgrades.
+** editions.h - the key-value test machine ("register machine", machine.h),
+** extended so that it can be upgraded.
 **
 ** The "code" of this machine is just the name of an edition, which selects a
 ** behaviour from enum sim_edition. The state consists of the registers and a
-** "lineage", a number that every state conversion changes. Every answer has
-** this form:
+** "lineage", a number that changes each time an upgrade converts the state.
+** Every answer has this form:
 **
 **   [version, edition, lineage, answer of the registers]
 **
@@ -20,8 +21,8 @@
 
 enum sim_edition {
   SIM_EDITION_FIRST,    /* the code in the members' machine file */
-  /* the code that a new cluster, with no commands in its log yet, stores as
-  ** machine version 1 */
+  /* the code that a cluster stores as machine version 1, instead of FIRST, if
+  ** its log has no command yet (see MACHINE_OPEN) */
   SIM_EDITION_SECOND,
   SIM_EDITION_THIRD,
   /* an upgrade to this code must close the old state before converting it */
@@ -44,6 +45,8 @@ const char *sim_edition_name (enum sim_edition edition);
 ** which selects a behaviour from enum sim_edition.
 ** Errors: RAFT_ENOMEM. */
 int sim_edition_encode (struct raft_buffer *out, struct wire_view name);
+/* Returns the edition that 'code' names, or SIM_EDITION_NONE if it names none.
+** SIM_EDITION_RENAMED is returned as SIM_EDITION_FIRST. */
 enum sim_edition sim_edition_of (struct wire_view code);
 
 RAFT_HIDDEN_END

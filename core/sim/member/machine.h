@@ -3,9 +3,9 @@
 ** machine.h - a member's state machine with simulated delays and failures.
 **
 ** All requests are performed in the order of their submission. By default the
-** state machine is the register machine. It stores with each value the index
-** of the entry that wrote it, so that the checks can compare reads and writes
-** by index:
+** state machine is a key-value store, the "register machine". It stores with
+** each value the index of the entry that wrote it, so that the checks can
+** compare reads and writes by index:
 **   ["set", key, value, …]  -> index      (… is padding)
 **   ["get", key]            -> [value, index], or [nil, 0] before any write */
 
@@ -25,9 +25,10 @@ struct sim_machine {
   struct machine_request *last;
   raft_time busy_until;
   uint64_t dies_in; /* the Nth request from now on fails; 0: none */
-  unsigned shortage; /* enum sim_shortage; survives restarts */
-  /* the local file with machine version 1 is missing or renamed, so stopping
-  ** with RAFT_EMACHINE is not a violation */
+  /* which upgrades run out of memory (enum sim_shortage); survives restarts */
+  unsigned shortage;
+  /* a fault has removed or renamed the member's local machine file, so the
+  ** checks allow the member to stop with RAFT_EMACHINE */
   bool lacks_file;
   /* The answer to the last request for an upgrade (admin_request.c). */
   uint32_t upgrade_id;
@@ -51,9 +52,9 @@ void sim_machine_init (struct sim_machine *machine,
 int sim_machine_start (struct sim_machine *machine);
 /* Frees the state machine and drops pending requests. */
 void sim_machine_end (struct sim_machine *machine);
-/* Performs the oldest request. 'number' identifies the request
-** (sim_subject.code), and is hashed with the seed to decide whether it
-** fails. */
+/* Performs the oldest pending request, or makes it fail. 'number' identifies
+** the request (sim_subject.code); a hash of 'number' and the seed decides
+** whether the request fails at random. */
 void sim_machine_step (struct sim_machine *machine, uint64_t number);
 
 /* Makes a register machine. Returns NULL when out of memory. */

@@ -38,10 +38,10 @@ static raft_time clock_wall (struct port_clock *clock) {
   return WALL_START + member->sim->now + member->wall_offset;
 }
 
-/* With option bits_by_time a random number depends on the time and not on how
-** many were drawn before. So removing an event while minimising a failed run
-** does not change the later numbers. Several draws in one microsecond still
-** differ. */
+/* Returns a random number for a member, if the option 'bits_by_time' is set.
+** The number depends on the time, not on how many numbers the member drew
+** before. So removing an event while minimising a failed run does not change
+** the later numbers. Several draws in one microsecond still differ. */
 static uint64_t bits_by_time (struct sim_member *member, uint32_t scope) {
   struct simulation *sim = member->sim;
   struct sim_subject subject = sim_subject_of (SIM_SUBJECT_PROCESS, scope,
@@ -290,7 +290,8 @@ static void drop_backlog (struct sim_member *member) {
   member->backlog_messages = 0;
 }
 
-/* Frees the process. The caller has already crashed or killed the storage. */
+/* Frees everything that belongs to the member's process. The caller must have
+** called sim_storage_crash or sim_storage_kill. */
 static void end_process (struct sim_member *member) {
   struct simulation *sim = member->sim;
   sim_machine_end (&member->machine);
@@ -379,8 +380,8 @@ void sim_member_free (struct sim_member *member) {
   sim_queue_remove (&member->sim->queue, &member->time_event);
   sim_storage_kill (&member->storage);
   sim_machine_end (&member->machine);
-  /* After a failed assertion the replica may be in any state. It is not called
-  ** again; freeing its arena is enough. */
+  /* After a failed assertion the replica may be in any state, so replica_free
+  ** is skipped. Clearing the arena below frees all the replica's memory. */
   if (member->replica != NULL && !member->sim->has_panicked) {
     sim_guarded (member->sim, free_replica, member->replica);
   }
@@ -462,8 +463,8 @@ void sim_member_resume (struct sim_member *member) {
   sim_queue_move (&sim->queue, &member->time_event, sim->now);
 }
 
-/* While a process is paused, its sockets buffer a limited number of messages.
-** */
+/* Keeps an event until the paused process resumes. Like a full socket buffer,
+** it drops messages beyond the option 'backlog_messages'. */
 static void wait_for_resume (struct sim_member *member,
                              struct sim_event *event) {
   struct simulation *sim = member->sim;
@@ -535,9 +536,10 @@ void sim_member_handle (struct sim_member *member, struct sim_event *event) {
   }
 }
 
-/* If the deadline is postponed, the queued timer event is left in place and
-** fires too early once. That is cheaper than moving the timer in the heap after
-** every event. */
+/* Sets the member's timer to the replica's next deadline. If the deadline has
+** moved to a later time, the queued timer event is left in place and fires too
+** early once, which on_time ignores. That is cheaper than moving the timer in
+** the queue after every event. */
 static void set_deadline (struct sim_member *member) {
   struct simulation *sim = member->sim;
   raft_time deadline = replica_deadline (member->replica);

@@ -36,7 +36,7 @@ struct sim_known {
   /* the newest value of 'batch' that must be remembered across a restart */
   uint64_t durable;
   raft_time since;  /* when 'batch' arrived */
-  /* the other member's count of process starts when it last connected */
+  /* which process of the other member (sim_member.process) connected last */
   uint64_t process;
 };
 
@@ -57,11 +57,12 @@ struct sim_member {
   bool must_start;
   char damaged_file[SIM_FILE_NAME_MAX];
   bool has_left;        /* it has stopped because it was removed */
-  /* a fault was injected, so stopping or failing to open is not a violation */
+  /* a fault was injected, so the checks allow the process to stop or to fail to
+  ** open its log */
   bool is_excused;
   /* the replica has accepted the message that was delivered last */
   bool has_taken;
-  bool has_opened;      /* the replica has opened in this event */
+  bool has_opened; /* the replica has opened its log during the current event */
   /* the count of process starts, which identifies the current process */
   uint64_t process;
   /* the unique id of the member's data directory, as sent in its greetings; 0:
@@ -88,7 +89,8 @@ struct sim_member {
   struct sim_event *backlog; /* events that wait until the process resumes */
   struct sim_event *backlog_last;
   uint32_t backlog_messages;
-  /* time of its last random number, for option bits_by_time */
+  /* when the member last drew a random number; used only with the option
+  ** 'bits_by_time' (sim/options.h) */
   raft_time drawn_at;
   uint64_t drawn; /* number of earlier random draws at the time 'drawn_at' */
   int stop_status;
@@ -112,8 +114,8 @@ void sim_member_crash (struct sim_member *member);
 void sim_member_kill (struct sim_member *member);
 void sim_member_pause (struct sim_member *member);
 void sim_member_resume (struct sim_member *member);
-/* Makes the monotonic clock slower or faster by 'parts' per million; 0:
-** correct. */
+/* Makes the member's monotonic clock run 'parts' per million slower or faster
+** than simulated time. A 'parts' of 0 ends the drift. */
 void sim_member_drift (struct sim_member *member, bool is_slower,
                        uint64_t parts);
 /* Replaces the disk by an empty one and makes a new directory on it. The
@@ -124,21 +126,23 @@ void sim_member_wipe (struct sim_member *member);
 ** false if there is no copy with that number. */
 bool sim_member_set_back (struct sim_member *member, uint64_t number);
 
-/* Damages a file as the action says: flips a bit, truncates or removes it.
-** Does nothing if the member is already damaged or sim_disk_is_synced is false.
-** Returns whether a file that the member needs is damaged now. The process must
-** be down. */
+/* Damages a file as the action says: flips a bit, truncates or removes it. Does
+** nothing if the member is already damaged, or if its disk has data that is not
+** durable (see sim_disk_is_synced). Returns whether a file that the member
+** needs is damaged now. The process must be down. */
 bool sim_member_rot (struct sim_member *member,
                      const struct sim_action *action);
 /* Whether the member must run and take part after all faults have ended. */
 bool sim_member_must_return (const struct sim_member *member);
 
-/* Handles an event for this member. Events of earlier processes are dropped;
-** events for a paused process wait. */
+/* Handles an event for this member. An event that was meant for an earlier
+** process of the member is dropped. If the process is paused, the event waits
+** until it resumes. */
 void sim_member_handle (struct sim_member *member, struct sim_event *event);
 
-/* To be called after calls into the replica: sends and writes what it has
-** queued, sets its next deadline and runs the checks. */
+/* Call this after any call into the member's replica. It makes the replica send
+** its queued messages and start its queued writes, sets the member's timer, and
+** runs the checks. */
 void sim_member_settle (struct sim_member *member);
 
 /* Whether the member is running and its log is open. */

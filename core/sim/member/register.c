@@ -2,9 +2,10 @@
 **
 ** register.c - the register machine: a hash table of keys and values.
 **
-** Each register stores the index of the entry that wrote it last. Keys and
-** values stay encoded. The digest depends only on the contents, not on the
-** order in which keys were added. */
+** A register holds the value of one key, and the log index of the entry that
+** wrote it last. Keys and values are stored as MessagePack, without decoding.
+** The digest depends only on the contents, not on the order in which keys were
+** added. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -201,8 +202,8 @@ static uint64_t digest (const struct registers *all) {
 
 /* ---- snapshots --------------------------------------------------------- */
 
-/* A slot in a snapshot is: key size, key, value size, value, version. Numbers
-** have 8 bytes. */
+/* A snapshot stores each register as: key size, key, value size, value, log
+** index of the last write. Each number takes 8 bytes. */
 static int put_bytes (struct raft_buffer *image, const uint8_t *data,
                       size_t size) {
   uint8_t number[8];

@@ -10,9 +10,9 @@ struct wire_version sim_member_build (const struct sim_member *member) {
   const struct sim_options *sim = &member->sim->options;
   struct wire_version version = wire_version_of_format (sim->format);
   if (sim->idle_after_us == 0) {
-    /* Do not announce the idle feature in runs that do not use it. Greetings
-    ** enter the trace hash, so the extra bit would change the recorded
-    ** hashes. */
+    /* Announce WIRE_FEATURE_IDLE (fewer heartbeats in an idle cluster) only in
+    ** runs that use it. The bytes of greetings enter the hash of a run's trace,
+    ** so the extra bit would change the hashes recorded for existing runs. */
     version.features &= ~(uint64_t)WIRE_FEATURE_IDLE;
   }
   if (member->process <= 1 && ((sim->older >> member->id) & 1) != 0) {

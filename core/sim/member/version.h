@@ -4,10 +4,11 @@
 **
 ** A member can simulate an earlier luaraft version that has no optional
 ** features (option 'older'), or a future version with additional features
-** (option 'features'). Features are switched on when all members have announced
-** them. A spare member that is added later may lack such a feature: then the
-** others refuse it, or it stops. Both are correct, so the checks do not expect
-** such a member to take part. */
+** (option 'features'). The cluster switches a protocol feature on once all
+** members have announced it in their greetings. A member that is added later
+** may lack such a feature: then the others refuse it, or it stops. Both
+** reactions are correct, so the checks do not expect such a member to take
+** part. */
 
 #ifndef RAFT_SIM_MEMBER_VERSION_H
 #define RAFT_SIM_MEMBER_VERSION_H
@@ -27,7 +28,8 @@ struct wire_version sim_member_build (const struct sim_member *member);
 bool sim_member_may_lack_features (const struct simulation *sim,
                                    raft_id member);
 /* Returns whether the member currently lacks a feature that the others have
-** enabled. It gains the feature when it restarts with a newer version. */
+** enabled. The answer can change when the member restarts, because it may then
+** run a newer luaraft version. */
 bool sim_member_lacks_features (const struct sim_member *member);
 
 RAFT_HIDDEN_END

@@ -22,16 +22,17 @@ struct sim_connection *sim_connection_find (struct sim_net *net,
   return number != 0 && connection->number == number ? connection : NULL;
 }
 
-/* Returns the identifier of the next event of this kind between a client and a
-** member. Random decisions about the event, such as its delay, are derived from
-** the identifier. */
+/* Returns the subject that identifies the next event of this kind between a
+** client and a member. Random decisions about the event, such as its delay, are
+** derived from the subject. */
 static struct sim_subject next_subject (struct sim_net *net,
                                         enum sim_subject_kind kind,
                                         uint32_t client, raft_id member) {
   return sim_next_subject (net->sim, kind, sim_scope_client (client, member));
 }
 
-/* The arrival time of an event that may overtake others. */
+/* Returns the arrival time of an event that may overtake messages. 'slow' is an
+** additional delay. */
 static raft_time arrival (struct sim_net *net, struct sim_subject subject,
                           raft_time slow) {
   raft_time ignored = 0;
@@ -174,7 +175,8 @@ void sim_connection_reply (struct sim_net *net, uint64_t number,
 }
 
 /* Notifies the client that connection 'number' has closed. If 'number' is 0,
-** reports instead that the dial 'attempt' has failed. */
+** reports instead that the client's connection attempt with the number
+** 'attempt' has failed. */
 static void disconnect (struct sim_net *net, uint32_t client,
                         unsigned endpoint, uint64_t number, uint64_t attempt,
                         enum net_down why) {

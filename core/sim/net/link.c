@@ -41,8 +41,8 @@ static void push_link_down (struct sim_net *net, struct sim_member *member,
   sim_queue_push (&sim->queue, event, time);
 }
 
-/* Encodes the member's greeting. If it is a reply, 'answered' is the member
-** that dialled, and otherwise 0. */
+/* Returns the member's encoded greeting. If the greeting answers a connection
+** attempt, 'answered' is the id of the connecting member. Otherwise it is 0. */
 static const struct raft_buffer *encode_greeting (struct sim_member *member,
                                                   raft_id answered) {
   struct sim_net *net = member->sim->net;
@@ -181,8 +181,9 @@ static bool is_removed (const struct simulation *sim, int status) {
          && (status == RAFT_EREMOVED || status == RAFT_ENOT_FOUND);
 }
 
-/* Returns whether the greeting was rightly refused because its sender was added
-** later and lacks a feature that the cluster has already enabled. */
+/* Returns whether 'member' was right to refuse the greeting with 'status',
+** because the sender was not in the first configuration and lacks a feature
+** that the cluster has already enabled. */
 static bool is_outdated (const struct sim_member *member,
                          const struct wire_greeting *greeting, int status) {
   struct replica_status own;
@@ -365,8 +366,8 @@ void sim_net_reset (struct sim_net *net, raft_id from, raft_id to) {
 }
 
 /* Closes the links of a process that has ended. The other members receive an
-** end of file. If a partition blocks the end of file, their links time out
-** instead. */
+** end of file. If a partition keeps the end of file from reaching a member,
+** that member's link times out instead. */
 void sim_net_on_process_end (struct sim_net *net, raft_id id) {
   struct simulation *sim = net->sim;
   for (raft_id other = 1; other <= sim->member_count; other++) {

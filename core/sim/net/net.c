@@ -115,8 +115,8 @@ raft_time sim_net_arrival (struct sim_net *net, struct sim_subject subject,
   return time;
 }
 
-/* If reordering is enabled, a duplicate may be delayed as long as a reordered
-** message. */
+/* If the option 'reorder' is set, the copy of a message may be delayed by up to
+** 'reorder_us', like a reordered message. */
 raft_time sim_net_copy (struct sim_net *net, struct sim_subject subject) {
   const struct sim_options *options = &net->sim->options;
   raft_time late
@@ -199,8 +199,9 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   if (flip > 0) {
     flip_bits (event, flip);
   }
-  /* A latency probe never delays the messages behind it. A recorded schedule
-  ** that has no probes therefore replays with the same timing. */
+  /* A probe does not update the link's last arrival time, so it never delays
+  ** the messages behind it. A schedule that was recorded without probes
+  ** therefore keeps its timing when members send probes in the replay. */
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
                           is_probe ? &unchanged : arrived);
   sim_queue_push (&sim->queue, event, time);
@@ -289,8 +290,9 @@ void sim_net_port (struct port_net *port) {
 /* ---- delivering messages ----------------------------------------------- */
 
 /* As a real server does, checks that the bytes are exactly one complete
-** MessagePack value within the limits. net_send has already decoded the message
-** header, so only flipped bits or the size can make a message fail. */
+** MessagePack value within the limits. The scan is skipped unless the message
+** has flipped bits (event->reason is 1) or is too large, because net_send has
+** already decoded the envelope of the intact message. */
 static int check_format (const struct sim_event *event) {
   struct wire_scan_limits limits = { 16 * RAFT_MIB, 1024 * 1024,
                                      WIRE_DEPTH_MAX };
@@ -308,8 +310,9 @@ static int check_format (const struct sim_event *event) {
   return status;
 }
 
-/* For every Nth message (option forge_every), delivers a copy over the link of
-** a third member, and checks that the receiver rejects this forgery. */
+/* For every Nth message (option forge_every), delivers a copy as if a member
+** other than its sender had sent it, and checks that the receiver rejects this
+** forgery. */
 static void maybe_forge (struct simulation *sim, struct sim_member *member,
                          const struct sim_event *event) {
   raft_id third = event->source % sim->member_count + 1;

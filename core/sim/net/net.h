@@ -2,9 +2,10 @@
 **
 ** net.h - the simulated network.
 **
-** Each ordered pair of members has one link, which the sender dials; both ends
-** exchange greetings (wire/greeting.h). Clients have connections to members.
-** Partitions block each direction separately.
+** A link carries messages from one member to another, in that direction only.
+** The sender opens ("dials") the link, and both ends exchange greetings
+** (wire/greeting.h). Clients have connections to members. Partitions block each
+** direction separately.
 **
 ** Invariant: a process receives messages only from members whose greeting it
 **            has accepted. Messages are bytes: copied when sent, parsed when
@@ -28,7 +29,8 @@ enum sim_link_state { SIM_LINK_DOWN, SIM_LINK_DIALLING, SIM_LINK_UP };
 struct sim_link {
   enum sim_link_state state;
   bool is_wanted;        /* the replica needs this link */
-  bool has_ended;        /* ended by an end of file or a reset */
+  /* the link last went down by an end of file or a reset, not by a timeout */
+  bool has_ended;
   uint64_t epoch;        /* identifies the current connection attempt or link */
   raft_time dialled;     /* when that attempt began */
   /* arrival time of the latest message that was not reordered */
@@ -117,7 +119,10 @@ void sim_net_drop (struct sim_net *net, const struct sim_event *event);
 
 /* ---- clients (connection.c) -------------------------------------------- */
 
-/* Functions called by clients. 'client' is the number of the calling client. */
+/* Functions called by clients. sim_connection_dial connects client number
+** 'client' to 'member'. The event that reports the outcome to the client
+** repeats 'endpoint', the client's slot for this connection, and 'tag', its
+** number for this attempt. */
 void sim_connection_dial (struct sim_net *net, uint32_t client,
                           unsigned endpoint, raft_id member, uint64_t tag);
 /* Returns NULL when the connection has ended. */
@@ -134,16 +139,18 @@ void sim_connection_on_process_end (struct sim_net *net, raft_id member);
 void sim_connection_reset (struct sim_net *net, raft_id member);
 /* Closes every connection that has lost a message, and notifies both ends. */
 void sim_connection_end_dead (struct sim_net *net);
-/* Notifies the client that the dialled process has ended. */
+/* Tells the client that sent the CONNECT 'event' that its attempt was refused.
+** Call this if the process that it dialled has ended. */
 void sim_connection_refuse (struct sim_net *net,
                             const struct sim_event *event);
 void sim_connection_handle (struct sim_net *net, struct sim_member *member,
                             struct sim_event *event);
 
 /* Returns the arrival time of a message. *arrived is the arrival time of the
-** previous message on the link. Unless the message is reordered, the result is
-** no earlier than *arrived and is stored there. 'slow' is an additional
-** delay. */
+** previous message on the link. To keep messages in order, the result is no
+** earlier than *arrived, and is stored in *arrived. A message that is chosen at
+** random to be reordered neither reads nor changes *arrived. 'slow' is an
+** additional delay. */
 raft_time sim_net_arrival (struct sim_net *net, struct sim_subject subject,
                            raft_time slow, raft_time *arrived);
 /* Decides whether a message is duplicated. Returns how long after the original

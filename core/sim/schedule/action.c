@@ -200,8 +200,8 @@ static void set (struct simulation *sim, const struct sim_action *action) {
   }
 }
 
-/* The member that an action concerns; NULL: none. An admin request without a
-** target goes to the current leader. */
+/* Returns the member that an action concerns, or NULL if there is none. An
+** admin request with a 'target' of 0 goes to the current leader. */
 static struct sim_member *target_member (struct simulation *sim,
                                          const struct sim_action *action) {
   bool is_admin_request = action->kind == SIM_ACTION_MEMBERS

@@ -15,10 +15,11 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Performs an action and records it with the current time; 'time' and 'after'
-** of the argument are ignored. It may call into members, so it must run inside
-** simulation_step or sim_guarded. For SIM_ACTION_INVOKE and SIM_ACTION_SETTLE,
-** call sim_client_invoke and sim_run_settle instead. */
+/* Performs an action and records it with the current time; action->time and
+** action->after are ignored. The action may call into members, whose assertions
+** may fail, so call this only from an event handler or inside sim_guarded. For
+** SIM_ACTION_INVOKE and SIM_ACTION_SETTLE, call sim_client_invoke and
+** sim_run_settle instead. */
 void sim_act (struct simulation *sim, const struct sim_action *action);
 /* Performs an action that needs nothing but the id of a member. */
 void sim_act_on (struct simulation *sim, enum sim_action_kind kind,
@@ -34,8 +35,8 @@ void sim_act_record (struct simulation *sim,
 /* Returns the next action of the replayed schedule if that action is due before
 ** the next event, and otherwise NULL. */
 const struct sim_action *sim_replay_due (const struct simulation *sim);
-/* Performs the next action of the replayed schedule. To be called outside
-** sim_guarded. */
+/* Performs the next action of the replayed schedule. Do not call this inside
+** sim_guarded, which the function calls itself. */
 void sim_replay_step (struct simulation *sim);
 
 RAFT_HIDDEN_END

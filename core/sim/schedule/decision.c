@@ -27,8 +27,9 @@ struct sim_subject sim_next_subject (struct simulation *sim,
                                      uint32_t scope) {
   uint32_t *count;
   raft_assert (kind < SIM_SUBJECT_KINDS && scope < SIM_SCOPES_MAX);
-  /* The counters of one kind for 16 consecutive scopes are adjacent, so that a
-  ** broadcast touches one or two cache lines. */
+  /* The index puts the counters for one kind of message from one sender to all
+  ** its receivers (16 consecutive scopes) next to each other. A message to all
+  ** members then touches only one or two cache lines. */
   count = &sim->decisions.counts[(scope / 16 * SIM_SUBJECT_KINDS + kind) * 16
                                  + scope % 16];
   (*count)++;
@@ -37,9 +38,9 @@ struct sim_subject sim_next_subject (struct simulation *sim,
 
 /* ---- making and recording random decisions ----------------------------- */
 
-/* Returns a number in [0, bound). Bounds below 2^32 use a multiplication, which
-** is faster than a division. The resulting bias of 2^-32 does not matter for
-** faults. */
+/* Maps the random 'bits' to a number in [0, bound). For bounds below 2^32 it
+** uses a multiplication, which is faster than a division. The resulting bias of
+** 2^-32 does not matter for faults. */
 static uint64_t below (uint64_t bits, uint64_t bound) {
   raft_assert (bound > 0);
   return bound >> 32 != 0 ? bits % bound : (bits >> 32) * bound >> 32;
@@ -81,8 +82,9 @@ uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
   return value;
 }
 
-/* Returns an additional delay from a truncated Pareto distribution, in which
-** doubling a delay halves its probability. */
+/* Returns 0 for most messages, and an additional delay for 'tail' permille of
+** them (an option of the run). The delay follows a Pareto distribution that is
+** cut off at 'tail_us': doubling a delay halves its probability. */
 static raft_time tail_of (const struct simulation *sim, uint64_t bits) {
   const struct sim_options *options = &sim->options;
   if (options->tail == 0 || sim->is_settling

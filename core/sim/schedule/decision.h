@@ -6,9 +6,9 @@
 ** an extra number would alter the whole rest of the run. Here each outcome (a
 ** decision) is a hash of the seed, the kind of decision (such as "drop") and
 ** its subject. The subject says what the decision is about, for example the
-** 17th AppendEntries from member 1 to member 2. Removing one message loss
-** therefore leaves all other decisions unchanged, as long as the members behave
-** the same.
+** 17th AppendEntries from member 1 to member 2. So if one decision changes, for
+** example a lost message is delivered after all, the decisions about all other
+** subjects stay the same.
 **
 ** For every kind of decision, 0 means that nothing unusual happens: the message
 ** is not lost, has the shortest delay, and so on. Only nonzero outcomes are
@@ -52,13 +52,14 @@ enum sim_decision_kind {
 
 struct simulation;
 
-/* The events that random decisions are about (subjects) are numbered separately
-** within each scope. A scope is a pair of members, a client and a member, or a
-** single member. */
+/* A scope says whom a subject concerns: a pair of members, a client and a
+** member, or a single member. Subjects are numbered separately within each
+** scope, so an extra message on one link does not renumber those on another. */
 enum sim_scope_kind { SIM_SCOPE_PAIR, SIM_SCOPE_CLIENT, SIM_SCOPE_MEMBER };
 
-/* X(symbol, word in schedules, scope). The first six are the kinds of messages
-** in core/raft, with the same numbers. */
+/* The kinds of subjects, as X(symbol, name in schedules, kind of scope). The
+** first six have the same numbers as the message kinds of core/raft, so that a
+** message kind can be cast to a subject kind. */
 #define SIM_SUBJECTS(X)                                        \
   X(PRE_VOTE, "pre_vote", PAIR)                                \
   X(PRE_VOTE_RESULT, "pre_vote_result", PAIR)                  \
@@ -116,9 +117,9 @@ RAFT_HIDDEN_BEGIN
 bool sim_decisions_init (struct sim_decisions *decisions, uint64_t seed);
 void sim_decisions_free (struct sim_decisions *decisions);
 
-/* These functions encode a pair of members, a client and a member, or one
-** member as a number below SIM_SCOPES_MAX. For sim_scope_client, 'member' is 0
-** if only the client is concerned. */
+/* These three functions return a scope, as a number below SIM_SCOPES_MAX: that
+** of a pair of members, of a client and a member, or of one member. For
+** sim_scope_client, 'member' is 0 if only the client is concerned. */
 static inline uint32_t sim_scope_pair (raft_id from, raft_id to) {
   return (uint32_t)(from << SIM_ID_BITS | to);
 }
@@ -131,8 +132,8 @@ static inline uint32_t sim_scope_member (raft_id member) {
   return (uint32_t)member;
 }
 
-/* Returns the identifier of event 'number' of this kind and scope, without
-** changing any counter. */
+/* Returns the subject with this kind, scope and sequence number. Unlike
+** sim_next_subject, it does not use up a sequence number. */
 static inline struct sim_subject sim_subject_of (enum sim_subject_kind kind,
                                                  uint32_t scope,
                                                  uint32_t number) {
@@ -147,9 +148,9 @@ static inline uint64_t sim_decisions_bits (
   return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
 }
 
-/* Returns the identifier of the next event of this kind and scope, such as the
-** next AppendEntries from member 1 to member 2. Callers make at most one
-** decision of each kind about the returned event, because a second decision
+/* Returns the next subject of this kind and scope, such as the next
+** AppendEntries from member 1 to member 2. The caller must make at most one
+** decision of each sim_decision_kind about that subject, because a second one
 ** would get the same random bits. */
 struct sim_subject sim_next_subject (struct simulation *sim,
                                      enum sim_subject_kind kind,
@@ -161,8 +162,8 @@ bool sim_decisions_are_replayed (const struct simulation *sim);
 uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t bound);
 /* Returns the delay of a message beyond the minimum, in microseconds. It is
-** normally below 'bound', but the options 'tail' and 'tail_us' add occasional
-** much longer delays. */
+** normally below 'bound', but 'tail' permille of the messages get up to
+** 'tail_us' more (both are options of the run). */
 raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
                      raft_time bound);
 /* Returns a number in [1, bound] with a probability of permille / 1000, and
@@ -171,8 +172,8 @@ raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
 uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t permille,
                      uint64_t bound);
-/* Returns true with the given probability, which counts as 0 after the fault
-** phase. A replay returns the schedule's value instead. */
+/* Returns true with a probability of per_million / 1000000. After the fault
+** phase it returns false. A replay returns the schedule's value instead. */
 bool sim_happens (struct simulation *sim, enum sim_decision_kind kind,
                   struct sim_subject subject, uint64_t per_million);
 /* Returns 64 random bits for a member or client. They are not recorded in the
@@ -183,9 +184,9 @@ uint64_t sim_bits (struct simulation *sim, enum sim_subject_kind kind,
 ** if the value is 0 or the run is not recorded. */
 void sim_record_decision (struct simulation *sim, enum sim_decision_kind kind,
                           struct sim_subject subject, uint64_t value);
-/* Returns a random number in [0, bound) without recording it. It is used to
-** choose faults and operations, and the schedule records the chosen fault or
-** operation instead. */
+/* Returns a random number in [0, bound) without recording it. Use it to choose
+** faults and client operations: the schedule records those as actions, so a
+** replay does not need the number. */
 uint64_t sim_draw (struct simulation *sim, enum sim_decision_kind kind,
                    uint32_t scope, uint64_t bound);
 

@@ -4,9 +4,9 @@
 ** nonzero random decisions (see decision.h).
 **
 ** Invariant: replaying a schedule with the options and the seed of the
-**            recorded run gives the same trace hash. The seed is still needed
-**            for the random numbers that members draw; they are not in the
-**            schedule. */
+**            recorded run repeats that run exactly, so the hash of its trace is
+**            the same. The replay needs the seed because the random numbers
+**            that members draw are not in the schedule. */
 
 #ifndef RAFT_SIM_SCHEDULE_SCHEDULE_H
 #define RAFT_SIM_SCHEDULE_SCHEDULE_H
@@ -48,18 +48,22 @@ struct sim_action {
   ** has the voters and 'to' the learners */
   uint32_t from;
   uint32_t to;
-  /* The meaning depends on 'kind'. Some kinds store an enum sim_keep, sim_rot,
-  ** sim_operation_kind or sim_shortage. For others it is a flag, where 1 means:
-  ** fail the state machine instead of the disk (FAIL), jump backwards (JUMP),
-  ** run slower (DRIFT), start ignoring syncs (LIE), or close the old state
-  ** first (UPGRADE). */
+  /* The meaning depends on 'kind'. It is an enum sim_keep for CRASH, sim_rot
+  ** for ROT, sim_operation_kind for INVOKE, and sim_shortage for SHORT_MEMORY.
+  ** For other kinds it is a flag, where 1 means: fail the state machine instead
+  ** of the disk (FAIL), jump backwards (JUMP), run slower (DRIFT), make syncs
+  ** succeed without effect (LIE), or close the machine's old state before
+  ** converting it (UPGRADE). */
   unsigned how;
-  /* depending on 'kind': microseconds, bytes, the Nth request, the number of a
-  ** file, or the value of an option */
+  /* depends on 'kind'; for example a delay in microseconds (SLOW), the free
+  ** bytes left (FILL), N if the Nth request from now is to fail (FAIL), the
+  ** number of a file (ROT), or the value of an option (SET) */
   uint64_t value;
-  /* depending on 'kind': a count, a position in a file, or a deadline */
+  /* the number of failing allocations (FAIL_MEMORY), a position in the file
+  ** (ROT), or the operation's deadline (INVOKE) */
   uint64_t more;
-  /* a command, code, or the name of an option; owned by the schedule */
+  /* a command or query (INVOKE), a machine's code (UPGRADE), or the name of an
+  ** option (SET); owned by the schedule */
   uint8_t *bytes;
   size_t size;
 };
@@ -96,8 +100,9 @@ void sim_schedule_add_decision (struct sim_schedule *schedule,
                                 enum sim_decision_kind kind,
                                 struct sim_subject subject,
                                 uint64_t value);
-/* The recorded outcome, or 0 when none is recorded. No decision may be added
-** after the first call. */
+/* Returns the recorded value of a decision, or 0 if none is recorded. Once this
+** function has been called, the caller must add no more decisions to the
+** schedule. */
 uint64_t sim_schedule_find (struct sim_schedule *schedule,
                             enum sim_decision_kind kind,
                             struct sim_subject subject);

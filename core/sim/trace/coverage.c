@@ -74,8 +74,9 @@ static void on_role (struct simulation *sim,
   sim->coverage.moves[from][to][why]++;
 }
 
-/* A committed command that never reached the state machine is a retry that its
-** session recognised as already applied. */
+/* Counts duplicate commands among the entries up to index 'last' that the
+** member has newly applied. If a command with a session never reached any state
+** machine, it is taken to be a retry of a command that was already applied. */
 static void on_applied (struct simulation *sim, struct sim_member *member,
                         raft_index last) {
   struct sim_coverage *coverage = &sim->coverage;
@@ -239,8 +240,8 @@ void sim_cover_link_down (struct simulation *sim, enum net_down why) {
   cover_if (sim, SIM_COVERED_LINK_SILENT, why == NET_DOWN_SILENT);
 }
 
-/* Queries that reach the state machine in the same event were confirmed by the
-** same round of heartbeats. */
+/* Counts batched reads. If two queries reach the state machine in the same
+** event, one round of heartbeats is taken to have confirmed both. */
 void sim_cover_request (struct simulation *sim,
                         const struct machine_request *request) {
   if (request->operation == MACHINE_QUERY) {

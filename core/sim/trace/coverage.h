@@ -2,11 +2,12 @@
 **
 ** coverage.h - which rare situations and role changes runs have reached.
 **
-** Each situation is a coverage point with a name and a counter. Members are not
-** instrumented. The points are derived from trace records, statuses, requests
-** and messages, so they cost nothing in production. They do not affect a run or
-** its trace hash. spec/sim/marks_spec.lua fails if its randomised runs no
-** longer reach one of the points. */
+** Each situation is a coverage point with a name and a counter. The members'
+** code contains no such counters, so they cost nothing in production. Instead
+** the simulator recognises the situations in the members' trace records,
+** statuses, requests and messages. Counting does not affect a run or its trace
+** hash. spec/sim/marks_spec.lua fails if its randomised runs no longer reach
+** one of the points. */
 
 #ifndef RAFT_SIM_TRACE_COVERAGE_H
 #define RAFT_SIM_TRACE_COVERAGE_H
@@ -129,7 +130,7 @@ struct sim_coverage {
   raft_term snapshot_transfer_term;
   uint64_t counts[SIM_COVERED_COUNT];
   uint64_t moves[SIM_ROLES][SIM_ROLES][RAFT_REASON_COUNT];
-  /* indexed by leader: the term in which its 'peers' are valid */
+  /* terms[i] is the term of leader i in which peers[i] was recorded */
   raft_term terms[16];
   struct sim_coverage_peer peers[16][16];
   bool is_full[16];

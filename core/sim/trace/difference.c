@@ -12,7 +12,7 @@
 #define PATH_BYTES 96
 #define NAME_BYTES 32 /* a longer key is shown in brackets, and shortened */
 
-/* A position in an array or a map. */
+/* An iterator over an array or a map. The keys of an array are 1, 2, ... */
 struct walk {
   struct wire_cursor cursor;
   struct wire_value head;
@@ -85,7 +85,7 @@ static bool is_name (const struct wire_value *key) {
 }
 
 /* Appends the current key to 'path'. If the key does not fit, appends "..."
-** instead and ignores further keys. */
+** instead, after which later calls leave 'path' unchanged. */
 static void add_key (char path[PATH_BYTES], const struct walk *walk) {
   char text[SIM_VALUE_TEXT_BYTES];
   struct raft_detail word;
@@ -106,9 +106,9 @@ static void add_key (char path[PATH_BYTES], const struct walk *walk) {
   }
 }
 
-/* Finds the first key at which two tables differ, and sets *own and *other to
-** the values at that key. Appends the key to 'path'. Returns false if there is
-** no such key. */
+/* Finds the first key at which the arrays or maps *own and *other differ, and
+** replaces *own and *other by their values at that key. Appends the key to
+** 'path'. Returns false if there is no such key. */
 static bool descend (struct wire_view *own, struct wire_view *other,
                      char path[PATH_BYTES]) {
   struct walk a, b;

@@ -4,10 +4,11 @@
 ** operations of clients.
 **
 ** The trace hash is a fingerprint of the run. It covers the trace records that
-** members emit and the events that members and clients handle. The records of
-** the simulator itself (sim_trace_event, sim_trace_fields) and the kept
-** operations are not hashed, so keeping them does not change the hash. The
-** records and operations are kept only if option keep_traces is above 0. */
+** members emit and the events that members and clients handle. If the option
+** 'keep_traces' is above 0, the simulator also keeps the latest records in a
+** ring buffer, and keeps the latest client operations. These operations and the
+** simulator's own records (sim_trace_event, sim_trace_fields) are not hashed,
+** so the option does not change the hash. */
 
 #ifndef RAFT_SIM_TRACE_TRACE_H
 #define RAFT_SIM_TRACE_TRACE_H
@@ -37,6 +38,8 @@ static inline void sim_hash (struct simulation *sim, uint64_t value) {
   sim->trace_hash = raft_mix (sim->trace_hash ^ value);
 }
 
+/* Adds a record that a member has emitted to the trace hash, and to the ring
+** buffer if there is one. */
 void sim_trace (struct simulation *sim, const struct raft_trace *trace);
 /* Returns a zeroed slot in the ring buffer, overwriting the oldest record if
 ** the buffer is full. Returns NULL if traces are not kept. */
@@ -50,12 +53,12 @@ const struct raft_trace *sim_trace_at (const struct simulation *sim,
 ** no particular member. */
 void sim_trace_event (struct simulation *sim, enum raft_trace_kind kind,
                       raft_id member);
-/* Stores a record in the ring buffer, which must exist. sim_trace_fields checks
-** that and calls this function. */
+/* Stores a record in the ring buffer, which must exist. Call sim_trace_fields
+** instead, which first tests whether there is a ring buffer. */
 void sim_trace_keep (struct simulation *sim, enum raft_trace_kind kind,
                      raft_id member, const uint64_t fields[4]);
-/* Like sim_trace_event, with fields, whose meaning is in the table of
-** base/trace.h. */
+/* Like sim_trace_event, but the record also holds four numbers. The table in
+** base/trace.h gives their meaning for each 'kind'. */
 static inline void sim_trace_fields (struct simulation *sim,
                                      enum raft_trace_kind kind, raft_id member,
                                      const uint64_t fields[4]) {

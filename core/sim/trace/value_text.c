@@ -73,8 +73,9 @@ static bool write_items (struct text_writer *writer,
   return is_valid;
 }
 
-/* Returns false when the bytes are not a valid value. The recursion is bounded
-** by the length of the text, since each container adds a character. */
+/* Returns false when the bytes are not a valid value. The recursion is at most
+** SIM_VALUE_TEXT_BYTES deep, because each nested array or map adds a character
+** to the text, and writing stops when the text is full. */
 static bool write_value (struct text_writer *writer,
                          struct wire_cursor *cursor) {
   struct wire_value value;

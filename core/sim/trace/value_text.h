@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** value_text.h - a MessagePack value as a short text, for messages of
-** violations.
+** value_text.h - a MessagePack value as a short text, for the error message of
+** a failed check.
 **
 ** An array { "set", "x", 1 } becomes ["set","x",1]. Texts that would be too
-** long end in "...". The input may be any bytes. */
+** long end in "...". The input need not be valid MessagePack. */
 
 #ifndef RAFT_SIM_TRACE_VALUE_TEXT_H
 #define RAFT_SIM_TRACE_VALUE_TEXT_H
