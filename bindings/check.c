@@ -2,22 +2,28 @@
 **
 ** check.c - the userdata raft.check: the linearizability check of a history.
 **
-** Each call into core/check runs under a guard that catches failed assertions
-** (base/panic.h). Lua must not be called inside the guard, so a model written
-** in Lua runs between the guarded calls. The handle's field 'check' is NULL
-** after close() or a failed assertion.
+** The userdata holds a search for a linearizable order of the operations. A
+** model, either built in or written in Lua, defines how the operations change
+** the state of an object.
+**
+** Calls into core/check, except simple getters, run under a guard that catches
+** failed assertions (base/panic.h). Lua must not be called inside the guard, so
+** a model written in Lua runs between the guarded calls. In struct handle,
+** 'check' is NULL after close() or a failed assertion.
 **
 ** core.check takes a table in which four lists have one item per operation.
-** 'actions' names what each operation does, such as "write". 'firsts' holds the
-** first argument, which is a number for "look" and "step" and a string
-** otherwise. 'seconds' holds the new value of a "swap". 'components' holds the
+** 'actions' names what each operation does, such as "write". 'firsts' holds
+** each operation's first argument. That is a number for the actions "look" and
+** "step", which a model in Lua evaluates, and a string otherwise. 'seconds'
+** holds the new value of a "swap" (compare-and-set). 'components' holds the
 ** number of the object that the operation acts on.
 **
 ** The list 'events' gives the order in time: n means that operation n starts,
 ** and -n that it returns. 'initial' is the initial state of every object.
 ** 'states' limits the number of search nodes, and 'bytes' limits the memory.
-** 'exact' turns off the pruning that can make the result of furthest() end too
-** early. Specs set 'fail_at' to n to make the nth allocation fail. */
+** 'exact' slows the search down, but makes furthest() report the exact point at
+** which the history stops being linearizable. Specs set 'fail_at' to n to make
+** the nth allocation fail. */
 
 #include "bindings/check.h"
 
@@ -160,9 +166,10 @@ static int fail (lua_State *L, struct handle *handle, int status) {
 
 /* ---- reading a history ------------------------------------------------- */
 
-/* Pops an operation's operand or a state of the model from the stack and stores
-** its numeric id in *number. A string is interned to get an id, a number is its
-** own id, and nil or false gives 0. Other values raise an error. */
+/* Pops an argument of an operation, or a state of the model, and stores its
+** numeric id in *number. A string is interned to get an id, a number is its own
+** id, and nil or false gives 0. Other values raise an error, in which 'where'
+** names the field. */
 static int read_number (lua_State *L, struct handle *handle,
                         const char *where, uint32_t *number) {
   struct call call = { .bytes = NULL };
@@ -271,7 +278,7 @@ static void push_parts (lua_State *L) {
 }
 
 /* Pushes a new userdata that has no search yet, and copies the search limits
-** from 'options' into *call. */
+** and the flag 'exact' from 'options' into *call. */
 static struct handle *new_handle (lua_State *L,
                                   const struct field_table *options,
                                   struct call *call) {
@@ -378,10 +385,10 @@ static int method_run (lua_State *L) {
   return 3;
 }
 
-/* answer (state or nil) -> true; or nil, message, code
-** run() returns "asking" when it needs a model written in Lua to apply an
-** operation. This method passes the resulting state to the search, or nil if
-** the model does not allow the operation. */
+/* answer (state or nil) -> true; or nil, message, code. run() returns "asking"
+** when it needs a model written in Lua to apply an operation. The caller then
+** passes the id of the resulting state to this method, or nil if the model does
+** not allow the operation. */
 static int method_answer (lua_State *L) {
   struct handle *handle = check_handle (L);
   struct call call = { .number = CHECK_NONE };

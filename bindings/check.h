@@ -25,9 +25,9 @@ typedef int binding_check_fill (struct check *check, const void *context);
 /* Creates a linearizability search over 'count' operations and pushes it. The
 ** callback 'fill' adds the operations, and runs under a guard that catches
 ** failed assertions (base/panic.h). On failure, pushes nil, message and code
-** instead. Returns the number of values pushed. The table at stack index
-** 'options' holds the fields initial, states, bytes, fail_at and exact (see
-** check.c). */
+** instead. Returns the number of values pushed. 'context' is passed to 'fill'.
+** The table at stack index 'options' holds the fields initial, states, bytes,
+** fail_at and exact (see check.c). */
 int binding_check_push (lua_State *L, int options, uint32_t count,
                         binding_check_fill *fill, const void *context);
 

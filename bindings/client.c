@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** client.c - the userdata raft.client.
+** client.c - the userdata raft.client, which sends commands, queries and other
+** requests ("calls") to a cluster.
 **
 ** These methods start a call and return a number that identifies it:
 **
@@ -8,10 +9,14 @@
 **   handle:query (value, read, deadline_us, max_age_us, index)
 **   handle:ask (endpoint, method, params, deadline_us)
 **
+** ask sends a request to one member, whose index in the client's list of
+** addresses is 'endpoint'.
+**
 ** cancel (number) cancels a call, and returns whether it was still pending.
-** turn (wait_us) runs the event loop, and returns whether a call has completed.
-** For use in another event loop, fd () returns the descriptor to poll, and
-** wait () returns the microseconds until the next deadline, or nil.
+** turn (wait_us) runs the client's event loop, waiting at most 'wait_us', and
+** returns whether a call has completed. For use in another event loop, fd ()
+** returns the descriptor to poll, and wait () returns the microseconds until
+** the next deadline, or nil.
 **
 ** take () returns the number of a completed call, or nothing if there is none.
 ** After a success, the number is followed by true and the result. After a
@@ -22,9 +27,9 @@
 ** calls into the two lists, and returns their count. It stops at the first
 ** failed call, or after BATCH_BYTES of results.
 **
-** The methods propose, query and ask return nil, message, code when a call is
-** refused. Error messages for arguments are short, because lua/raft/client.lua
-** has already validated the arguments. */
+** The methods propose, query and ask return nil, message, code if they cannot
+** start the call. The errors for invalid arguments are terse, because
+** lua/raft/client.lua has already validated the arguments. */
 
 #include "bindings/client.h"
 
@@ -50,8 +55,9 @@ struct client_box {
   bool is_open;
 };
 
-/* Each method has the metatable as its upvalue. Comparing with the upvalue is
-** faster than luaL_checkudata, which looks the metatable up by name. */
+/* Returns the client that is argument 1. Each method has the metatable of
+** raft.client as its upvalue, because checking the argument's type against it
+** is faster than luaL_checkudata, which looks the metatable up by name. */
 static struct client_box *check_box (lua_State *L) {
   struct client_box *box = lua_touserdata (L, 1);
   if (box == NULL || !lua_getmetatable (L, 1)
@@ -198,9 +204,9 @@ static void push_or_nil (lua_State *L, uint64_t number) {
   }
 }
 
-/* Pushes nil, message, code, leader, retry_ms. An error message from the state
-** machine is read from the call's result, because it may be too long for struct
-** raft_detail. */
+/* Pushes nil, message, code, leader, retry_ms. If the state machine raised the
+** error, the message is taken from call->result, because it may be too long for
+** the call's 'detail'. */
 static int push_failed (lua_State *L, const struct real_call *call) {
   const struct client_call *inner = &call->call;
   lua_pushnil (L);
@@ -252,8 +258,9 @@ static int client_handle_take (lua_State *L) {
                                            : push_failed (L, call));
 }
 
-/* The calls are removed from the queue only after all results are decoded, so
-** that no result is lost if Lua runs out of memory. */
+/* Implements take_batch. It removes the calls from the queue of completed calls
+** only after all results are decoded, so that no result is lost if Lua runs out
+** of memory. */
 static int client_handle_take_batch (lua_State *L) {
   struct client_box *box = check_box (L);
   const struct real_call *call = box->caller.done;
@@ -346,8 +353,9 @@ static struct client_box *push_box (lua_State *L) {
   return box;
 }
 
-/* Raises an error if 'L' belongs to a state machine. A machine may not create a
-** client, because a request to its own member would deadlock. */
+/* Raises an error if 'L' is the Lua state of a replicated state machine. A
+** machine may not create a client, because a request to the member that runs
+** the machine would deadlock. */
 static void refuse_machine (lua_State *L) {
   machine_push_slots (L);
   if (!lua_isnil (L, -1)) {

@@ -2,8 +2,9 @@
 **
 ** client.h - the client (core/uv/client.h) for Lua.
 **
-** Lua programs use it through lua/raft/client.lua. These bindings never run the
-** user's Lua callbacks, not even when a client is garbage-collected. */
+** Lua programs use it through lua/raft/client.lua. Only that Lua module runs
+** the callbacks of a user's calls. The C code never does, not even when a
+** client is garbage-collected. */
 
 #ifndef RAFT_BINDINGS_CLIENT_H
 #define RAFT_BINDINGS_CLIENT_H

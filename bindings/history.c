@@ -2,11 +2,15 @@
 **
 ** history.c - the userdata raft.history: a history that was read from a file.
 **
+** A history records the operations of clients, for the linearizability check.
+** Its events are the starts and ends of these operations.
+**
 ** The userdata holds a history of a million operations in about 100 MB; Lua
 ** tables would need ten times as much. lua/raft/history/file.lua converts the
-** history to tables on demand. Operations and events count from 1 here.
+** history to tables on demand. The Lua methods number operations and events
+** from 1.
 **
-** Each call into core/history runs under a guard that catches failed assertions
+** feed () reads the file's text under a guard that catches failed assertions
 ** (base/panic.h). Lua must not be called inside the guard. */
 
 #include "bindings/history.h"
@@ -182,8 +186,8 @@ static int method_operation (lua_State *L) {
 
 /* times (number) returns the positions of the operation's start and end among
 ** all events, and then the times of these two events. The last two results are
-** the maximum age allowed for a stale read, and the recorded reason of a
-** failure. */
+** the maximum age of the data, if the operation is a stale read, and the reason
+** that the file gives if the operation failed. */
 static int method_times (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history_operation *operation = check_operation (L, handle);
@@ -213,8 +217,8 @@ static int method_event (lua_State *L) {
 
 /* words () returns a list with one table for each operation name, such as
 ** "read". The field 'f' is the name, and 'count' says how often it occurs.
-** 'first' is the index of the first such operation that has an input or
-** output. */
+** 'first' is the number of the first operation with that name that has an input
+** or output. */
 static int method_words (lua_State *L) {
   const struct history *history = &history_handle (L, 1)->history;
   size_t count = history->words.count;
@@ -246,7 +250,8 @@ static int method_words (lua_State *L) {
   return 1;
 }
 
-/* begins_with_zero () -> boolean: whether the registers' initial value is 0. */
+/* begins_with_zero () returns whether the registers that the history reads and
+** writes appear to start with the value 0 instead of nil. */
 static int method_begins_with_zero (lua_State *L) {
   struct handle *handle = history_handle (L, 1);
   bool begins = false;
@@ -258,11 +263,13 @@ static int method_begins_with_zero (lua_State *L) {
 }
 
 /* counts () returns a table with the numbers of operations, events and
-** allocated bytes. 'has_ages' says whether any read has a maximum age.
+** allocated bytes. Its field 'has_ages' says whether any read limits the age of
+** the data that it may return.
 **
-** Three more fields are set if the timestamps jump backwards significantly.
-** 'back_us' is the size of the jump, 'back_line' is its line in the file, and
-** 'is_sorted' says whether the events were reordered by time. */
+** Three more fields are set if the times in the file jump backwards by more
+** than a thousandth of the history's duration. 'back_us' is the size of the
+** jump, 'back_line' is its line in the file, and 'is_sorted' says whether the
+** events were reordered by time. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;

@@ -15,7 +15,8 @@ struct history;
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds the constructor history (bytes) to the table on top of the stack. */
+/* Adds two functions to the table on top of the stack. 'history' creates an
+** empty raft.history userdata, and 'parse' parses one JSON or EDN value. */
 void binding_history_open (lua_State *L);
 
 /* Returns the history in the userdata at stack index 'index'. Raises an error

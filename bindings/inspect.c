@@ -3,8 +3,9 @@
 ** inspect.c - the userdata raft.survey: reads a member's directory.
 **
 ** core.survey (path) opens the directory. The method names () lists its files,
-** and fails if a recovery into this directory is unfinished. holder () returns
-** the id of the process that has locked the directory, or nil.
+** and fails if the directory is the output of a recovery or restore that did
+** not finish. holder () returns the id of the process that has locked the
+** directory, or nil.
 **
 ** To verify the log, call begin () with the number of the first segment and the
 ** last index that a snapshot covers. Then call segment (number, is_last) for
@@ -12,16 +13,18 @@
 ** file, with the fields 'message' and 'code' if the file is damaged.
 ** Afterwards, contents () returns the log's term, vote and range of indexes.
 **
-** batch (offset) returns a batch of records from the segment that was read
-** last, or nil. look (number) reads a segment again for that purpose.
+** batch (offset) returns the batch of records at that byte offset in the
+** segment that was read last, or nil. look (number) loads another segment for
+** batch (), without verifying it again.
 **
-** snapshot (index, with_blocks, with_contents) describes a snapshot file.
-** 'with_blocks' verifies its data too, and 'with_contents' returns that data.
+** snapshot (index, with_blocks, with_contents) describes a snapshot file. With
+** 'with_blocks' it verifies the file's data as well as its head. With
+** 'with_contents' as well, the result includes that data.
 **
 ** A survey takes no lock and changes nothing, so a member may be running in the
 ** directory. The log can then change while it is being read, which may look
-** like damage. raft.inspect therefore reads the log again before reporting
-** damage. */
+** like damage. The Lua module raft.inspect therefore reads the log again before
+** reporting damage. */
 
 #include "bindings/inspect.h"
 
@@ -47,7 +50,7 @@ struct inspection {
   struct wal_bytes view;
   uint64_t number;            /* number of the segment read last */
   struct wal_snapshot_reader reader;
-  int status;                 /* result of the last request to the reader */
+  int status;                 /* status of the last read by 'reader' */
   struct raft_buffer *contents; /* receives the snapshot's blocks, or NULL */
   bool is_open;
 };
@@ -384,7 +387,8 @@ static int inspect_entry (lua_State *L) {
 }
 
 /* Returns whether the entry at 'index' is removed by a truncate or reset record
-** that comes after record number 'position' in the same log batch. */
+** that comes after record number 'position' in the same log batch. 'head' and
+** 'data' are that batch's head and bytes. */
 static bool is_removed_within (const struct wal_batch_head *head,
                                const uint8_t *data, uint32_t position,
                                raft_index index) {

@@ -6,8 +6,8 @@
 ** 'version', and four tables from core/base. 'errors' maps each error name to
 ** its number, its text, and whether it means that a command was not applied.
 ** 'limits' lists the limits with their default values. 'traces' lists the kinds
-** of trace records with their levels, and 'reasons' lists the reasons that such
-** records can state. */
+** of trace records with their levels, and 'reasons' lists the reasons that a
+** trace record can give, for example for a change of role. */
 
 #include "bindings/compat.h"
 

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
 ** parts.c - the userdata raft.parts, which partitions the operations of a
-** history by key. Each operation is stored with its action (enum check_action),
-** such as "read" or "write".
+** history by key. The operations on one key form a "part", which is checked for
+** linearizability on its own. Each operation is stored with its action (enum
+** check_action), such as "read" or "write".
 **
-** Operations, parts and positions count from 1 here. Each call into core/check
-** runs under a guard that catches failed assertions (base/panic.h). Lua must
-** not be called inside the guard. */
+** The Lua methods number operations, parts and positions from 1. Calls that
+** change the parts run under a guard that catches failed assertions
+** (base/panic.h). Lua must not be called inside the guard. */
 
 #include "bindings/parts.h"
 
@@ -103,9 +104,11 @@ static int body_add (struct handle *handle, struct call *call) {
                     &call->operation);
 }
 
-/* add (number, key, action, first, second) -> true; or nil, message, code.
-** 'first' and 'second' are numbers for the actions "look" and "step", and
-** strings otherwise. Operations must be added in ascending order. */
+/* add (number, key, action, first, second) -> true; or nil, message, code. Adds
+** the operation with that 'number' in the history to the part for 'key'. Its
+** arguments 'first' and 'second' are numbers for the actions "look" and "step",
+** and strings otherwise. The caller must add operations in ascending order of
+** 'number'. */
 static int method_add (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .number = 0 };
@@ -171,8 +174,9 @@ static int body_finish (struct handle *handle, struct call *call) {
   return parts_finish (&handle->parts, call->flag);
 }
 
-/* finish (unite) -> number of parts; or nil, message, code. If 'unite' is true,
-** the history is not split by key, and all operations form a single part. */
+/* finish (unite) -> number of parts; or nil, message, code. Builds the parts,
+** once all operations and events have been added. If 'unite' is true, the
+** history is not split by key, and all operations form a single part. */
 static int method_finish (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .flag = lua_toboolean (L, 2) != 0 };
@@ -195,8 +199,8 @@ static const struct parts_range *check_part (lua_State *L,
   return &handle->parts.ranges[*part];
 }
 
-/* operation (part, position) -> index in the whole history, id of the key
-** Looks up the operation at 'position' within one part of the split history. */
+/* operation (part, position) looks up the operation at 'position' within a
+** part. Returns its number in the whole history, and the number of its key. */
 static int method_operation (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part;
@@ -209,9 +213,9 @@ static int method_operation (lua_State *L) {
   return 2;
 }
 
-/* list (part, first, last) returns a range of the part's events as a list of
-** numbers, where n is the start of the part's nth operation and -n is its
-** return. */
+/* list (part, first, last) returns the part's events from position 'first' to
+** 'last' as a list of numbers, where n is the start of the part's nth operation
+** and -n is its return. */
 static int method_list (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part, first, i;
@@ -231,7 +235,8 @@ static int method_list (lua_State *L) {
 }
 
 /* place (part, event) -> the number of events in the part, and the position of
-** 'event' among them (nil if it is absent) */
+** 'event' among them (nil if it is absent). 'event' is n for the start of the
+** part's nth operation, and -n for its return. */
 static int method_place (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part, i;

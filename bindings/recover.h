@@ -13,20 +13,21 @@ RAFT_HIDDEN_BEGIN
 /* Adds the following functions to the table on top of the stack. On failure,
 ** they return nil, message, code.
 **
-** directory_look reads the data directory given by the option 'dir'.
-** directory_recover also creates a new cluster from it in the directory 'into'.
-** backup_read (directory, name) verifies a backup file, and restores it if the
-** options of node_init follow. All three return a description of the stored log
-** (see binding_survivor_push).
+** directory_look (options) reads the member's data directory options.dir.
+** directory_recover (options) also creates a new cluster from that data, in the
+** directory options.into. backup_read (directory, name, init) verifies the
+** backup file 'name' in 'directory'. If 'init' is given, a table like the
+** options of node_init, it also restores the backup into init.dir. All three
+** return a description of the stored log (see binding_survivor_push).
 **
 ** directory_is_within (path, outer) returns whether 'path' is inside 'outer'.
 ** backup_create (path) creates a private temporary file next to 'path' and
 ** returns its name. backup_publish (name, path) moves that file to 'path'. */
 void binding_recover_open (lua_State *L);
 
-/* Pushes a table that describes the log stored in a directory or backup. 'last'
-** is the last log index, and 'snapshot' is the index of the newest usable
-** snapshot, or 0. 'configuration' is encoded as in a log entry. */
+/* Pushes a table that describes the log stored in a directory or backup. Its
+** field 'last' is the last log index, and 'snapshot' is the index of the newest
+** usable snapshot, or 0. 'configuration' is encoded as in a log entry. */
 void binding_survivor_push (lua_State *L,
                             const struct replica_survivor *survivor);
 

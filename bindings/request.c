@@ -5,10 +5,12 @@
 **   core.ask ("data/1" | "host:port", method, params, microseconds, tls)
 **     -> value; or nil, message, code, detail
 **
-** If the first argument contains a slash or has no colon, it is taken as a
-** member's directory, and the request goes to the admin.sock there. There are
-** no retries, and no search for the leader. The answer is checked against size
-** and nesting limits before it is decoded. */
+** 'params' is encoded MessagePack, 'microseconds' is the time limit, and 'tls'
+** is a folder of certificates or nil. If the first argument contains a slash or
+** has no colon, it is taken as a member's directory, and the request goes to
+** the Unix socket admin.sock in that directory. There are no retries, and no
+** search for the leader. The answer is checked against size and nesting limits
+** before it is decoded. */
 
 #include "bindings/request.h"
 
@@ -34,8 +36,9 @@
 
 struct exchange {
   struct port_clock clock;
-  /* The request's time limit. It starts anew with each address that is tried,
-  ** and does not cover resolving the host name. */
+  /* The request's time limit. If the host name has several addresses, the limit
+  ** starts anew for each connection attempt. It does not cover resolving the
+  ** name. */
   raft_time patience;
   raft_time deadline;
   int socket;
@@ -67,7 +70,7 @@ static int await (struct exchange *exchange, short events) {
 
 /* Maps the errno of a failed connect to an error code. A missing permission or
 ** a full listen backlog is not reported as RAFT_EUNREACHABLE, because callers
-** take that to mean that no member is running. */
+** take that code to mean that no member is running. */
 static int connect_error (int number) {
   switch (number) {
     case EACCES:
@@ -288,8 +291,9 @@ static int get_object (struct exchange *exchange, struct raft_buffer *in) {
 }
 
 /* Reads the response. The member may already have executed the request, so a
-** missing or unreadable response leaves the outcome unknown. The exception is a
-** refusal of our certificate, after which the member reads no request. */
+** missing or unreadable response leaves the outcome unknown. Only if the member
+** has refused our certificate is it certain that the request was not
+** executed. */
 static int get_answer (struct exchange *exchange, struct raft_buffer *in) {
   int status = get_object (exchange, in);
   if (is_denied (exchange)) {

@@ -11,7 +11,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds 'ask' to the table on top of the stack. */
+/* Adds the function 'ask', which sends such a request (see request.c), to the
+** table on top of the stack. */
 void binding_request_open (lua_State *L);
 
 RAFT_HIDDEN_END

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** engine.c - the userdata raft.engine: the consensus engine alone.
+** engine.c - the userdata raft.engine: the consensus engine without a log,
+** network or machine.
 **
-** Each engine has its own memory arena. Each call into core/raft runs under a
-** guard that catches failed assertions (base/panic.h). Lua must not be called
-** inside the guard. The handle's field 'raft' is NULL before the engine is
-** created, after close(), and after a failed assertion. */
+** Each engine has its own memory arena. Calls into core/raft, except simple
+** getters, run under a guard that catches failed assertions (base/panic.h). Lua
+** must not be called inside the guard. In struct engine, 'raft' is NULL before
+** the engine is created, after close(), and after a failed assertion. */
 
 #include "bindings/engine/engine.h"
 
@@ -89,7 +90,7 @@ static int body_broken (struct engine *engine, struct call *call) {
 
 /* ---- handles ----------------------------------------------------------- */
 
-/* Pushes a new handle that has no engine yet. */
+/* Pushes a new userdata that has no engine yet. */
 static struct engine *push_engine (lua_State *L) {
   struct engine *engine = lua_newuserdata (L, sizeof *engine);
   memset (engine, 0, sizeof *engine);

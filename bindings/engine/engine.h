@@ -13,9 +13,10 @@ struct raft;
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds new (options, recovered) to the table on top of the stack. */
+/* Adds the function 'new', which creates a raft.engine userdata, to the table
+** on top of the stack. */
 void binding_engine_open (lua_State *L);
-/* Returns the engine of the handle at stack index 1. Raises an error if the
+/* Returns the engine in the userdata at stack index 1. Raises an error if the
 ** engine was closed or has failed an assertion. */
 struct raft *binding_engine_check (lua_State *L);
 

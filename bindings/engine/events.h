@@ -19,7 +19,9 @@ RAFT_HIDDEN_BEGIN
 ** event, such as "propose", and determines which other fields are read. */
 void raft_event_read (lua_State *L, int index, struct raft_event *event);
 
-/* Reads the engine's options from the Lua table at 'index'. */
+/* Reads the engine's options from the Lua table at 'index'. Also sets *now to
+** the engine's start time, and *random to the seed of its first election
+** timeout. */
 void raft_options_read (lua_State *L, int index, struct raft_options *options,
                         raft_time *now, uint64_t *random);
 

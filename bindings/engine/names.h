@@ -2,9 +2,9 @@
 **
 ** names.h - the enumerators of raft.h as Lua strings.
 **
-** There is one list for each enum, in the order of the enum: "append_result" is
-** RAFT_MESSAGE_APPEND_RESULT. Static assertions in names.c check the length of
-** each list. */
+** There is one list of names for each enum, in the order of the enum's values.
+** For example, "append_result" names RAFT_MESSAGE_APPEND_RESULT. Static
+** assertions in names.c check the length of each list. */
 
 #ifndef RAFT_BINDINGS_ENGINE_NAMES_H
 #define RAFT_BINDINGS_ENGINE_NAMES_H

@@ -8,7 +8,8 @@
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
-/* restore() reads a streamed snapshot in strings of this size. */
+/* If the machine's snapshot() returned an iterator, restore() reads the
+** snapshot in strings of this size. */
 #define RESTORE_PIECE ((size_t)64 * 1024)
 
 /* ---- slots ------------------------------------------------------------- */
@@ -68,9 +69,9 @@ bool machine_push_method (lua_State *L, const char *name) {
   return true;
 }
 
-/* A streamed snapshot counts as complete when the machine's iterator returns ""
-** this many times in a row. Some iterators never return nil, because they use
-** string.sub, which returns "" beyond the end of the data. */
+/* A snapshot counts as complete when the iterator that snapshot() returned
+** yields "" this many times in a row. Some iterators never return nil, because
+** they use string.sub, which returns "" beyond the end of the data. */
 #define EMPTY_PIECES_MAX 100000
 
 const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
@@ -107,7 +108,8 @@ static void set_number (lua_State *L, const char *name, uint64_t value) {
 
 /* ---- functions that run inside a protected Lua call -------------------- */
 
-/* Appends the message of the last error as an encoded string. */
+/* Appends the message of the last Lua error to the request's buffer, as an
+** encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job) {
   lua_pushvalue (L, MACHINE_SLOT_TEXT);
   lua_pushvalue (L, MACHINE_SLOT_ERROR);
@@ -141,8 +143,8 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   }
 }
 
-/* The reader function that is passed to restore() for a streamed snapshot. It
-** returns the next 64 KiB, or nil at the end. */
+/* The function that restore() receives if the snapshot came from an iterator.
+** Each call returns the next 64 KiB of the snapshot, or nil at the end. */
 static int next_piece (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   size_t left = self->image.size - self->image_at;

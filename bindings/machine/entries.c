@@ -16,7 +16,7 @@ enum entries_stack {
   /* The strings "__gc", "__mode" and "__close" start at this index. */
   STACK_REFUSED = MACHINE_SLOT_COUNT + 1,
   STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
-  STACK_APPLY, /* the apply() for which 'takes_entry' was computed */
+  STACK_APPLY, /* the apply() that entries_job.takes_entry describes */
   STACK_TOP = STACK_APPLY
 };
 
@@ -86,8 +86,9 @@ static bool takes_third_argument (lua_State *L) {
 /* ---- in the protected call --------------------------------------------- */
 
 /* Calls the apply method on top of the stack and replaces it with its result.
-** Building the 'entry' table costs as much as a short command, so it is skipped
-** if the method has no parameter for it. */
+** Building the table for the method's third parameter, 'entry', takes as long
+** as a short command. So the table is not built if the method has no such
+** parameter. */
 static void call_apply (lua_State *L, struct entries_job *entries,
                         const struct machine_entry *entry) {
   struct lua_machine *self = entries->job.self;
@@ -131,8 +132,8 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   machine_begin_call (job->self);
   if (entries->is_guarded) {
     /* The sandbox's replacement for next() remembers table traversals between
-    ** calls. They are forgotten here, so that an earlier command or query
-    ** cannot affect this one. */
+    ** calls. This call makes it forget them, so that an earlier command or
+    ** query cannot affect this one. */
     lua_pushvalue (L, MACHINE_SLOT_BEGIN);
     lua_call (L, 0, 0);
   }
@@ -159,9 +160,9 @@ static void run_entries (lua_State *L, struct machine_job *job) {
   machine_push_refused (L);
   lua_pushstring (L, request->operation == MACHINE_APPLY ? "apply" : "query");
   lua_pushnil (L);
-  /* Check 'halted' after each entry. A fatal error normally ends this loop by
-  ** itself, but a machine without the sandbox can catch that error with
-  ** pcall. */
+  /* Check after each entry whether the machine has halted. The Lua error that
+  ** halts it normally unwinds this loop, but a machine without the sandbox can
+  ** catch that error with pcall. */
   while (job->position < request->entry_count
          && job->self->halted == RAFT_OK) {
     const struct machine_entry *entry = &request->entries[job->position];

@@ -3,11 +3,11 @@
 ** handle.c - the userdata raft.machine: a state machine without a member, for
 ** 'luaraft lint' and specs.
 **
-** core.machine_open (options) loads a machine file and returns a handle. If
-** encoded code and its version number follow the options, that code runs
-** instead of the file. core.machine_null () opens the null machine. Most
-** methods perform one request of port/machine.h, and return nil, message, code
-** on failure.
+** core.machine_open (options) loads a machine file and returns a handle. Two
+** optional arguments give a version's code, encoded as in the log, and its
+** number; that code then runs instead of the file. core.machine_null () opens
+** the machine of null.c, which does nothing. Most methods perform one request
+** of port/machine.h, and return nil, message, code on failure.
 **
 ** apply (entries) takes a list of tables with the fields index, time, random
 ** and command. It returns a list with the 'status' and the result ('value') of
@@ -19,14 +19,16 @@
 ** nil.
 **
 ** snapshot () starts a snapshot, pull () returns its next piece, and restore ()
-** takes the list of all pieces. snapshot (true) works in the background, as in
-** a real member, and also returns whether it forked. Two further arguments set
+** takes the list of all pieces. snapshot (true) takes the snapshot in the
+** background, as a real member does, and also returns whether a child process
+** was forked for it. Its second and third argument set the request's fields
 ** must_normalise and pause_limit_us (port/state.h).
 **
-** prepare (version) converts the state for the code in version.code, and
-** returns the hash of the old state. switch () then activates the new code, or
-** discard () drops it. preflight (version) only tests the conversion. If it
-** fails with "busy", poll preflight () without an argument for the result.
+** Four methods perform an upgrade. prepare (version) converts the state for the
+** code in version.code, and returns the hash of the old state. switch () then
+** activates the new code, or discard () drops it. preflight (version) only
+** tests the conversion. It fails with the code "busy" while the test is
+** running; repeat preflight () without an argument to get the result.
 **
 ** In the table that status () returns, 'bytes' and 'peak' are the current and
 ** the highest memory use. 'instructions' is the instruction count of the
@@ -309,8 +311,9 @@ static int push_progress (lua_State *L, const struct machine_request *request) {
 }
 
 /* pull () returns the next piece of the snapshot, or "" at the end. For a
-** background snapshot, "" is the end only if the second result is "end". The
-** state hash, 'evidence' and 'restored_hash' (port/state.h) then follow. */
+** background snapshot, "" is the end only if the second result is "end". At
+** that end, three more results are valid: the state hash, and the request's
+** fields 'evidence' and 'restored_hash' (port/state.h). */
 static int machine_pull (lua_State *L) {
   struct machine_handle *self = check (L);
   if (perform (self, MACHINE_PULL) != RAFT_OK) {

@@ -3,24 +3,25 @@
 ** host.c - functions in C for the sandbox.
 **
 ** This file provides the deterministic random numbers of a log entry. It also
-** provides the functions that machine/guard.lua uses to tell ordinary errors
-** from fatal errors, which a machine must not catch:
+** provides the functions with which lua/raft/machine/guard.lua tells ordinary
+** errors from fatal errors. A fatal error may occur on one member only, so it
+** halts the machine, and the machine's code must not catch it:
 **
 **   handler (message)      called for each error, where it is raised
 **   caught (message)       called after a protected call has failed
 **   died (thread, message) called after a coroutine has failed
-**   exhausted (message)    memory or the C stack ran out
-**   halt (message)         a machine without sandbox cannot continue
-**   lacks (message)        this member does not have the code
-**   xpcall (fn, handler, ...)
+**   exhausted (message)    halts because memory or the C stack ran out
+**   halt (message)         lets a machine without the sandbox halt itself
+**   lacks (message)        halts because this member lacks the machine's code
+**   xpcall (fn, handler, ...)  an xpcall that passes arguments on Lua 5.1
 **
 ** Lua calls no message handler when memory runs out or when the handler itself
 ** fails. So an error that the handler has not seen must have one of these two
 ** causes. An error counts as a stack overflow if its text says so and it was
 ** not raised by the functions error or assert.
 **
-** One limitation is that Lua 5.4 does not distinguish error ("not enough
-** memory", 0) from a real lack of memory. */
+** On Lua 5.4, a machine that calls error ("not enough memory", 0) halts,
+** because that Lua treats the call like a real lack of memory. */
 
 #include <stdio.h>
 #include <string.h>
@@ -126,9 +127,10 @@ static bool ends_with (lua_State *L, int index, const char *words) {
   return size >= length && strcmp (message + size - length, words) == 0;
 }
 
-/* Matches only a plain "stack overflow". A message such as "stack overflow
-** (string slice too long)" is caused by a function's arguments, so all members
-** get the same error, and it can be an ordinary result of the command. */
+/* Returns whether the error message at 'index' ends with "stack overflow". A
+** message such as "stack overflow (string slice too long)" deliberately does
+** not match. A function's arguments cause that error, so all members get it,
+** and it can be an ordinary result of the command. */
 static bool is_overflow (lua_State *L, int index) {
   return ends_with (L, index, "stack overflow");
 }

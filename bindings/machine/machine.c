@@ -3,7 +3,7 @@
 ** machine.c - one Lua state, which runs one version of a machine's code.
 **
 ** All Lua code runs inside lua_pcall. Running out of memory outside lua_pcall
-** would abort the process. So the values that the calls need (enum
+** would abort the process. So the values that each protected call needs (enum
 ** machine_slot) stay on the Lua stack, from where they can be passed without an
 ** allocation. */
 
@@ -107,7 +107,7 @@ int machine_protected_call (struct machine_job *job,
   for (slot = 1; slot <= MACHINE_SLOT_COUNT; slot++) {
     lua_pushvalue (L, slot);
   }
-  /* The job is passed in a field instead of as a light userdata argument.
+  /* 'run' gets the job from self->job instead of as a light userdata argument.
   ** LuaJIT may allocate memory to push a light userdata, and outside lua_pcall
   ** a failure could not be caught. */
   self->job = job;
@@ -208,8 +208,8 @@ static void close_state (struct lua_machine *self) {
   machine_heap_clear (&self->heap);
 }
 
-/* Detects an out-of-memory error by its text, because require() rethrows it as
-** an ordinary error. */
+/* Returns whether the last Lua error was a lack of memory. Only its text shows
+** this, because require() rethrows such an error as an ordinary error. */
 static bool is_lack_of_memory (lua_State *L) {
   static const char words[] = "not enough memory";
   size_t size;

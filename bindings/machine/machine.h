@@ -11,8 +11,9 @@
 ** instructions) halt the machine: every later request then fails with the same
 ** status.
 **
-** A machine may be used by one thread at a time. perform() never raises a Lua
-** error. The Lua version is that of the program that loaded this module. */
+** Only one thread may use a machine at a time. Its function 'perform' (struct
+** machine) never raises a Lua error. A machine runs on the same version of Lua
+** as the program that loaded luaraft. */
 
 #ifndef RAFT_BINDINGS_MACHINE_MACHINE_H
 #define RAFT_BINDINGS_MACHINE_MACHINE_H
@@ -26,27 +27,28 @@
 #define BINDING_MACHINE_MEMORY ((size_t)1024 * 1024 * 1024)
 
 struct binding_machine_options {
-  /* a module name, or the path of a Lua file; if NULL, the machine can run only
-  ** code from the log */
+  /* The machine's code, as a module name or the path of a Lua file. If NULL,
+  ** the machine can run only code that is stored in the log. */
   const char *machine;
   const char *package_path;   /* package.path for luaraft and other modules */
   const char *package_cpath;
   const uint8_t *options;     /* an encoded value, passed to new() */
-  size_t options_size;        /* 0: nil */
+  size_t options_size;        /* 0: new() receives nil */
   bool sandbox;
   uint64_t memory_bytes;      /* 0: BINDING_MACHINE_MEMORY */
   uint64_t instructions;      /* limit per command or other call; 0: no limit */
   /* Set if the code is a generator of test commands for 'luaraft lint' instead
   ** of a machine. Its apply() then returns the next command. */
   bool commands;
-  /* In the simulator, a machine without the sandbox gets its clock, random
-  ** numbers and order of pairs() from this seed (machine/nondeterminism.lua).
-  ** The seed is below 2^53. With 0, Lua's real functions are used. */
+  /* A seed with which the simulator makes nondeterminism reproducible. A
+  ** machine without the sandbox gets its clock, random numbers and order of
+  ** pairs() from this seed (lua/raft/machine/nondeterminism.lua). The seed is
+  ** below 2^53. With 0, the machine uses Lua's real functions. */
   uint64_t unsteady;
   /* Set if the log may have been written before luaraft stored machine code in
-  ** the log. The machine then uses the first version of raft.kv and of the
-  ** sandbox, so that old commands give the same results as before. Otherwise it
-  ** uses the newest raft.kv. */
+  ** the log. The machine then uses the first revision of the sandbox and of
+  ** raft.kv, the built-in key-value machine, so that old commands give the same
+  ** results as before. Otherwise it uses the newest raft.kv. */
   bool unversioned;
   uint64_t semantics; /* version of the sandbox semantics; 0: the newest */
   /* Lets an operator replace faulty machine code. For the version with this
@@ -72,8 +74,9 @@ int binding_machine_from_lua (lua_State *L, int index,
                               struct machine **machine);
 
 /* Creates another machine with the same options, except that 'unsteady', the
-** seed for simulated nondeterminism, gets the given value. The state is not
-** copied. Returns RAFT_OK or RAFT_ENOMEM. */
+** seed for simulated nondeterminism, gets the given value. The new machine,
+** stored in *again, gets none of the state of 'machine'. Returns RAFT_OK or
+** RAFT_ENOMEM. */
 int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
                           struct machine **again);
 
@@ -81,14 +84,15 @@ int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
 void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
                              uint64_t *peak);
 
-/* Returns the instruction count of the longest Lua call since this function was
-** last called, in steps of 1000. Returns 0 if the machine has no instruction
-** limit. */
+/* Returns the largest number of Lua instructions that one call into the machine
+** has executed since this function was last called. The count is a multiple of
+** 1000. Returns 0 if the machine has no instruction limit. */
 uint64_t binding_machine_instructions (struct machine *machine);
 
-/* Returns the address of the variable that points to the machine's most
-** recently used lua_State. The variable changes during an upgrade, and is NULL
-** while the machine is closed. */
+/* Returns the address of a variable that always points to the machine's most
+** recently used lua_State, so that system/time_limit.c can find the running
+** code. The variable changes during an upgrade, which uses two Lua states, and
+** is NULL while the machine is closed. */
 lua_State *const *binding_machine_state (const struct machine *machine);
 
 /* Adds machine_open and the other machine_* functions to the table on top of

@@ -4,9 +4,9 @@
 **
 ** A machine can add such a field (__gc, __mode or __close) after it has called
 ** setmetatable. So its metatables are searched after every command. The search
-** is in C because in Lua it costs more than most commands. If it finds a field,
-** host.late in lua/raft/machine/guard.lua removes the field and builds the
-** error message. */
+** is written in C, because in Lua it would take longer than most commands. If
+** it finds a field, host.late in lua/raft/machine/guard.lua removes the field
+** and builds the error message. */
 
 #include "bindings/machine/state.h"
 
@@ -57,7 +57,7 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
     if (!lua_isnil (L, -1)) {
       (void)lua_error (L);
     }
-    /* The Lua check found nothing to report, because the metatable with the
+    /* host.late found nothing to report, because the metatable with the
     ** forbidden field has been garbage-collected in the meantime. */
     lua_pop (L, 1);
   }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** migrate.c - the calls into Lua that carry a state from one version of the
-** code to the next. versions.c decides their order. */
+** code to the next. versions.c decides the order of these calls. */
 
 #include "base/checksum.h"
 #include "bindings/machine/state.h"
@@ -54,7 +54,7 @@ static void check_memory (lua_State *L, struct machine_job *job, int status) {
 }
 
 /* Calls the function on top of the stack until it returns nil, and appends each
-** string that it returns. */
+** string that it returns to the upgrade's buffer 'image'. */
 static void export_pieces (lua_State *L, struct machine_job *job) {
   int at = lua_gettop (L);
   const char *piece;
@@ -126,8 +126,8 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
 /* ---- building the upgraded state --------------------------------------- */
 
 /* Pushes the table that describes the old version to migrate(). It holds the
-** version's number, the hash of its code, and the field 'version' of the old
-** machine. */
+** version's number, the hash of its code, and the value that the old code
+** declares in its field 'version'. */
 static void push_from (lua_State *L, const struct lua_machine *from) {
   struct machine_version version = machine_state_version (from);
   struct raft_detail detail = { "" };

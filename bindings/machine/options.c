@@ -7,8 +7,8 @@
 #include "bindings/value/value.h"
 #include "wire/machine_version.h"
 
-/* Pushes package[name] of the caller and returns it; NULL when it is not a
-** string. */
+/* Pushes and returns package[name] of the Lua state 'L'. Returns NULL if that
+** value is not a string. */
 static const char *push_package (lua_State *L, const char *name) {
   lua_getglobal (L, "package");
   if (!lua_istable (L, -1)) {

@@ -3,8 +3,8 @@
 ** snapshot.c - dispatches the snapshot requests of a Lua state machine, and
 ** restores snapshots. The code that takes snapshots is in freeze/.
 **
-** If a snapshot fails, the machine continues without one. If restoring fails,
-** the machine halts. */
+** If taking a snapshot fails, the machine continues without that snapshot. If
+** restoring fails, the machine halts. */
 
 #include "bindings/machine/freeze/freeze.h"
 
@@ -50,7 +50,8 @@ void machine_fetch_slot (struct lua_machine *self, int slot) {
   self->limit = self->options.memory_bytes;
 }
 
-/* If new() fails, there is no instance to continue with, so the machine
+/* Begins a restore by replacing the machine's instance with the result of
+** new(). If new() fails, there is no instance to continue with, so the machine
 ** halts. */
 static void make_instance (struct lua_machine *self,
                            struct machine_request *request) {

@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** state.h - internal declarations that the files of bindings/machine share. */
+** state.h - internal declarations that the files of bindings/machine share.
+**
+** A struct lua_machine is one Lua state that runs one version of a machine's
+** code; an upgrade uses two. The "instance" is the object that the machine's
+** new() returned. Names such as snapshot() and restore() are its methods. A
+** "request" is a struct machine_request (port/machine.h). A machine "halts",
+** and fails all later requests, after an error that other members might not
+** get. */
 
 #ifndef RAFT_BINDINGS_MACHINE_STATE_H
 #define RAFT_BINDINGS_MACHINE_STATE_H
@@ -47,8 +54,8 @@ enum machine_image {
 
 struct lua_machine {
   const struct binding_machine_options *given; /* the member's options */
-  /* A copy of 'given', except that 'sandbox' is the setting of the machine
-  ** version that is running. */
+  /* A copy of 'given', except that 'sandbox' says whether the running version
+  ** of the code is sandboxed. */
   struct binding_machine_options options;
   struct raft_buffer code; /* the version's code (wire/machine_version.h) */
   struct raft_buffer label; /* the machine's field 'version', encoded */
@@ -60,9 +67,11 @@ struct lua_machine {
   bool has_migrate;
   /* MACHINE_OPEN failed because the Lua code raised an error. */
   bool has_raised;
-  /* if *cancelled is true, a running call halts the machine */
+  /* Once *cancelled is true, the running Lua call is aborted and the machine
+  ** halts. NULL: calls cannot be cancelled. */
   _Atomic bool *cancelled;
-  /* *active is set to 'L' before each call, for system/time_limit.c */
+  /* Each protected call sets *active to 'L', so that system/time_limit.c can
+  ** find the Lua state that is running. */
   lua_State **active;
   /* Runs the machine's code; NULL while the machine is not open. */
   lua_State *L;
@@ -74,10 +83,10 @@ struct lua_machine {
   struct machine_heap heap;
   struct machine_collector collector;
   struct machine_compact compact;
-  int halted;             /* 0, or the reason why the machine cannot continue */
+  int halted;             /* 0, or the error code that halted the machine */
   char why[256];
   struct machine_job *job; /* the current protected call */
-  bool handled;           /* lua_pcall's message handler saw this error */
+  bool handled;           /* the message handler has seen the latest error */
   uint64_t instructions;  /* approximate count for the current call */
   /* The highest instruction count of a single call since
   ** binding_machine_instructions last reset this field. */
@@ -90,12 +99,13 @@ struct lua_machine {
   /* The last child process forked for a snapshot failed, so the next snapshot
   ** is taken without forking. */
   bool has_lost_child;
-  /* The processor time of the last copy of a large state for a snapshot, and
-  ** the size of the Lua objects at that time; 0: there was no such copy. */
+  /* The processor time that it last took to copy a large state for a snapshot,
+  ** and the size of the Lua objects then. They are used to predict the next
+  ** such pause, and are 0 before the first copy. */
   raft_time copy_us;
   uint64_t copy_bytes;
-  /* Number of commands until metatables are next searched for forbidden
-  ** fields. */
+  /* Number of commands to skip before the machine's metatables are next
+  ** searched for fields that the sandbox forbids (metatables.c). */
   size_t checks_to_skip;
   bool in_apply;          /* the machine may call random() now */
   uint64_t random;        /* random seed of the current entry */
@@ -139,8 +149,8 @@ struct machine_upgrade {
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates a machine state that is not open yet, or returns NULL if out of
-** memory. Both arguments must outlive the state. */
+/* Creates a struct lua_machine that is not open yet, or returns NULL if out of
+** memory. The struct keeps both pointers, which must stay valid. */
 struct lua_machine *machine_state_new (
   const struct binding_machine_options *options, lua_State **active);
 void machine_state_free (struct lua_machine *self); /* accepts NULL */
@@ -152,8 +162,8 @@ void machine_state_perform (struct lua_machine *self,
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
 /* Returns the version of the code that was last loaded into this state. */
 struct machine_version machine_state_version (const struct lua_machine *self);
-/* Returns the Lua state that currently applies commands, as opposed to a state
-** that an upgrade is preparing. 'machine' was made by binding_machine_new. */
+/* Returns the lua_machine that applies commands now, not the one that an
+** upgrade is preparing. 'machine' must come from binding_machine_new. */
 struct lua_machine *machine_running (const struct machine *machine);
 
 /* The steps of an upgrade (migrate.c). After a failure they return false and
@@ -161,8 +171,8 @@ struct lua_machine *machine_running (const struct machine *machine);
 /* Encodes the old version's state into the buffer upgrade->image. */
 bool machine_upgrade_export (struct machine_upgrade *upgrade);
 /* Stores the hash of the old version's state in the request. Sets
-** upgrade->held_index to the last index that this version stored in its
-** files. */
+** upgrade->held_index to the last index that the old version stored in its own
+** files, if it has any. */
 bool machine_upgrade_hash (struct machine_upgrade *upgrade);
 /* Passes the encoded state in upgrade->image to the new version's migrate() or
 ** restore(), and then frees that buffer. */
@@ -174,13 +184,15 @@ bool machine_upgrade_save (struct machine_upgrade *upgrade);
 ** and then frees that buffer. */
 bool machine_upgrade_restore (struct machine_upgrade *upgrade);
 
-/* Calls the machine's opened() method, if it has one. This may raise a Lua
-** error, so the caller must be inside a protected call. */
+/* Returns what the machine's opened() method reports, or zeros if there is no
+** such method. This function may raise a Lua error, so the caller must be
+** inside a protected call. */
 struct machine_held machine_read_held (lua_State *L);
 /* Seeds the machine's random number generator from this entry. */
 void machine_seed_random (struct lua_machine *self,
                           const struct machine_entry *entry);
-/* Pushes the argument 'entry' of apply(), and seeds its random numbers. */
+/* Pushes the table that apply() receives as its argument 'entry', and seeds the
+** machine's random number generator from the entry. */
 void machine_push_entry (lua_State *L, struct lua_machine *self,
                          const struct machine_entry *entry);
 /* Pushes the snapshot in self->image in the form that restore() takes, which is
@@ -194,20 +206,20 @@ void machine_host_push (lua_State *L, struct lua_machine *self);
 /* The Lua function hash (text) -> XXH3-64 as 16 hexadecimal digits. */
 int machine_hash_text (lua_State *L);
 
-/* Halts the machine: later requests fail. The first reason is kept. */
+/* Halts the machine: later requests fail with 'status' and the message 'why'.
+** Does nothing if the machine has already halted. */
 void machine_halt (struct lua_machine *self, int status, const char *why);
 
-/* Clears the halted state, so that the machine can continue. This is safe only
-** if the call that halted it did not change the machine's state
-** (freeze/view.c). */
+/* Lets a halted machine continue (freeze/view.c). This is safe only if the Lua
+** call that halted the machine did not change the replicated state. */
 void machine_resume (struct lua_machine *self);
 
 /* Halts the machine because memory has run out. */
 void machine_halt_memory (struct lua_machine *self);
 
 /* Halts the machine after an error (at stack index 'index') that bypassed the
-** message handler of lua_pcall. That happens only if memory ran out or the
-** handler itself overflowed the stack. Allocates no memory. */
+** message handler of lua_pcall. Lua bypasses the handler only if memory ran out
+** or the handler itself overflowed the stack. Allocates no memory. */
 void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
                              int index);
 
@@ -219,7 +231,8 @@ void machine_body_close (lua_State *L, struct machine_job *job);
 void machine_body_new (lua_State *L, struct machine_job *job);
 /* Passes the snapshot in job->self->image to the machine's restore(). */
 void machine_body_restore (lua_State *L, struct machine_job *job);
-/* Appends the last error as an encoded string. */
+/* Appends the message of the last Lua error to job->request->bytes, as an
+** encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
 
 /* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields
@@ -227,8 +240,8 @@ void machine_body_message (lua_State *L, struct machine_job *job);
 void machine_push_refused (lua_State *L);
 /* Raises an error if a metatable has a field that the sandbox forbids (__gc,
 ** __mode or __close), and removes the field. If the machine has very many
-** metatables, some calls skip the search. 'names' is the stack index of the
-** first name pushed by machine_push_refused. */
+** metatables, some calls skip the search to save time. 'names' is the stack
+** index of the first name pushed by machine_push_refused. */
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names);
 /* Calls machine_push_refused and machine_check_metatables. To be run through
@@ -244,7 +257,7 @@ void machine_perform_entries (struct lua_machine *self,
 bool machine_push_method (lua_State *L, const char *name);
 /* Calls the iterator that snapshot() returned, which is at the absolute stack
 ** index 'at', until it yields a non-empty string. Pushes and returns that
-** string, or returns NULL at the end of the snapshot. */
+** string, with its length in *size. Returns NULL at the snapshot's end. */
 const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
                                 size_t *size);
 /* Appends the encoding of the value on top of the stack to job->request->bytes.
@@ -263,8 +276,8 @@ void machine_perform_snapshot (struct lua_machine *self,
 int machine_protected_call (struct machine_job *job,
                             void (*body) (lua_State *,
                                           struct machine_job *));
-/* Resets the instruction count, so that the next Lua call has the full
-** budget. */
+/* Resets the instruction count, so that the next Lua call may use the whole
+** instruction limit. */
 void machine_begin_call (struct lua_machine *self);
 /* Copies the last Lua error to request->message, as one line. Allocates no
 ** memory. */

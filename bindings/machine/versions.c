@@ -7,9 +7,9 @@
 **
 ** The two states share no Lua value. So a refused upgrade leaves the running
 ** state as it was, and a member that upgrades while running gets the same state
-** as a member that replays the upgrade after a restart. A machine that stores
-** its data in its own files has only one copy of that data, because the next
-** version opens the same files. */
+** as a member that replays the upgrade after a restart. The exception is a
+** machine that stores its data in its own files: both versions open the same
+** files, so they share that data. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,14 +27,17 @@
 
 struct versioned_machine {
   struct machine machine; /* must be the first field */
-  /* owns copies of the option strings, which the states borrow */
+  /* Owns copies of the option strings. Each struct lua_machine points to these
+  ** copies. */
   struct binding_machine_options options;
   struct lua_machine *running;
   /* The new version's state, from MACHINE_PREPARE until MACHINE_SWITCH or
   ** MACHINE_DISCARD. NULL at other times. */
   struct lua_machine *next;
-  struct machine_child *preflight; /* performs MACHINE_PREFLIGHT, or NULL */
-  struct lua_machine *normalised;  /* see freeze/normalise.h */
+  /* The child process that tests an upgrade (MACHINE_PREFLIGHT), or NULL. */
+  struct machine_child *preflight;
+  /* The state in which freeze/normalise.c test-restores a snapshot, or NULL. */
+  struct lua_machine *normalised;
   lua_State *active;        /* the Lua state that was called last, or NULL */
 };
 
@@ -74,9 +77,9 @@ static bool open_state (struct lua_machine *state,
 }
 
 /* Encodes the old state for an upgrade from a version that keeps its state in
-** files to a version that keeps it in memory. The old version may already have
-** been closed to let the new version open those files. In that case it is
-** reopened for the export. */
+** files to a version that keeps it in memory. With 'closes_first', the old
+** version has already been closed so that the new version could open those
+** files. It is then reopened for the export. */
 static bool export_files (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   bool ok;
@@ -91,10 +94,10 @@ static bool export_files (struct machine_upgrade *upgrade) {
 }
 
 /* Returns whether to test that the new code can restore its own snapshot
-** (check_restart). The check is skipped for a large state without
-** migrate(), because the conversion already exercises restore() and the check
-** would double the time needed. It is also skipped for a machine with its
-** own files, which a restore would overwrite. */
+** (check_restart). The test is skipped if the state is large and the new code
+** has no migrate(). The upgrade itself then calls restore(), and the test would
+** double the time needed. It is also skipped for a machine with its own files,
+** which a restore would overwrite. */
 static bool needs_check (const struct machine_upgrade *upgrade) {
   return upgrade->request->checks_restart && !upgrade->to->has_files
          && (upgrade->to->has_migrate
@@ -165,8 +168,8 @@ static bool convert (struct machine_upgrade *upgrade) {
              || (reopen_next (upgrade) && machine_upgrade_import (upgrade)));
 }
 
-/* Strips the prefix "machine: ", because the member embeds the text in a
-** message that already mentions the machine. */
+/* Strips the prefix "machine: " from an error message, because the member
+** embeds that text in a longer message that already mentions the machine. */
 static void remove_prefix (char *message) {
   static const char prefix[] = "machine: ";
   size_t size = sizeof prefix - 1;
@@ -224,8 +227,8 @@ struct preflight {
 
 /* Tries the upgrade in the forked child. A mistake in the new code is reported
 ** as RAFT_EAPPLY_FAILED, which refuses the upgrade. Other errors, such as a
-** lack of memory, are inconclusive: the upgrade is still proposed, and is
-** tested when its log entry is applied. */
+** lack of memory, are inconclusive: the member still proposes the upgrade,
+** which is then tested when its log entry is applied. */
 static void prepare_in_child (struct machine_child *child, void *argument,
                               struct child_result *result) {
   const struct preflight *preflight = argument;

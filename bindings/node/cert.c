@@ -3,10 +3,11 @@
 ** cert.c - keys and certificates in PEM format, for lua/raft/cert.lua.
 **
 ** cert_key () returns a new private key. cert_authority (cluster, order)
-** creates a self-signed certificate, and cert_issue (authority, order) creates
-** a certificate that the authority signs. Both also return the serial number
-** and the expiry time. cert_revoke (authority, certificates) returns the
-** updated revocation lists and the number of certificates that it revoked.
+** creates the self-signed certificate of a new authority for the cluster of
+** that name, and cert_issue (authority, order) creates a certificate that the
+** authority signs. Both return the certificate, its serial number and its
+** expiry time. cert_revoke (authority, certificates) returns the updated
+** revocation lists and the number of certificates that it revoked.
 **
 ** The table 'order' describes the requested certificate, and 'authority' holds
 ** the issuer's certificates and key (see uv/tls/authority.h). On failure, all

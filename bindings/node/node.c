@@ -3,10 +3,11 @@
 ** node.c - the userdata raft.node: a member that runs in this process.
 **
 ** The member has its own threads; the Lua functions here only query, control
-** and stop it. The userdata is created first and owns all resources, so that
-** the garbage collector frees them if starting raises an error. Garbage
-** collection stops the member and joins its threads, but calls no Lua function:
-** unread trace records are dropped. */
+** and stop it. node_start creates the userdata first and lets it own all
+** resources, so that the garbage collector frees them if node_start raises an
+** error. Collecting the userdata stops the member and joins its threads. It
+** calls no Lua function, so trace records that Lua has not taken yet are
+** dropped. */
 
 #include "bindings/node/node.h"
 
@@ -26,7 +27,7 @@
 
 struct node_box {
   struct real_server *server; /* NULL: closed */
-  struct real_pages *pages;   /* used by the server */
+  struct real_pages *pages;   /* renders the server's HTTP pages */
   bool has_signals;
   int signals; /* descriptor that becomes readable on a signal */
 };
@@ -249,7 +250,8 @@ static int node_status (lua_State *L) {
 }
 
 /* order (method, params, timeout_us) sends an admin request to the member and
-** waits for the response. Returns the result, or nil, message, code. */
+** waits for the response. 'params' is encoded MessagePack. Returns the result,
+** or nil, message, code. */
 static int node_admin_request (lua_State *L) {
   struct real_server *server = check_node (L);
   const char *method = luaL_checkstring (L, 2);

@@ -55,13 +55,14 @@ void binding_signals_restore (void);
 /* Returns the signal that was received, or 0. */
 int binding_signals_seen (void);
 
-/* Reads the field 'http' of the table at 'index'. The caller frees *pages, also
-** after this has raised an error. */
+/* Reads the options of the HTTP server from the field 'http' of the table at
+** 'index', and creates the renderer of its pages in *pages. The caller must
+** free *pages, even if this function raises an error. */
 void binding_node_read_http (lua_State *L, int index,
                              struct real_http_options *http,
                              struct real_pages **pages);
 /* Creates the HTTP page renderer (pages.c) from the settings at 'index'. The
-** caller frees *pages, even after an error. */
+** caller must free *pages, even if this function raises an error. */
 void binding_node_pages (lua_State *L, int index, struct real_pages **pages);
 
 RAFT_HIDDEN_END

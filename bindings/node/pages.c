@@ -2,8 +2,8 @@
 **
 ** pages.c - renders the pages that a member serves over HTTP. The module
 ** raft.node.pages runs in a separate Lua state, so rendering needs neither the
-** host program's thread nor the machine's thread. That Lua state is created on
-** the first request. */
+** host program's thread nor the machine's thread. That Lua state is created
+** when the first page is requested. */
 
 #include <lualib.h>
 #include <stdlib.h>

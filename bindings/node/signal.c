@@ -2,14 +2,15 @@
 **
 ** signal.c - handles process signals while a node runs.
 **
-** SIGINT, SIGTERM and SIGHUP (unless ignored because of nohup) ask the node to
-** stop; a second signal ends the process at once. SIGPIPE is ignored: if the
-** reader of the log output ends, the output is lost, but the member continues.
+** SIGINT, SIGTERM and SIGHUP ask the node to stop; a second signal ends the
+** process at once. If SIGHUP was already ignored, as under nohup, it stays
+** ignored. SIGPIPE is ignored, so that the member continues if the program that
+** reads its log output exits.
 **
 ** This file uses static variables, because a signal handler has no context
 ** argument. They are used between binding_signals_take and
-** binding_signals_restore, by one node at a time. The former handlers are
-** restored afterwards. */
+** binding_signals_restore, by one node at a time. binding_signals_restore
+** reinstalls the former handlers. */
 
 #include <errno.h>
 #include <fcntl.h>

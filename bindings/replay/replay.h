@@ -1,20 +1,24 @@
 /* SPDX-License-Identifier: MIT
 **
-** replay.h - the userdata raft.replay, which tracks client sessions and the
-** result hash so that a log can be applied offline.
+** replay.h - the userdata raft.replay, which helps to apply a stored log to a
+** machine without running a member. Like a member, it tracks client sessions,
+** to skip retried commands, and keeps a running hash of the commands' results.
 **
 ** core.replay takes a table whose field 'cluster' is the cluster's id in
-** hexadecimal. The method limit () sets the limits of the session table.
+** hexadecimal. The method limit (limits) sets the limits on the number, memory
+** and lifetime of client sessions.
 **
-** read (contents) loads a snapshot, and returns the machine's state and a table
-** of VERSION entries. In that table, 'current' is the entry of the running
-** code, and 'proposed' is the entry of a pending upgrade. On failure, read ()
-** returns nil, message, code.
+** read (contents) loads the sessions and the hash from a snapshot's contents.
+** It returns the machine's encoded state, and a table of the VERSION entries,
+** which hold the machine's code. In that table, 'current' is the entry of the
+** running code, and 'proposed' is the entry of a pending upgrade. On failure,
+** read () returns nil, message, code.
 **
-** admit (entry) takes an encoded log entry, and returns whether to apply it and
-** the name of its client. After applying the entry, pass the encoded result to
-** keep (is_ok, result). hash () returns the hash of all results, or nil if some
-** results are unknown. */
+** admit (entry) takes an encoded log entry, and returns whether the caller must
+** apply it to the machine, and the name of the client that sent it. After
+** applying the entry, the caller passes the encoded result to keep (is_ok,
+** result). hash () returns the hash of all results, or nil if the snapshot's
+** hash does not cover all earlier results. */
 
 #ifndef RAFT_BINDINGS_REPLAY_REPLAY_H
 #define RAFT_BINDINGS_REPLAY_REPLAY_H
@@ -24,7 +28,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds 'replay' to the table on top of the stack. */
+/* Adds the function 'replay', which creates the userdata, to the table on top
+** of the stack. */
 void binding_replay_open (lua_State *L);
 
 RAFT_HIDDEN_END

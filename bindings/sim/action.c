@@ -18,11 +18,11 @@
 
 /* The arguments of an action. Each character of 'letters' describes one
 ** argument, and where struct sim_action stores it:
-**   m     a member or client
-**   a, b  sets of members
-**   h     one of 'words'
+**   m     a member or client, stored in 'target'
+**   a, b  sets of members, stored in 'from' and 'to'
+**   h     one of the strings in 'words', whose index is stored in 'how'
 **   v, w  numbers, stored in 'value' and 'more'
-**   j     a signed 'value'; negative means backwards
+**   j     a signed number: its magnitude in 'value', and how = 1 if negative
 **   u     an optional number, stored in 'value' plus 1, or as 0 if absent
 **   t     a string: the name of an option, or the code of a machine
 **   i     a command, whose encoding is in the row's field "bytes"
@@ -151,9 +151,9 @@ uint64_t action_read_field (lua_State *L, int row, const char *name) {
   return value;
 }
 
-/* Reads the encoded command from the schedule entry at stack index 'row'.
+/* Reads the encoded command from the schedule row at stack index 'row'.
 ** action->bytes points into a Lua string, so it is valid only as long as that
-** entry. */
+** row. */
 static void read_bytes (lua_State *L, int row, struct sim_action *action) {
   lua_getfield (L, row, "bytes");
   action->bytes
@@ -224,8 +224,9 @@ static void read_letter (lua_State *L, char letter, int index, int row,
   }
 }
 
-/* Reads an action's arguments, starting at stack index 'index'. Named fields
-** come from the schedule row at stack index 'row', unless 'row' is 0. */
+/* Reads an action's arguments, starting at stack index 'index'. Arguments that
+** have names, such as 'deadline', are read from the table at stack index 'row';
+** 0 means that there is no such table. */
 void action_read (lua_State *L, enum sim_action_kind kind, int index,
                   int row, struct sim_action *action) {
   const struct signature *signature = &SIGNATURES[kind];

@@ -14,16 +14,16 @@ static struct sim_member *check_member (lua_State *L) {
 }
 
 /* may_lose (id) -> whether the member's disk may be wiped. That is allowed if a
-** majority keeps its data and every other member knows the unique id of the old
-** directory, and so would notice the wipe. */
+** majority keeps its data and every other member has stored the incarnation of
+** this member's directory, and so would notice the wipe. */
 static int method_may_lose (lua_State *L) {
   struct sim_member *member = check_member (L);
   lua_pushboolean (L, sim_loss_may_wipe (member->sim, member->id));
   return 1;
 }
 
-/* lose (id) counts one more lost disk towards the limit that may_lose checks.
-** It does not change the disk. */
+/* lose (id) records that one more member has lost its data, so that may_lose
+** can keep a majority intact. It does not wipe the disk. */
 static int method_lose (lua_State *L) {
   sim_loss_count (check_member (L)->sim);
   return 0;

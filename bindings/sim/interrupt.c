@@ -4,12 +4,13 @@
 **
 ** The standalone Lua interpreter handles SIGINT by setting a debug hook. That
 ** does not work for scenarios, which run in coroutines with hooks of their own.
-** So here a signal sets a flag, and the command reads it between events. The
-** flag is a static variable, because a signal handler has no context argument.
+** So here a signal sets a flag, and the luaraft command reads that flag between
+** simulated events. The flag is a static variable, because a signal handler has
+** no context argument.
 **
 ** The third signal kills the process at once. The second does not, because some
 ** programs signal both a process and its group, so one stop request can arrive
-** twice. The former signal handlers are restored afterwards. */
+** twice. sim_interrupt (false) restores the former signal handlers. */
 
 #include <signal.h>
 #include <string.h>

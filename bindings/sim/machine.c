@@ -11,9 +11,9 @@
 ** members report a fixed name, so that trace hashes do not depend on the Lua
 ** version.
 **
-** If an assertion fails inside a state machine, the longjmp skips only frames
-** of that machine's lua_State. That state is never used again, not even to
-** close it. */
+** If an assertion fails inside a state machine, the simulator catches it with a
+** longjmp. The only Lua frames that this skips belong to that machine's
+** lua_State, which is therefore never used again, not even to close it. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +28,8 @@ struct lua_provider {
   /* a template that holds the options for new machines; never opened */
   struct machine *pattern;
   struct simulation *sim;
-  /* Counts member starts, so that each process gets a different seed. */
+  /* Counts the starts of members, so that each simulated process gets a
+  ** different seed from process_salt. */
   uint64_t processes;
 };
 

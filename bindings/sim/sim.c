@@ -117,8 +117,9 @@ static int method_run_for (lua_State *L) {
   return 1;
 }
 
-/* advance (time) runs until that time, or until a client has a result ready.
-** Returns false if the run has ended. */
+/* advance (time) runs the simulation until that simulated time, or until a
+** client has a result ready. Returns false if a failed check has ended the
+** run. */
 static int method_advance (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   raft_time end = (raft_time)check_number (L, 2, 0, RAFT_TIME_MAX);

@@ -31,8 +31,9 @@ void binding_sim_read_options (lua_State *L, int index,
 ** option of the simulator. */
 void binding_sim_push_options (lua_State *L);
 /* Pushes a table with the run's seed, simulated time, trace hash, counters and
-** coverage. If a check has failed, 'ok' is false and 'violation' holds the name
-** of the check, its message and the time. */
+** coverage. If one of the simulator's checks has failed, the field 'ok' is
+** false and 'violation' holds the name of the check, its message and the
+** time. */
 void binding_sim_push_result (lua_State *L, const struct simulation *sim);
 /* Pushes the status of a member. */
 void binding_sim_push_status (lua_State *L, struct simulation *sim,
@@ -53,15 +54,15 @@ void binding_sim_push_records (lua_State *L, const struct simulation *sim,
 void binding_sim_push_operations (lua_State *L,
                                   const struct simulation *sim);
 /* Pushes a list with one table for each member's log. The field 'terms' lists
-** the terms of the entries from index 'first' to 'last'. It covers a window of
-** the latest 'most' log indexes, which is the same for all members. A member's
-** log may start inside the window because of a snapshot, or end before it
-** because the member lags. The data comes from the invariant checker's copy of
-** each log. */
+** the terms of the entries from index 'first' to 'last'. Only a window of
+** 'most' indexes is reported, which ends at the highest last index of any
+** member. A member's log may start inside the window because of a snapshot, or
+** end before the window because the member lags. The data comes from the
+** invariant checker's copy of each log. */
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
-/* Returns the simulation of the first argument. Raises an error when it is
-** closed or not a raft.world. */
+/* Returns the simulation in the userdata at stack index 1. Raises an error if
+** that value is not an open raft.world. */
 struct simulation *binding_simulation (lua_State *L);
 raft_id binding_sim_id (lua_State *L, int index);
 
@@ -96,13 +97,15 @@ bool binding_sim_is_interrupted (void);
 /* ---- turn_limit.c: limits for one turn of a user's coroutine ----------- */
 
 /* sim_watch (thread, prefix, limits [, source]) sets limits for the coroutine
-** 'thread', which apply until it next yields. The table 'limits' gives the
-** maximum 'instructions' and 'bytes' of memory, and in 'patience' a factor for
-** the limit on processor time.
+** 'thread', which apply until it next yields. In the table 'limits',
+** 'instructions' is the maximum number of Lua instructions, and 'bytes' the
+** maximum memory use. 'patience' multiplies the limit on processor time
+** (system/time_limit.h).
 **
 ** Exceeding a limit raises an error in the coroutine. The error names the
-** innermost line in a file whose name does not begin with 'prefix'. If 'source'
-** is given, sim_followed reports the line of that file that ran last. */
+** innermost line of the user's code, skipping luaraft's own files, whose names
+** begin with 'prefix'. If 'source' names a Lua file, sim_followed reports which
+** line of that file ran last. */
 int binding_sim_begin_turn (lua_State *L);
 /* sim_unwatch () removes the limits that sim_watch set, and returns whether the
 ** coroutine exceeded its instruction or memory limit. */
@@ -122,9 +125,10 @@ void binding_sim_open_actions (lua_State *L);
 /* Returns the enum sim_action_kind with the name 'word', or 0 if there is
 ** none. */
 unsigned action_find (const char *word);
-/* Reads an action's arguments, starting at stack index 'index'. Named fields
-** come from the schedule row at stack index 'row', unless 'row' is 0. Raises an
-** error for an invalid argument. */
+/* Reads an action's arguments, starting at stack index 'index'. Arguments that
+** have names, such as 'deadline', are read from the table at stack index 'row';
+** 0 means that there is no such table. Raises an error for an invalid
+** argument. */
 void action_read (lua_State *L, enum sim_action_kind kind,
                   int index, int row, struct sim_action *action);
 /* Pushes an action as a Lua table, in the form that fault schedules use. */
@@ -139,7 +143,7 @@ uint64_t action_read_field (lua_State *L, int row, const char *name);
 
 /* ---- schedule.c: schedules as lists of rows ---------------------------- */
 
-/* Reads the Lua fault schedule at stack index 'index'. The caller frees the
+/* Reads the Lua fault schedule at stack index 'index'. The caller must free the
 ** result. Raises an error for an invalid row. */
 struct sim_schedule *binding_sim_read_schedule (lua_State *L, int index);
 void binding_sim_push_schedule (lua_State *L,

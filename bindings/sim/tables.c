@@ -46,8 +46,8 @@ static void read_option (lua_State *L, const char *name,
   } else if (strcmp (name, "bug") == 0) {
     /* read by lua/raft/support/bug.lua */
   } else if (strcmp (name, "schedule") == 0) {
-    /* The caller reads the schedule last, so that an error in another option
-    ** cannot leak the schedule's memory. */
+    /* sim_new (sim.c) reads the schedule last, so that an error in another
+    ** option cannot leak the schedule's memory. */
   } else if (sim_options_set (options, name,
                               read_number (L, "options", name))
              != RAFT_OK) {

@@ -2,11 +2,11 @@
 **
 ** turn_limit.c - limits for one turn of a user's coroutine.
 **
-** A turn lasts from resuming the coroutine until it waits. A debug hook counts
-** instructions to stop endless loops. The hook is set with lua_sethook, because
-** coroutines that the user's code creates would not inherit a hook set with
-** debug.sethook. During the turn, a wrapper around Lua's allocator enforces a
-** memory limit.
+** A turn lasts from resuming the coroutine until it next yields. A debug hook
+** counts instructions to stop endless loops. The hook is set with lua_sethook,
+** because coroutines that the user's code creates would not inherit a hook set
+** with debug.sethook. During the turn, a wrapper around Lua's allocator
+** enforces a memory limit.
 **
 ** Once the instruction limit is exceeded, every instruction raises an error, so
 ** even a loop that contains a pcall ends. Turns cannot be nested. */
@@ -34,7 +34,8 @@ struct turn {
   void *context;
   double bytes; /* memory in use */
   double bytes_max;
-  /* an allocation was refused, though Lua may have freed memory since */
+  /* Set once the limit has made an allocation fail in this turn. It stays set
+  ** even if Lua frees memory afterwards. */
   bool is_full;
   int line; /* last line that ran in 'source'; 0: none */
   char short_source[LUA_IDSIZE];

@@ -3,11 +3,11 @@
 ** file.c - file functions that Lua's io library lacks.
 **
 ** file_create (path) creates an empty file. file_store (path, text, is_secret)
-** also writes and syncs 'text', and gives a secret file the mode 0600. Both
-** fail with the code "exists" if the file exists. file_replace (from, to)
-** renames a file and syncs its directory. file_directory (path) creates a
-** directory unless it exists. These four functions return true, or nil,
-** message, code.
+** creates a file that contains 'text' and syncs it; with 'is_secret' the file
+** gets the mode 0600. Both fail with the code "exists" if the file exists.
+** file_replace (from, to) renames a file and syncs its directory.
+** file_directory (path) creates a directory unless it exists. These four
+** functions return true, or nil, message, code.
 **
 ** file_look (path) returns "file", "directory" or "other", or nil if the path
 ** is not found. Its second result is a string that is equal for all paths of

@@ -4,26 +4,30 @@
 **
 ** process_start takes a list of the program and its arguments, and returns the
 ** process or nil, message, code. The list's field 'log' names a file for the
-** child's output.
+** child's output. Its field 'outlives' lets the child continue when this
+** process ends.
 **
 ** process:write (text) returns whether the child's standard input accepted all
 ** of the text. process:signal (name) sends "KILL", "STOP", "CONT" or "TERM".
-** process:ended (wait_us) returns "exit" and the exit code, "signal" and the
-** signal's number, or nil if the child is still running.
+** process:ended (wait_us) waits up to 'wait_us' for the child to end. It
+** returns "exit" and the exit code, "signal" and the signal's number, or nil if
+** the child is still running.
 **
-** poll (fds, ready, wait_us) returns how many descriptors of the list 'fds' are
-** readable, and stores their positions in the list 'ready'.
+** poll (fds, ready, wait_us) waits up to 'wait_us' for a descriptor of the list
+** 'fds' to become readable. It returns how many are readable, and fills the
+** list 'ready' with their positions in 'fds'.
 **
 ** The standard input of the child is a socket that this process holds open. If
 ** this process ends in any way, the child reads an end of file. On Linux the
 ** kernel also kills the child then, because a child suspended by SIGSTOP would
-** never see the end of file. With 'outlives' the child continues when this
-** process ends.
+** never see the end of file. The kernel does not kill a child that was started
+** with 'outlives'.
 **
-** The child has its own process group. So Ctrl-C does not reach it, and signals
-** from here also reach the processes that it has started. When the child ends,
-** its group is killed. 'close' and garbage collection kill and reap the child,
-** unless 'outlives' is set. */
+** The child has its own process group. So Ctrl-C does not reach it, and
+** process:signal also reaches the processes that the child has started. When
+** the child is reaped, the rest of its group is killed. process:close and
+** garbage collection kill and reap the child. With 'outlives', none of these
+** automatic kills happens. */
 
 #include "bindings/system/process.h"
 

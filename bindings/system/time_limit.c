@@ -7,10 +7,10 @@
 ** signal interrupts the process, and ends it if a coroutine runs too long
 ** without yielding, or one call of a simulated state machine takes too long.
 **
-** There is no safe way to leave a C function from a signal handler. The only
-** option is to exit the process, so only the luaraft command enables this
-** limit. The timer counts processor time, so that neither a busy computer nor a
-** waiting call is mistaken for a loop.
+** There is no safe way to leave a C function from a signal handler. The handler
+** can only exit the process. So the luaraft command enables this limit, but the
+** library never does on its own. The timer counts processor time, so that
+** neither a busy computer nor a waiting call is mistaken for a loop.
 **
 ** This file uses static variables, because a signal handler has no context
 ** argument. */
@@ -49,8 +49,9 @@ bool binding_find_user_line (lua_State *L, const char *prefix,
   return false;
 }
 
-/* Writes the message with a single call, and exits. Quotes and backslashes in
-** 'place' are replaced, because the message may be part of a JSON string. */
+/* Reports the exceeded time limit with a single write(), and exits. 'place' is
+** "file:line: " or empty. Its quotes and backslashes are replaced, because the
+** message may be part of a JSON string. */
 static void exit_with (char *place) {
   char text[2 * WORDS_MAX + 512];
   int size;

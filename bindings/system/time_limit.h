@@ -25,18 +25,20 @@ RAFT_HIDDEN_BEGIN
 /* Adds two functions to the table on top of the stack. patience (seconds)
 ** limits the processor time of one uninterrupted run of user code; 0 removes
 ** the limit. last_words (descriptor, exit_code, before, after) sets how the
-** process ends when it exceeds the limit. In that case, the error message is
-** written to 'descriptor', between the texts 'before' and 'after'. */
+** process ends when it exceeds the limit. The process then exits with
+** 'exit_code', after an error message has been written to 'descriptor', between
+** the texts 'before' and 'after'. */
 void binding_time_limit_open (lua_State *L);
 /* Starts timing a turn, which is one uninterrupted run of user code. Returns
-** the previous turn. To return to the previous turn, pass it to this function;
-** its time then restarts from zero. */
+** the previous turn. To resume timing the previous turn, pass it to this
+** function again; its time then restarts from zero. */
 struct timed_turn binding_time_limit_begin (struct timed_turn next);
 /* Ends the process if the user code that is being timed has used up its
 ** processor time. */
 void binding_time_limit_check (lua_State *L);
-/* Finds the innermost line of the stack in a file whose name does not begin
-** with 'prefix'. Returns false when there is none. */
+/* Finds the innermost stack frame of the user's code, and describes it in *at.
+** It skips luaraft's own Lua files, whose names begin with 'prefix'. Returns
+** false if there is no such frame. */
 bool binding_find_user_line (lua_State *L, const char *prefix, lua_Debug *at);
 
 RAFT_HIDDEN_END

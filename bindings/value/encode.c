@@ -3,11 +3,12 @@
 ** encode.c - encoding a Lua value as canonical MessagePack.
 **
 ** Most commands are arrays of scalars, which are encoded in a single pass. Any
-** other table is traversed once to see whether it is an array. For a map, a
-** second traversal collects its keys into a userdata, which is then sorted. The
-** keys are also stored in a Lua table, so that they stay alive if a finalizer
-** changes the map meanwhile. No memory leaks if Lua raises an error. The
-** recursion depth is bounded, because values may nest at most 64 levels. */
+** other table is first traversed to see whether it must be encoded as an array
+** or as a map. For a map, a second traversal collects its keys into a userdata,
+** which is then sorted. The keys are also stored in a Lua table, so that they
+** stay alive if a finalizer (__gc) removes them from the map during the
+** encoding. No memory leaks if Lua raises an error. The recursion depth is
+** bounded, because values may nest at most 64 levels. */
 
 #include <stdlib.h>
 #include <string.h>

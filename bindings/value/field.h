@@ -2,11 +2,12 @@
 **
 ** field.h - strict access to the fields of Lua tables.
 **
-** Reading an unknown field or an invalid value raises an error at the caller's
-** line. The message names the field, what was expected, and the value. The
-** functions leave the stack unchanged unless their comment says otherwise. The
-** field paths for these messages are kept as Lua strings on the stack, so an
-** error leaks no C memory. */
+** If a table has an unknown field or an invalid value, these functions raise an
+** error at the line of the Lua caller. The message names the field, what was
+** expected, and the value. The functions leave the stack unchanged unless their
+** comment says otherwise. The field names for the messages, such as
+** "event.message", are kept as Lua strings on the stack, so an error leaks no C
+** memory. */
 
 #ifndef RAFT_BINDINGS_VALUE_FIELD_H
 #define RAFT_BINDINGS_VALUE_FIELD_H
@@ -29,13 +30,15 @@ struct field_words {
 
 RAFT_HIDDEN_BEGIN
 
-/* Opens the table at 'index' for reading. 'keys' lists the allowed fields, each
-** followed by a space ("kind now wall "). */
+/* Opens the table at 'index' for reading. 'path' names the table in error
+** messages. 'keys' lists the allowed fields, each followed by a space ("kind
+** now wall "). */
 struct field_table field_open (lua_State *L, int index, const char *path,
                                const char *keys);
 
-/* Opens the table in field 'name'. Pushes two values, which the caller pops
-** after use. If the field is absent, .index is 0. */
+/* Opens the table in field 'name'. Pushes the table's path and the table, which
+** the caller must pop after use. If the field is absent, the result's 'index'
+** is 0. */
 struct field_table field_child (const struct field_table *table,
                                 const char *name, const char *keys);
 
@@ -43,8 +46,8 @@ struct field_table field_child (const struct field_table *table,
 ** length. Pushes two values, like field_child. */
 struct field_table field_list (const struct field_table *table,
                                const char *name, uint32_t *count);
-/* Opens the table at the 1-based 'position' of a list. Pushes two values, which
-** the caller pops after use. */
+/* Opens the table at the 1-based 'position' of a list. Pushes the table's path
+** and the table, which the caller must pop after use. */
 struct field_table field_element (const struct field_table *list,
                                   uint32_t position, const char *keys);
 
@@ -67,8 +70,9 @@ uint64_t field_bits_item (const struct field_table *list, uint32_t position);
 /* Pushes a string field and returns it. Returns NULL if the field is absent. */
 const char *field_string (const struct field_table *table, const char *name);
 bool field_boolean (const struct field_table *table, const char *name);
-/* Reads a field that must be one of 'words', and returns that word's number.
-** Returns 'fallback' if it is absent; a fallback of -1 makes it required. */
+/* Reads a field that must be one of 'words', and returns the enum value of that
+** word. Returns 'fallback' if it is absent; a fallback of -1 makes it
+** required. */
 int field_word (const struct field_table *table, const char *name,
                 const struct field_words *words, int fallback);
 

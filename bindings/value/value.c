@@ -3,9 +3,10 @@
 ** value.c - raft.null, raft.map, and decoding values.
 **
 ** The decoder applies the same rules as wire_value_check_valid, so a small
-** value needs no separate validation pass. A value with many elements is
-** validated first, because tables are preallocated and a forged element count
-** could otherwise reserve a lot of memory. The recursion is at most 64 deep. */
+** value needs no separate pass to validate its bytes. A value with many
+** elements is validated first, because the decoder sizes each table by the
+** element count in the encoding, and a forged count could otherwise reserve a
+** lot of memory. The recursion is at most 64 deep. */
 
 #include "bindings/value/value.h"
 

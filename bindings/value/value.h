@@ -9,8 +9,8 @@
 **
 ** Adding the first key to a table removes its raft.map marker, because a
 ** non-empty table that is restored from a snapshot has no marker either. If the
-** marker stayed and the table was emptied later, restored members would encode
-** it as an array and the other members as a map.
+** marker stayed and the table was emptied later, members that had restored a
+** snapshot would encode the table as an array, and the other members as a map.
 **
 ** These functions may raise the Lua error "not enough memory". To avoid a leak,
 ** the output buffer must belong to a userdata (binding_buffer_push), or be
@@ -26,7 +26,9 @@
 
 #define BINDING_COMPACT "raft.compact" /* the metatable of compact maps */
 
-/* The first field of the userdata of a compact map (machine/compact). */
+/* A compact map (machine/compact) is a userdata that a machine uses like a
+** table. The userdata begins with this struct, through which the encoder
+** encodes it. */
 struct binding_compact {
   /* Appends the map encoded as a table at nesting depth 'depth'. Errors:
   ** RAFT_EINVALID (too many levels), RAFT_ENOMEM. */
@@ -76,8 +78,8 @@ int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
 ** collection of the userdata frees it. */
 struct raft_buffer *binding_buffer_push (lua_State *L);
 
-/* Pushes nil, message and code, and returns 3. Without a detail the message is
-** the general text of the code. */
+/* Pushes nil, message and code, and returns 3. If 'detail' is NULL or empty,
+** the message is the general text of the error code. */
 int binding_push_failure (lua_State *L, int code,
                           const struct raft_detail *detail);
 

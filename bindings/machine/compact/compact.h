@@ -2,11 +2,15 @@
 **
 ** compact.h - compact maps (map.h) in the Lua state of a machine.
 **
-** The memory of the maps comes from the machine's heap and counts towards its
-** limit. A snapshot in progress keeps overwritten and deleted values in memory.
-** These values are not counted, because taking a snapshot must never push the
-** machine over its limit. Functions with an argument L run in a protected call
-** and may raise errors. */
+** A compact map is a userdata that a machine uses like a table, and that stores
+** its values encoded. raft.kv, the built-in key-value machine, keeps its data
+** in one.
+**
+** The memory of the maps comes from the machine's heap and counts towards the
+** machine's memory limit. A snapshot in progress keeps overwritten and deleted
+** values in memory. These values are not counted, because taking a snapshot
+** must never push the machine over its limit. Functions with an argument L run
+** in a protected call and may raise errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
@@ -35,8 +39,8 @@ RAFT_HIDDEN_BEGIN
 
 /* ---- userdata.c -------------------------------------------------------- */
 
-/* Registers the C functions that raft.ordered uses. Must be called before that
-** module is loaded. */
+/* Registers the C functions through which the Lua module raft.ordered offers
+** compact maps. Must be called before that module is loaded. */
 void machine_compact_open (lua_State *L, struct lua_machine *self);
 /* Returns NULL if the value at 'index' is not a compact map. */
 struct compact_map *machine_compact_test (lua_State *L, int index);
@@ -44,13 +48,14 @@ struct compact_map *machine_compact_test (lua_State *L, int index);
 ** map in canonical MessagePack. */
 void machine_compact_push (lua_State *L, struct machine_compact *shared,
                            struct wire_view table);
-/* Like compact_map_set. If 'answer' is not NULL, also appends the old value (or
-** nil) to that buffer. Halts the machine and raises an error if memory runs
-** out. */
+/* Like compact_map_set. If 'answer' is not NULL, also appends the key's
+** previous value (or nil) to that buffer. Halts the machine and raises an error
+** if memory runs out. */
 void machine_compact_set (lua_State *L, struct compact_map *map,
                           const struct compact_key *key, struct wire_view value,
                           struct raft_buffer *answer);
-/* Appends the value of a record, or nil for NULL. Errors: RAFT_ENOMEM. */
+/* Appends the record's encoded value to 'answer', or an encoded nil if 'record'
+** is NULL. Errors: RAFT_ENOMEM. */
 int machine_compact_answer (const struct tree_record *record,
                             struct raft_buffer *answer);
 
@@ -60,9 +65,10 @@ int machine_compact_answer (const struct tree_record *record,
 ** reproduce them exactly. If so, the bytes can be stored in a compact map
 ** directly, without being decoded first. */
 bool machine_compact_is_exact (struct wire_view bytes);
-/* Pushes the decoded snapshot, like machine_push_image. To learn which tables
-** should become compact maps, it calls snapshot() on the new, empty instance
-** and looks where that result has compact maps. */
+/* Decodes the snapshot in self->image and pushes it as the argument of
+** restore(). The encoding does not say which tables were compact maps. So this
+** function calls snapshot() on the new, empty instance, and creates compact
+** maps wherever that result has them. */
 void machine_compact_push_image (lua_State *L, struct lua_machine *self);
 /* Checks the snapshot on top of the stack, which was taken after migrate().
 ** Raises an error if it has a plain table where new() creates a compact map. A
@@ -73,15 +79,16 @@ void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
 /* ---- kv.c -------------------------------------------------------------- */
 
 /* If the machine is the unmodified raft.kv, makes its instances store their
-** data in a compact map. The result of machine.open (lua/raft/machine.lua) is
-** on top of the stack. */
+** data in a compact map. The caller must have the result of machine.open
+** (lua/raft/machine.lua) on top of the stack. */
 void machine_compact_opened (lua_State *L, struct lua_machine *self);
 /* Returns the compact map of a raft.kv instance, or NULL if there is none. The
 ** pointer stays valid until a snapshot is restored. */
 struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self);
-/* Fast path for a plain get, set or delete. Appends the same answer that kv.lua
-** would give. Returns false without changing anything if the command must be
-** handled by kv.lua. */
+/* Performs a plain get, set or delete of raft.kv on 'map' without running Lua
+** code. Appends to 'answer' the same result that lua/raft/kv.lua would give.
+** Returns false without changing anything if the command must be handled by
+** kv.lua. */
 bool machine_kv_perform (lua_State *L, struct compact_map *map, bool is_query,
                          const struct machine_entry *entry,
                          struct raft_buffer *answer);

@@ -104,8 +104,9 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
 }
 
 /* Returns whether 'value' has a plain table at a path where 'pattern', the
-** snapshot of an empty instance, has a compact map. The recursion is bounded,
-** because the value is within the nesting limit of the encoding. */
+** snapshot of an empty instance, has a compact map. Both are stack indexes. The
+** recursion is bounded, because 'value' has already been encoded, which limits
+** its nesting depth. */
 static bool lacks_map (lua_State *L, int value, int pattern) {
   int top = lua_gettop (L);
   bool is_lacking = false;

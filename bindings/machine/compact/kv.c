@@ -5,8 +5,8 @@
 **
 ** lua/raft/kv.lua defines the results, and spec/lua/kv_twin_spec.lua checks
 ** that this file gives the same results. A machine that requires or copies
-** kv.lua may change its methods or read its table, so the fast path is used
-** only if the machine's source is exactly kv.lua. */
+** kv.lua may replace the methods of kv.lua or access the stored data directly,
+** so the fast path is used only if the machine's source is exactly kv.lua. */
 
 #include "bindings/machine/state.h"
 
@@ -93,8 +93,9 @@ static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
   return machine_compact_is_exact (rest);
 }
 
-/* Returns whether the key's current value fits into an answer. If not, the
-** command is left to kv.lua, and encoding its answer reports the error. */
+/* Returns whether the key's current value, which the command will return, is
+** within the size limit for results. If not, kv.lua runs the command, and the
+** usual error is raised when its result is encoded. */
 static bool answer_fits (const struct compact_map *map,
                          const struct compact_key *key) {
   const struct tree_record *old

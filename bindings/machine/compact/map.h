@@ -27,16 +27,17 @@ struct compact_pairs {
 struct compact_map {
   struct compact_pairs pairs;
   uint64_t sum;   /* sum of the hashes of all pairs */
-  /* Size of the largest value ever stored. While it is within
-  ** MACHINE_RESULT_MAX, no lookup is needed to know that a value fits in a
-  ** result. */
+  /* Size of the largest value ever stored. While it is at most
+  ** MACHINE_RESULT_MAX, kv.c knows without a lookup that any value is small
+  ** enough to be returned to a client. */
   size_t largest;
   /* number of values, by type and by nesting depth */
   uint32_t types[WIRE_MAP + 1];
   uint32_t depths[WIRE_VALUE_DEPTH + 1];
 };
 
-/* Encodes pairs, one at a time. A zeroed struct is a valid, closed encoder. */
+/* Encodes the pairs of a map, one at a time. compact_encoder_close also accepts
+** a zeroed struct. */
 struct compact_encoder {
   struct tree_reader integers, strings;
   uint32_t left; /* number of pairs that are not encoded yet */
@@ -67,14 +68,15 @@ const struct tree_record *compact_map_next (const struct compact_map *map,
                                             const struct compact_key *after,
                                             struct compact_key *key);
 /* Stores 'value', which must be canonical MessagePack, under 'key'. A value of
-** 0 bytes removes the key. See tree_put for *old and the errors. */
+** 0 bytes removes the key. Sets *old to the key's previous record, which the
+** caller must release, or to NULL. Errors: RAFT_ENOMEM. */
 int compact_map_set (struct compact_map *map, const struct compact_key *key,
                      struct wire_view value, struct tree_record **old);
 
 uint64_t compact_map_hash (const struct compact_map *map);
 /* Returns the nesting depth of the encoded map, counting the map itself. */
 unsigned compact_map_depth (const struct compact_map *map);
-/* Appends the whole encoding. Errors: RAFT_ENOMEM. */
+/* Appends the encoding of the whole map to 'out'. Errors: RAFT_ENOMEM. */
 int compact_map_encode (const struct compact_map *map, struct raft_buffer *out);
 
 /* Returns a copy-on-write copy of the pairs. The caller must pass it to

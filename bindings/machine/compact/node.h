@@ -28,8 +28,8 @@ struct tree_node {
   struct tree_node *children[];
 };
 
-/* The children of the record at position i are at i + NODE_LEFT and i +
-** NODE_RIGHT. */
+/* The record at position i lies between children[i + NODE_LEFT] and children[i
+** + NODE_RIGHT]. */
 enum node_side { NODE_LEFT, NODE_RIGHT };
 
 static inline size_t tree_node_size (bool is_leaf) {
@@ -68,8 +68,9 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
                        unsigned *at);
 
 /* The following functions modify nodes in place, so the nodes must not be
-** shared (see tree_node_unshare). Inserting or removing a record or child
-** transfers ownership of its reference. */
+** shared (see tree_node_unshare). They change no reference count: an insertion
+** takes over the caller's reference to the record or child, and a removal hands
+** the node's reference to the caller. */
 void tree_node_insert (struct tree_node *node, unsigned at,
                        struct tree_record *record, struct tree_node *child,
                        enum node_side side);
@@ -80,8 +81,8 @@ struct tree_record *tree_node_remove (struct tree_node *node, unsigned at,
 /* Returns the record that was replaced. */
 struct tree_record *tree_node_replace (struct tree_node *node, unsigned at,
                                        struct tree_record *record);
-/* Moves the records of 'from' that begin at 'at', and the children on their
-** right, to the end of 'to'. */
+/* Moves the records of 'from' at position 'at' and higher, and the children on
+** their right, to the end of 'to'. */
 void tree_node_move (struct tree_node *from, unsigned at, struct tree_node *to);
 
 RAFT_HIDDEN_END

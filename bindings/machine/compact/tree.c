@@ -116,8 +116,9 @@ static bool split (struct tree *tree, struct tree_node *parent, unsigned at) {
   return true;
 }
 
-/* Moves the parent's record at 'at' down into its child on the given side. The
-** nearest record of the child on the opposite side moves up to fill the gap. */
+/* Moves the parent's record at position 'at' down into its child on the given
+** side. The nearest record of the child on the opposite side moves up to fill
+** the gap. */
 static void rotate (struct tree_node *parent, unsigned at,
                     enum node_side side) {
   enum node_side other = side == NODE_LEFT ? NODE_RIGHT : NODE_LEFT;
@@ -133,8 +134,8 @@ static void rotate (struct tree_node *parent, unsigned at,
 
 /* Rebalances the two children of the record at 'at'. The smaller child takes a
 ** record from its sibling. Children of equal size are merged instead; callers
-** ensure that merged children each have NODE_MIN records. Returns false if out
-** of memory. */
+** must ensure that both then have NODE_MIN records, so that the result fits in
+** one node. Returns false if out of memory. */
 static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   struct tree_node *left, *right;
   if (!tree_node_unshare (tree->memory, &parent->children[at])
@@ -158,8 +159,8 @@ static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
 /* Makes room in the full child at 'at'. If it is the rightmost child and its
 ** left sibling has room, one record moves to that sibling. Otherwise the child
 ** is split. Always splitting would leave nodes half empty during a restore,
-** which inserts keys in ascending order. The restored state could then exceed a
-** memory limit that the original met. */
+** which inserts keys in ascending order. The restored state could then exceed
+** the machine's memory limit, although the original state did not. */
 static bool make_room (struct tree *tree, struct tree_node *parent,
                        unsigned at) {
   if (at == parent->count && parent->children[at - 1]->count < NODE_MAX - 1) {

@@ -5,8 +5,8 @@
 ** Nodes and records are reference-counted. A copy of a tree shares the root,
 ** and a change first copies the shared nodes on its path. So copying takes
 ** constant time, and no change takes more than logarithmic time, even if
-** clients choose keys maliciously. A tree and its copies are used by one thread
-** at a time. */
+** clients choose keys maliciously. Only one thread at a time may use a tree and
+** its copies. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_TREE_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_TREE_H
@@ -85,7 +85,8 @@ void tree_clear (struct tree *tree);
 
 /* Moves the records of 'tree' to the reader; the tree is then empty. */
 void tree_reader_open (struct tree_reader *reader, struct tree *tree);
-/* Returns the next record, which the caller releases, or NULL at the end. */
+/* Returns the next record, which the caller must release, or NULL at the
+** end. */
 struct tree_record *tree_reader_next (struct tree_reader *reader);
 /* Releases the records that were not read. */
 void tree_reader_close (struct tree_reader *reader);

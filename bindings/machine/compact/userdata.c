@@ -58,8 +58,9 @@ static void collect_garbage (lua_State *L, struct machine_compact *shared) {
     machine_collect (L, self);
     self->limit = limit;
   } else if (self->bytes < self->collector.restart_at) {
-    /* Garbage collection is postponed after a fork (memory/collector.h), so no
-    ** collection step may run now. */
+    /* The collector has been stopped because the process forked for a snapshot
+    ** or an upgrade test (memory/collector.h), so no collection step may run
+    ** now. */
     shared->unreported = 0;
   } else if (shared->unreported >= REPORT_BYTES) {
     int kib = (int)(shared->unreported / 1024);
@@ -152,8 +153,8 @@ static void push_value (lua_State *L, const struct tree_record *record) {
 }
 
 /* Encodes the value at 'index' into a scratch buffer. The result is valid until
-** the next call. If the value cannot be encoded, the result has 0 bytes and a
-** message is pushed. */
+** the next call. If the value cannot be encoded, the result has 0 bytes and an
+** error message is left on the stack. */
 static struct wire_view encode (lua_State *L, struct machine_compact *shared,
                                 int index) {
   struct raft_detail detail;

@@ -26,7 +26,7 @@
 #define CHILD_PIPE 0 /* the child's only descriptor */
 #define CHILD_NICE 5 /* the child yields the processor to its parent */
 /* A lock that another thread held during the fork stays locked in the child.
-** The child can therefore deadlock. It counts as hung if it has used no
+** The child can therefore deadlock. The child counts as hung if it has used no
 ** processor time for HANG_SECONDS, and the parent has polled it HANG_READS
 ** times in that period. Counting the polls avoids a false alarm after both
 ** processes were suspended. */

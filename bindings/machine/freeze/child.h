@@ -2,8 +2,10 @@
 **
 ** child.h - a forked process that sends bytes to its parent. Linux only.
 **
-** The child has a copy of the parent's memory, and no descriptor but its end
-** of a pipe. It is killed when the thread that started it ends. */
+** A member uses such a child to encode a snapshot or to test an upgrade while
+** commands continue. The child has a copy of the parent's memory, and no
+** descriptor but its end of a pipe. It is killed when the thread that started
+** it ends. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_CHILD_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_CHILD_H
@@ -11,7 +13,7 @@
 #include "base/buffer.h"
 #include "port/state.h"
 
-/* The result that the child reports after it has sent the whole snapshot. */
+/* The result that the child reports after it has sent all its bytes. */
 struct child_result {
   int status;
   enum machine_evidence evidence;
@@ -34,10 +36,10 @@ struct machine_child *machine_child_start (machine_child_body *body,
 /* In the child: sends bytes, and waits while the pipe is full. */
 void machine_child_write (struct machine_child *child,
                           const struct raft_buffer *bytes);
-/* Appends up to 'most' bytes that have arrived. Never waits. Returns RAFT_OK if
-** the child has ended and all is read: then *result is set. Returns RAFT_EBUSY
-** if the caller must call again. Errors: RAFT_ECLOSED (the child was killed, or
-** hangs), RAFT_ENOMEM. */
+/* In the parent: appends to 'out' up to 'most' bytes that the child has sent.
+** Never waits. Once the child has ended and all its bytes have been read, sets
+** *result and returns RAFT_OK. Returns RAFT_EBUSY if the caller must call
+** again. Errors: RAFT_ECLOSED (the child was killed, or hangs), RAFT_ENOMEM. */
 int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result);
 /* Kills the child process if it still runs, and frees 'child'. Accepts NULL. */
@@ -45,7 +47,7 @@ void machine_child_free (struct machine_child *child);
 
 /* Returns how many more bytes this process may use according to the kernel and
 ** its cgroup limits, or UINT64_MAX if unknown (memory.c). 'root' is the
-** directory that contains proc/ and sys/. */
+** directory that contains proc/ and sys/; pass "" for the real ones. */
 uint64_t machine_spare_memory (const char *root);
 
 RAFT_HIDDEN_END

@@ -12,8 +12,8 @@
 
 /* A copy can borrow a long string, that is, store only its address and size.
 ** While strings are borrowed, the heap must keep freed blocks readable, even
-** those that were not borrowed. Because that costs memory, borrowing begins
-** only after this many bytes of long strings. */
+** those that were not borrowed. Because that costs memory, a copy begins to
+** borrow only after it has copied this many bytes of long strings. */
 #define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
 /* One call of machine_copy_free_part frees at most this many heap blocks, or
 ** this many bytes of the copy's buffer. */
@@ -61,8 +61,8 @@ static int copy_string (struct copier *copier, int index, uint64_t *hash) {
            : wire_value_binary (copier->out, text.data, text.size);
 }
 
-/* Copies or hashes a boolean, number or null. If 'value' is not NULL, it also
-** receives the scalar. */
+/* Copies or hashes a boolean, number or null. If 'value' is not NULL, also
+** stores the decoded scalar in *value. */
 static int copy_scalar (struct copier *copier, int index, uint64_t *hash,
                         struct wire_value *value) {
   struct raft_buffer *out = copier->out;

@@ -2,11 +2,12 @@
 **
 ** copy.h - a flat copy of a Lua value, and its encoding in parts.
 **
-** Lua cannot track changes to a table, so a snapshot value must be read
-** completely before the next command runs. To keep that pause short, the value
-** is copied in a single pass that does not sort keys, hash, validate UTF-8 or
-** allocate Lua memory. The encoder later hashes the copy and converts it to
-** canonical MessagePack in small steps. A copy is one of:
+** Lua cannot track changes to a table, so the value that a machine's snapshot()
+** returns must be read completely before the next command runs. To keep that
+** pause short, the value is copied in a single pass that does not sort keys,
+** hash, validate UTF-8 or allocate Lua memory. The encoder later hashes the
+** copy and converts it to canonical MessagePack in small steps. In the bytes of
+** a copy, each value has one of these forms:
 **
 **   nil, a boolean, a number or a string (as a bin) in MessagePack
 **   COPY_BORROWED, struct wire_view
@@ -14,8 +15,8 @@
 **   COPY_TABLE, struct copy_table, the uint64_t hash of a compact map
 **
 ** Lua strings never change, so a long string can be "borrowed": the copy stores
-** only its address and size. A compact map is shared with the copy, using
-** copy-on-write. */
+** only its address and size. A compact map (compact/map.h) is not copied
+** either: the copy shares the map's nodes, which are copy-on-write. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_COPY_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_COPY_H
@@ -53,8 +54,9 @@ RAFT_HIDDEN_BEGIN
 void machine_copy_init (struct machine_copy *copy);
 /* Frees the contents and leaves an empty copy that can be used again. */
 void machine_copy_free (struct machine_copy *copy);
-/* Frees a part of the contents, in about a millisecond. Returns whether this
-** function should be called again before machine_copy_free. */
+/* Frees as much of the contents as takes about a millisecond, so that freeing a
+** large copy causes no long pause. Returns whether this function should be
+** called again before machine_copy_free. */
 bool machine_copy_free_part (struct machine_copy *copy);
 
 /* Copies the value on top of the stack into the empty copy 'out'. 'heap' is the
@@ -64,22 +66,23 @@ int machine_copy_value (lua_State *L, struct machine_heap *heap,
                         struct machine_copy *out, struct raft_detail *detail);
 /* Hashes the value on top of the stack (hash.h). Fails with RAFT_EINVALID if
 ** the value cannot be encoded, or with RAFT_ENOMEM. The hash ignores the order
-** of keys and the raft.map marker. */
+** of keys, and whether an empty table is marked as a map (raft.map). */
 int machine_hash_value (lua_State *L, struct machine_heap *heap,
                         uint64_t *hash);
-/* Pops two values, and returns true if they are tables with identical keys and
-** values, such as two results of "return { a = self.a }". Such tables have the
-** same hash. Nested tables are compared by identity, and only a limited number
-** of keys is compared, so the hashes may also be equal if the result is
-** false. */
+/* A cheap test that saves hashing a value twice. Pops two values, and returns
+** true if they are tables with identical keys and values, such as two results
+** of "return { a = self.a }". Such tables have the same hash. Nested tables are
+** compared by identity, and only a limited number of keys is compared, so the
+** hashes may also be equal if the result is false. */
 bool machine_values_are_alike (lua_State *L);
 
 /* Creates an encoder that consumes 'copy'. The copy must outlive the encoder.
 ** Returns NULL if out of memory. */
 struct copy_encoder *machine_encoder_new (struct machine_copy *copy);
 void machine_encoder_free (struct copy_encoder *encoder);
-/* Processes one key and appends any output that is ready. The output of all
-** steps together equals that of binding_value_encode. Errors: RAFT_ENOMEM. */
+/* Sorts or encodes one table key of the copy, and appends any resulting bytes
+** to 'out'. The output of all steps together equals that of
+** binding_value_encode. Errors: RAFT_ENOMEM. */
 int machine_encoder_step (struct copy_encoder *encoder,
                           struct raft_buffer *out);
 bool machine_encoder_is_done (const struct copy_encoder *encoder);

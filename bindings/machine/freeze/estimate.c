@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** estimate.c - scales the duration of the last copy by the size of the heap.
+** estimate.c - predicts how long copying a machine's state for a snapshot will
+** take, by scaling the duration of the last copy to the heap's current size.
 **
 ** The heap size alone predicts the time for copying a state poorly, because
 ** long strings are not copied. Processor time is measured, so that a busy

@@ -10,7 +10,7 @@
 ** trip, in which it restores the snapshot and saves it again. If the value is
 ** unchanged, different hashes count as proof of divergence ("strong evidence").
 ** If the first round trip changes the value but a second does not, members
-** compare the hashes taken after the first round trip. */
+** compare the hashes taken after the first round trip ('restored_hash'). */
 
 #include "bindings/machine/freeze/freeze.h"
 
@@ -31,7 +31,7 @@
 struct machine_frozen {
   struct machine_child *child; /* if set, the child makes the snapshot */
   bool in_parts;
-  bool declines_copy;           /* a copy would take too long */
+  bool declines_copy;           /* copying would pause commands too long */
   struct machine_copy copy;     /* copy of the value that snapshot() returned */
   struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
   /* Set when the iterator that snapshot() returned is exhausted. */
@@ -64,8 +64,9 @@ static int lacks_memory (struct lua_machine *self) {
 
 /* ---- protected calls --------------------------------------------------- */
 
-/* Determines from the machine's methods how reliably a hash mismatch would
-** indicate divergence. */
+/* Sets frozen->evidence, which says whether different hashes would prove
+** divergence, according to the methods that the machine has. If snapshot() or
+** restore() is missing, sets job->position to MACHINE_NO_METHOD instead. */
 static void body_methods (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   if (!machine_push_method (L, "restore")
@@ -150,8 +151,8 @@ static void body_second_round_trip (lua_State *L, struct machine_job *job) {
   body_round_trip (L, job);
 }
 
-/* Calls the function that snapshot() returned and appends the resulting
-** string. */
+/* Calls the function that snapshot() returned, and appends the resulting string
+** to the request's output. */
 static void body_piece (lua_State *L, struct machine_job *job) {
   size_t size;
   const char *piece
@@ -293,10 +294,10 @@ static void try_restoring (struct machine_job *job,
   }
 }
 
-/* In the forked child, releases the Lua heap once the snapshot value has been
-** copied out of it and no more Lua code has to run. This saves memory, because
-** the kernel duplicates each page that the parent changes while the child still
-** maps it. */
+/* In the forked child, releases the Lua heap if the copy of the snapshot value
+** does not point into it and no more Lua code has to run. This saves memory,
+** because the kernel duplicates each page that the parent changes while the
+** child still maps it. */
 static void maybe_abandon_state (struct lua_machine *self) {
   if (!self->has_pieces && self->frozen->copy.map_count == 0
       && self->frozen->copy.lender == NULL
@@ -336,15 +337,15 @@ static void in_child (struct machine_child *child, void *argument,
   }
 }
 
-/* Returns whether to take the snapshot in a forked child. Unsandboxed code is
-** never forked, because it may use files, threads and locks that the child
-** lacks. Forking requires free memory of more than twice the state's size, for
-** copy-on-write pages and the child's copy of the snapshot value. If the child
-** will also test restoring the snapshot, it needs three times the size. A state
-** below FORK_BYTES is forked only if that test is needed. Compact maps do not
-** count towards FORK_BYTES, because they are never copied. There is also no
-** fork for raft.kv, whose state is one compact map, or if the previous child
-** was killed or hung. */
+/* Returns whether to take the snapshot in a forked child. A machine without the
+** sandbox never runs in a child, because it may use files, threads and locks
+** that the child lacks. Forking requires free memory of more than twice the
+** state's size, for copy-on-write pages and the child's copy of the snapshot
+** value. If the child will also test restoring the snapshot, free memory must
+** exceed three times the size. For a state below FORK_BYTES, a child is forked
+** only if that test is needed. Compact maps do not count towards FORK_BYTES,
+** because they are never copied. There is also no fork for raft.kv, whose state
+** is one compact map, or if the previous child was killed or hung. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child
@@ -381,9 +382,11 @@ static void pull_from_child (struct lua_machine *self,
 
 /* ---- requests ---------------------------------------------------------- */
 
-/* Returns RAFT_EBUSY if the copy would take longer than the request allows.
-** Only a call of snapshot() shows whether there is anything to copy. That call
-** may be slow itself, so it is not repeated once it has returned a value. */
+/* Starts a snapshot without a fork. Returns RAFT_EBUSY if copying the state
+** would pause commands for longer than pause_limit_us. No copy is needed if
+** snapshot() returns an iterator, so snapshot() is still called to find that
+** out. But that call may itself be slow, so it is skipped if an earlier call
+** has returned something other than an iterator ('has_value'). */
 static int begin_here (struct machine_job *job) {
   struct machine_state_request *state = &job->request->state;
   if (!state->in_background) {

@@ -9,8 +9,8 @@
 ** encoded step by step. If it returns a function, the calls of that function
 ** are spread over the steps.
 **
-** Compact maps are never copied, so their size is ignored when deciding whether
-** a state is large. */
+** Compact maps (compact/map.h) are copy-on-write and never copied, so their
+** size is ignored when deciding whether a state is large. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
@@ -39,8 +39,8 @@ bool machine_optional_call (struct machine_job *job,
 /* The following functions are defined in ../snapshot.c. */
 /* Releases the snapshot that is being taken or restored. */
 void machine_snapshot_drop (struct lua_machine *self);
-/* Sets the status of a request from the result of a protected call, and drops
-** the snapshot after an error. */
+/* Sets the request's status and message from 'status', the result of a
+** protected call, and drops the snapshot after an error. */
 void machine_snapshot_status (struct lua_machine *self,
                               struct machine_request *request, int status);
 /* Moves the value that machine_set_slot stored in the Lua registry to the stack

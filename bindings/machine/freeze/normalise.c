@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
 ** normalise.c - restores a snapshot and saves it again until its hash is
-** stable, as a child process would (freeze.c).
+** stable, so that members with equal states get equal hashes. If a child
+** process takes the snapshot, the child does this instead (freeze.c).
 **
-** Commands wait meanwhile, so a member asks for this only after it has seen
-** different state hashes. The snapshot is restored in a second Lua state,
-** because restore() may change variables that all instances share. Code without
-** the sandbox is never tried, because it could change the machine's files. */
+** Commands have to wait during this work, so a member requests it only after
+** the state hashes of members have differed. The snapshot is restored in a
+** second Lua state, because restore() may change variables that all instances
+** share. A machine without the sandbox is never restored in this way, because
+** its code could change the machine's files. */
 
 #include "bindings/machine/freeze/normalise.h"
 
@@ -38,8 +40,8 @@ static bool push (struct lua_machine *trial, const struct raft_buffer *bytes) {
   return bytes->size == 0 || perform (trial, &request, MACHINE_PUSH);
 }
 
-/* Completes the restore, and saves the restored state in 'snapshot'. Returns
-** the hash of that state, or 0 after a failure. */
+/* Completes the restore in 'trial', and encodes the restored state into
+** 'snapshot'. Returns the hash of that state, or 0 after a failure. */
 static uint64_t save_restored (struct lua_machine *trial,
                                struct raft_buffer *snapshot) {
   struct machine_request request = { .state.is_compared = true };
@@ -58,8 +60,10 @@ static uint64_t save_restored (struct lua_machine *trial,
                                                                : 0;
 }
 
-/* Returns the first hash that a restore and a save leave unchanged, or 0.
-** 'hash' belongs to the snapshot that 'trial' has received. */
+/* Restores and saves the state until that leaves its hash unchanged, and
+** returns that hash. Returns 0 after a failure, or if the hash changes in all
+** ROUND_TRIPS attempts. 'hash' is the hash of the snapshot whose pieces 'trial'
+** has already received. */
 static uint64_t stable_hash (struct lua_machine *trial,
                              const struct lua_machine *running, uint64_t hash) {
   struct raft_buffer snapshot;

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** normalise.h - computes 'restored_hash' (port/state.h) for a snapshot that
-** was taken without a child process. */
+** normalise.h - computes 'restored_hash' (port/state.h) for a snapshot that was
+** taken without a child process.
+**
+** That is the hash of the state after a test restore of the snapshot. Members
+** compare it, because a machine may save equal states differently. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_NORMALISE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_NORMALISE_H
@@ -10,9 +13,11 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* To be called after 'running' has performed 'request'. *trial is the Lua state
-** into which the snapshot is restored. It is NULL between snapshots, and the
-** caller frees it with the machine. */
+/* Call this function after each request that the machine 'running' has
+** performed. If a snapshot request has must_normalise set, the function
+** restores the snapshot's pieces into a second Lua state, *trial, and sets
+** 'restored_hash' in the last MACHINE_PULL. *trial is NULL between snapshots.
+** The caller must free it when it frees 'running'. */
 void machine_normalise (struct lua_machine **trial, struct lua_machine *running,
                         struct machine_request *request);
 

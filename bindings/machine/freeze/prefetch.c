@@ -7,7 +7,7 @@
 #include <string.h>
 
 #define LARGE_KEYS 4096 /* prefetching starts after this many string keys */
-#define TABLE_WORDS 6   /* every Lua's table object has at least this size */
+#define TABLE_WORDS 6   /* minimum words in a table object, in any Lua */
 #define AHEAD_BYTES 384 /* prefetch distance: 10 to 16 key-value pairs */
 #define STRING_HEAD_MAX 32 /* bytes from a string object to its text */
 #define OBJECT_BYTES 48    /* a short string may span two cache lines */
@@ -22,7 +22,8 @@ static uintptr_t read_word (const char *at) {
 
 /* Locates the hash part of a Lua table by searching the table object for
 ** pointers to blocks of at least LARGE_GIANT_BYTES. If there are two such
-** pointers, the first is the array part, so the last one is used. */
+** pointers, the first is the table's array part and the second its hash
+** part. */
 static void find_pairs (struct table_prefetch *prefetch, const char *table) {
   for (size_t i = 0; i < TABLE_WORDS; i++) {
     const char *block = (const char *)read_word (table + i * sizeof block);

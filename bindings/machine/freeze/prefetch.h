@@ -3,12 +3,14 @@
 ** prefetch.h - hides the cache misses of lua_next in a large table.
 **
 ** lua_next must read a string key to find the pair after it, so a traversal
-** waits for one cache miss after another. But the pairs lie in one block of
-** the machine's heap, in the order of the traversal. So the words that follow
-** the current key in that block are prefetched as if they were addresses.
+** waits for one cache miss after another. But the pairs lie in one block of the
+** machine's heap, in the order of the traversal. So this module treats the
+** words that follow the current key in that block as addresses, and prefetches
+** the memory that they point to.
 **
-** No result depends on this guess about Lua's tables. Only allocated memory is
-** read, and prefetching an invalid address has no effect. */
+** This layout of Lua's tables is only an assumption. If it is wrong, the
+** traversal is slower but still correct. Only allocated memory is read, and
+** prefetching an invalid address has no effect. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_PREFETCH_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_PREFETCH_H
@@ -16,7 +18,8 @@
 #include "bindings/compat.h"
 #include "bindings/machine/memory/heap.h"
 
-/* Each traversal needs its own struct, with only 'heap' set. */
+/* Each traversal needs its own struct, in which the caller sets 'heap' and
+** zeroes the rest. */
 struct table_prefetch {
   const struct machine_heap *heap;
   size_t keys;          /* string keys visited so far */

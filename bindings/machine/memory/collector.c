@@ -30,7 +30,8 @@ static bool is_observed (const struct lua_machine *self) {
          && self->bytes - self->compact.bytes >= OBSERVED_BYTES;
 }
 
-/* Copies up to 'pages' shared pages. Returns true if some may be left. */
+/* Makes the kernel copy up to 'pages' pages that are copy-on-write since the
+** last fork. Returns true if some may be left. */
 static bool copy_pages (struct lua_machine *self, uint64_t pages) {
   struct machine_collector *collector = &self->collector;
   collector->shared_pages
@@ -38,8 +39,10 @@ static bool copy_pages (struct lua_machine *self, uint64_t pages) {
   return machine_heap_unshare (&self->heap, (size_t)pages);
 }
 
-/* If the memory use has covered a tenth of the remaining way to 'restart_at',
-** this copies a tenth of the remaining pages. */
+/* Spreads the copying of copy-on-write pages over the time until the collector
+** restarts, which it does at the memory use 'restart_at'. For example, if the
+** memory use has grown by a tenth of the distance to 'restart_at' since the
+** last copying, a tenth of the remaining pages is copied. */
 static void keep_pace (struct lua_machine *self) {
   struct machine_collector *collector = &self->collector;
   uint64_t from = collector->paced_bytes;
@@ -76,11 +79,13 @@ static uint64_t with_garbage (const struct lua_machine *self, unsigned times) {
   return least + times * (least > maps ? least - maps : 0);
 }
 
-/* Returns the memory use up to which garbage collection may be postponed, or 0.
-** Garbage could make a command fail, because Lua 5.1, LuaJIT and the string
-** buffers of later versions do not collect it when an allocation fails. So the
-** postponement takes only a quarter of the memory that the next cycle would
-** leave free. During a cycle, Lua 5.3 allocates as much again as is live. */
+/* Returns the memory use up to which garbage collection may be postponed, or 0
+** if it must not be postponed. Uncollected garbage could make a command fail,
+** because Lua 5.1, LuaJIT and the string buffers of later versions do not
+** collect it when an allocation fails. So the extra garbage may fill only a
+** quarter of the memory that would otherwise be free at the peak of the next
+** cycle. That peak is estimated for Lua 5.3, where memory use grows by the size
+** of the live data during a cycle. */
 static uint64_t ceiling_of (const struct lua_machine *self) {
   uint64_t limit = self->options.memory_bytes;
   uint64_t due = with_garbage (self, 1), most = with_garbage (self, 2);

@@ -5,14 +5,16 @@
 **
 ** Lua's collector marks all keys and values of a table in one step, writing to
 ** each object. Right after a fork, these writes would make the kernel copy
-** nearly every page in one long pause. Only sandboxed machines are forked, and
-** they have no access to the collector.
+** nearly every page in one long pause. So this module stops the collector, and
+** meanwhile writes to the shared pages a few at a time, which makes the kernel
+** copy them. The machine's code cannot interfere, because only sandboxed
+** machines are forked, and the sandbox gives no access to the collector.
 **
-** A restarted collector begins a cycle at once. So it is not restarted before
-** Lua would have begun that cycle anyway, or each snapshot would add a cycle.
-** The C API does not say when a cycle is due. This module assumes that it is
-** due when memory use has doubled since the last cycle (Lua 5.4 manual,
-** 2.5.1). */
+** A restarted collector begins a cycle at once. To avoid an extra cycle for
+** each snapshot, this module does not restart the collector before Lua would
+** have begun a cycle anyway. The C API does not say when a cycle is due. This
+** module assumes that it is due when memory use has doubled since the last
+** cycle (Lua 5.4 manual, 2.5.1). */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_COLLECTOR_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_COLLECTOR_H
@@ -24,17 +26,19 @@ struct lua_machine;
 
 /* A zeroed struct describes a collector that runs as usual. */
 struct machine_collector {
-  /* The address of an unreachable table. When Lua frees that table, a cycle has
-  ** reached its sweep phase, and this field becomes NULL. */
+  /* The address of an unreachable table that serves to detect collection
+  ** cycles. When Lua frees that table, a cycle has reached its sweep phase, and
+  ** machine_collector_on_resize sets this field to NULL. */
   const void *sentinel;
   uint64_t least; /* lowest memory use since the last sweep began, in bytes */
   uint64_t most;  /* highest memory use since 'least' was last set */
   /* The memory use at which the collector restarts; 0: it is not stopped. */
   uint64_t restart_at;
-  /* While the collector is stopped, commands copy the shared pages in
-  ** proportion to the memory that they allocate. */
+  /* While the collector is stopped, machine_collector_observe writes to shared
+  ** pages, so that the kernel copies them. It does so in proportion to the
+  ** memory that commands allocate. */
   uint64_t shared_pages; /* pages that are left to copy */
-  uint64_t paced_bytes;  /* the memory use when commands last copied pages */
+  uint64_t paced_bytes;  /* the memory use at the last such write */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -42,9 +46,9 @@ RAFT_HIDDEN_BEGIN
 /* Sets the size of the collector's steps in a new Lua state. */
 void machine_collector_configure (lua_State *L);
 /* Samples the memory use, from which the time of the next collection cycle is
-** estimated. While the collector is stopped, also copies enough shared pages
-** that none is left when it restarts. Called at the start of each protected
-** call. May raise a memory error. */
+** estimated. While the collector is stopped, also makes the kernel copy some
+** shared pages, at a rate that leaves none shared when the collector restarts.
+** Called at the start of each protected call. May raise a memory error. */
 void machine_collector_observe (lua_State *L, struct lua_machine *self);
 /* Call this function in the parent after a fork. It stops the collector, unless
 ** the Lua state is small, unsandboxed or too close to its memory limit. The
@@ -60,10 +64,10 @@ void machine_collector_release (struct lua_machine *self);
 /* Restarts the collector now, if it is stopped. */
 void machine_collector_restart (struct machine_collector *collector,
                                 lua_State *L);
-/* Restarts the collector if it is stopped, and runs a full cycle. With plain
-** LUA_GCCOLLECT, the allocator might request the restart from within a
-** finalizer. Lua ignores such a request, so the collector would stay
-** stopped. */
+/* Restarts the collector if it is stopped, and runs a full cycle. Use this
+** function instead of plain LUA_GCCOLLECT, during which the allocator might try
+** to restart the collector from within a finalizer. Lua ignores such a request,
+** so the collector would stay stopped. */
 void machine_collect (lua_State *L, struct lua_machine *self);
 
 /* The allocator calls this function after it has resized or freed 'block',

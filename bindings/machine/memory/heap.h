@@ -3,9 +3,9 @@
 ** heap.h - the memory of one machine's Lua state.
 **
 ** This allocator speeds up the small, short-lived objects that each command
-** creates. Lua passes the size of a block when it frees it, and one thread uses
-** a state at a time. So small blocks need no header and no lock, unlike those
-** of malloc:
+** creates. Lua passes the size of a block when it frees it, and only one thread
+** uses a Lua state at a time. So small blocks need no header and no lock,
+** unlike those of malloc:
 **
 **   chunk, from malloc   | page | page | page | …
 **   page                 | struct heap_page | block | block | …   of one size
@@ -40,8 +40,9 @@ struct machine_heap {
   /* The chunk in which machine_heap_unshare continues, or NULL. */
   struct heap_page *shared;
   size_t shared_at;         /* offset in that chunk */
-  /* Counts the calls of machine_heap_keep. Pages and large blocks record it, so
-  ** that those newer than a snapshot are not kept for that snapshot. */
+  /* Counts the calls of machine_heap_keep. Each page and large block records
+  ** the count at its allocation. A snapshot cannot point into memory that is
+  ** newer than itself, so such memory is freed without delay. */
   uint32_t epoch;
   bool is_keeping;
   /* Lists of the blocks that Lua has freed but a snapshot may still read (see
@@ -57,7 +58,7 @@ RAFT_HIDDEN_BEGIN
 void *machine_heap_resize (struct machine_heap *heap, void *block,
                            size_t old_size, size_t size);
 
-/* Returns all chunks to the system, after all blocks were freed. */
+/* Returns all chunks to the system. The caller must have freed all blocks. */
 void machine_heap_clear (struct machine_heap *heap);
 
 /* Lets a forked child release its mapping of the large chunks, so that the
@@ -65,19 +66,20 @@ void machine_heap_clear (struct machine_heap *heap);
 ** may be used afterwards. */
 void machine_heap_abandon (struct machine_heap *heap);
 
-/* Notes that the process has forked. From then on, the first write to each page
-** causes a page fault, even after the child has ended. Returns the number of
-** pages that machine_heap_unshare has to write to. */
+/* Call this function after a fork, to prepare machine_heap_unshare. After a
+** fork, the first write to each system page (SYSTEM_PAGE_BYTES) causes a page
+** fault, even once the child has ended. Returns the number of system pages that
+** machine_heap_unshare has to write to. */
 size_t machine_heap_share (struct machine_heap *heap);
-/* Writes to up to 'pages' pages that have been copy-on-write since the last
-** fork. This spreads out the page faults, which would otherwise all occur in
-** one garbage collection step. Returns true if it should be called again. */
+/* Writes to up to 'pages' system pages that have been copy-on-write since the
+** last fork. This spreads out the page faults, which would otherwise all occur
+** in one garbage collection step. Returns true if it should be called again. */
 bool machine_heap_unshare (struct machine_heap *heap, size_t pages);
 
 /* Keeps the existing blocks of at least HEAP_KEPT_MIN bytes readable after they
 ** are freed, except for their first word. A snapshot can then point to Lua
-** strings instead of copying them. The kept memory never exceeds the size that
-** the heap has now. */
+** strings instead of copying them. The kept memory never exceeds the heap's
+** size at the time of this call. */
 void machine_heap_keep (struct machine_heap *heap);
 /* Ends the effect of machine_heap_keep, and frees up to 'blocks' of the blocks
 ** whose release it delayed. Returns whether more such blocks remain. */

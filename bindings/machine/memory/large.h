@@ -2,8 +2,8 @@
 **
 ** large.h - the blocks of a heap (heap.h) that come from malloc.
 **
-** Each block has a header that links it into a list, so that a snapshot can
-** find all memory of a Lua state. */
+** Each block has a header that links it into a list, so that the heap can visit
+** all memory of a Lua state after it has forked for a snapshot. */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
@@ -43,15 +43,18 @@ uint32_t machine_large_epoch (const void *block);
 size_t machine_large_giant_size (const struct large_blocks *blocks,
                                  const void *address);
 
-/* These functions do the work of machine_heap_share and machine_heap_unshare
-** for large blocks. */
+/* After a fork, these functions trigger the copy-on-write faults of the blocks
+** one at a time. machine_large_share starts at the first block. Each
+** machine_large_unshare then writes to one page, or returns false if none is
+** left. */
 void machine_large_share (struct large_blocks *blocks);
 bool machine_large_unshare (struct large_blocks *blocks);
 
 /* Asks the kernel to back a block with huge pages, if the block is large
 ** enough. Accepts NULL, and returns 'block'. */
 void *machine_prefer_huge_pages (void *block, size_t size);
-/* Writes to the byte at 'address' without changing it. */
+/* Triggers a page's copy-on-write fault by writing to the byte at 'address'
+** without changing it. */
 void machine_touch_page (void *address);
 
 RAFT_HIDDEN_END
