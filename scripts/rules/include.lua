@@ -61,6 +61,8 @@ function include.outside(file)
     local problem
     if name and (name:find("^lua") or name == "lauxlib.h") then
       problem = ("<%s> is for bindings/ only"):format(name)
+    elseif name and include.OUTSIDE[name:match("^(%w+)/")] then
+      problem = ('write "%s", so that the dependency is checked'):format(name)
     elseif name and directory ~= "uv"
       and not has_word(include.OUTSIDE[directory] or PLAIN, name) then
       problem = ("core/%s must not use <%s>"):format(directory, name)

@@ -68,8 +68,22 @@ local function is_exposed(before)
     or (before:find("[^&]&%s*$") and not statement:find("%f[%w]const%f[%W]"))
 end
 
+-- Rewrites the other spellings of "variable->field". A statement that replaces
+-- the whole struct becomes an assignment to the field 'everything'.
+local function normalised(bare, variable)
+  for _, pattern in ipairs { "%(%*@%)%.", "%(@%)%->", "%f[%w_]@%[0%]%." } do
+    bare = bare:gsub(pattern:gsub("@", variable), variable .. "->")
+  end
+  for _, pattern in ipairs { "([;{}]%s*)%*@ =", "(%s)memset %(@,",
+      "(%s)memcpy %(@,", "(%s)raft_zero %(@," } do
+    bare = bare:gsub(pattern:gsub("@", variable),
+      "%1" .. variable .. "->everything = ")
+  end
+  return bare
+end
+
 local function check_writes(file, variable, name, directory, found)
-  local bare = source.bare_c(file.text):gsub("%(%*([%w_]+)%)%.", "%1->")
+  local bare = normalised(source.bare_c(file.text), variable)
   local at = 1
   while true do
     local first, last, field
@@ -101,7 +115,7 @@ function owner.check(files)
     local seen = {}
     local is_core = file.path:find("^core/.*%.[ch]$")
     for name, variable in (is_core and source.bare_c(file.text) or "")
-      :gmatch("struct ([%w_]+) %*([%w_]+)") do
+      :gsub("%*const ", "*"):gmatch("struct ([%w_]+) %*([%w_]+)") do
       local directory = structs[name]
       if directory and directory ~= directory_of(file.path)
         and not seen[variable] then

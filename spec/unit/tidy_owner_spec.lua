@@ -42,7 +42,9 @@ describe("tidy: owners of state", function ()
     for _, statement in ipairs {
       "it->count = 1;", "it->count += 1;", "it->count++;", "--it->count;",
       "it->list[2].count |= x;", "int *p = &it->count;", "g (&it->count);",
-      "(*it).count = 1;",
+      "(*it).count = 1;", "(it)->count = 1;", "it[0].count = 1;",
+      "*it = *other;", "memset (it, 0, 8);", "raft_zero (it, sizeof *it);",
+      "struct thing *const same = it; same->count = 1;",
     } do
       assert.equal("", check("core/a/a.c", body(statement)))
       assert.is_truthy(check("core/a/b/b.c", body(statement))

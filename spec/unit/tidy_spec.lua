@@ -297,6 +297,8 @@ describe("tidy: includes", function ()
     accepts(include.outside, "core/uv/loop.c", "#include <uv.h>\n")
     refuses(include.outside, "core/uv/loop.c", "#include <lua.h>\n",
       "1: <lua.h> is for bindings/ only")
+    refuses(include.outside, "core/uv/loop.c", "#include <sim/queue.h>\n",
+      '1: write "sim/queue.h", so that the dependency is checked')
     for _, name in ipairs { "uv.h", "time.h", "unistd.h", "pthread.h",
       "sys/socket.h" } do
       refuses(include.outside, "core/sim/simulation.c",
