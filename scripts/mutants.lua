@@ -104,7 +104,7 @@ local BY_SPEC = {
 -- Each seed runs with these profiles, in this order.
 local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
-                "leases", "handovers", "contested_five", "clock_31", "tight",
+                "leases", "transfers", "contested_five", "clock_31", "tight",
                 "priorities", "bulk", "rots", "set_backs", "upgrades",
                 "extremes" }
 
@@ -116,8 +116,8 @@ local HINTS = {
   replay_with_newest_code = "upgrades", snapshot_with_newest_code = "upgrades",
   switch_at_later_index = "upgrades", version_not_in_snapshot = "upgrades",
   lease_forgotten = "leases", lease_before_noop = "leases",
-  lease_ignores_drift = "leases", lease_through_transfer = "handovers",
-  transfer_for_ever = "handovers", install_stale = "members",
+  lease_ignores_drift = "leases", lease_through_transfer = "transfers",
+  transfer_for_ever = "transfers", install_stale = "members",
   awaited_cuts_log = "rots",
   compact_too_far = "extremes", block_out_of_order = "extremes",
   lease_of_old_round = "extremes", sender_unchecked = "extremes",

@@ -2,7 +2,7 @@
 **
 ** action.c - converts simulator actions, such as a crash or a partition, from
 ** and to Lua. Lua code can call an action as a method of a simulation, as in
-** world:crash(2), or list it as a table (a "row") in a fault schedule.
+** simulation:crash(2), or list it as a table (a "row") in a fault schedule.
 **
 ** Both forms have the same arguments, so the same code reads them.
 ** lua/raft/schedule.lua describes the rows. */
@@ -282,7 +282,7 @@ static void check_action (lua_State *L, const struct simulation *sim,
 
 /* Implements all action methods. Upvalue 1 is the kind of action. The action
 ** "rot", which corrupts a file, takes the location of the damage in a table:
-** world:rot(2, "flip", { file = 1, place = 77 }) */
+** simulation:rot(2, "flip", { file = 1, place = 77 }) */
 static int method_act (lua_State *L) {
   struct simulation *sim = binding_simulation (L);
   enum sim_action_kind kind

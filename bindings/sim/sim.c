@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sim.c - the userdata raft.world: a simulation.
+** sim.c - the userdata raft.simulation: a simulation.
 **
 ** All calls into members run inside sim_guarded, which catches failed
 ** assertions with longjmp. Lua must not be called inside the guard, so
@@ -16,7 +16,7 @@
 #include "sim/run.h"
 #include "sim/trace/trace.h"
 
-#define SIMULATION "raft.world"
+#define SIMULATION "raft.simulation"
 
 struct simulation_box {
   struct simulation *sim;   /* NULL: closed */
@@ -28,7 +28,7 @@ struct simulation_box {
 static struct simulation *check_simulation (lua_State *L) {
   struct simulation_box *box = luaL_checkudata (L, 1, SIMULATION);
   if (box->sim == NULL) {
-    luaL_error (L, "expected an open world, got a closed one");
+    luaL_error (L, "expected an open simulation, got a closed one");
   }
   return box->sim;
 }
@@ -281,7 +281,7 @@ static int method_take (lua_State *L) {
 static int method_recorded (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   if (sim->record == NULL) {
-    return luaL_error (L, "schedule: expected a world with record = 1");
+    return luaL_error (L, "schedule: expected a simulation with record = 1");
   }
   binding_sim_push_schedule (L, sim->record);
   lua_pushboolean (L, sim->has_begun);

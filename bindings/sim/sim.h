@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sim.h - the simulator (core/sim) for Lua: the userdata raft.world.
+** sim.h - the simulator (core/sim) for Lua: the userdata raft.simulation.
 **
 ** Declares what luaopen_raft_core adds to its table, and what the files of
 ** this directory share. Lua programs use it through lua/raft/sim.lua. */
@@ -62,7 +62,7 @@ void binding_sim_push_operations (lua_State *L,
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
 /* Returns the simulation in the userdata at stack index 1. Raises an error if
-** that value is not an open raft.world. */
+** that value is not an open raft.simulation. */
 struct simulation *binding_simulation (lua_State *L);
 raft_id binding_sim_id (lua_State *L, int index);
 
