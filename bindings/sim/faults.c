@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** faults.c - methods of raft.simulation that limit how much data faults may destroy.
+** faults.c - methods of a simulation that limit how much data faults destroy.
 **
 ** Faults themselves are actions: see action.c. */
 

@@ -134,6 +134,9 @@ function sim.replay(given, more)
   if type(rows) ~= "table" then
     local _, message = messages.expected("a table with a schedule", rows)
     error("sim.replay: " .. message, 2)
+  elseif type(given.fault_rates or {}) ~= "table" then
+    local _, message = messages.expected("a table", given.fault_rates)
+    error("sim.replay: fault_rates: " .. message, 2)
   end
   return run(sim_options.read("sim.replay",
     sim_options.of_schedule(given, more), 1))

@@ -137,6 +137,13 @@ describe("an earlier name means the same:", function ()
     end
   end)
 
+  it("--dir and --tls of luaraft cert", function ()
+    for _, flag in ipairs { "--dir", "--tls" } do
+      local given = assert(arguments.read("1", { "cert", "authority", flag, "d" }))
+      assert.equal("d", given.tls)
+    end
+  end)
+
   it("the profiles handovers and transfers", function ()
     assert.is_table(raft.sim.profiles.transfers)
     assert.equal(raft.sim.profiles.transfers, raft.sim.profiles.handovers)

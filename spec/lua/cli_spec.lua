@@ -159,6 +159,7 @@ describe("luaraft", function()
         "--drift: " .. number .. "-5" },
       { { "wal", "here", "-5" },
         "wal: VERB: expected one of list, verify, dump, got -5" },
+      { { "wal", "list" }, "wal: expected a directory, got none: --dir DIR" },
       { { "sim", "x.lua", "--nodes", "20" },
         "--members: expected a whole number from 1 to 15, got 20" },
       { { "-5" }, "unknown command '-5'; see luaraft --help" },

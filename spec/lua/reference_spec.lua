@@ -201,6 +201,17 @@ describe("docs/reference.md #once", function ()
     end
   end)
 
+  it("names every module that stands directly in lua/raft", function ()
+    local file = assert(io.open "docs/reference.md")
+    local page = file:read "*a"
+    file:close()
+    for name in require "lfs".dir "lua/raft" do
+      name = name:match "^(.*)%.lua$"
+      assert.truthy(not name or name == "init" or THINGS.raft[name]
+        or page:find("| `raft." .. name .. "` |", 1, true), name)
+    end
+  end)
+
   it("has nothing else", function ()
     for name in pairs(found) do
       assert.is_table(THINGS[name], name)

@@ -72,6 +72,21 @@ describe("sim: a schedule replayed", function ()
     assert.equal(lossy.trace_hash, sim.replay(schedule).trace_hash)
   end)
 
+  it("refuses fault rates that are no table", function ()
+    assert.error_matches(function ()
+      sim.replay { schedule = {}, redraw = true, fault_rates = 5 }
+    end, "sim.replay: fault_rates: expected a table, got the number 5")
+  end)
+
+  it("can be made by raft.scenario, or from the schedule's text", function ()
+    local raft = require "raft"
+    local first = sim.run(sim.mix(sim.profiles.messages, { record = 1 }))
+    assert.is_true(raft.scenario(first.schedule):run().ok)
+    local text = raft.schedule.table_text(first.schedule)
+    local read = assert((rawget(_G, "loadstring") or load)(text))()
+    assert.equal(first.trace_hash, sim.replay(read).trace_hash)
+  end)
+
   it("reproduces a failure at the same point", function ()
     local options = sim.mix(sim.profiles.crashes,
       { seed = 2, memory_bytes = 300000, record = 1 })

@@ -6,6 +6,7 @@
 -- The exit code is 0 if everything is intact, and 1 if something is damaged or
 -- the directory has no log. The readable part is printed in both cases.
 
+local core = require "raft.core"
 local json = require "raft.support.json"
 local quantity = require "raft.support.quantity"
 
@@ -150,7 +151,7 @@ local function read_words(given)
   local words = { given.place, given.verb }
   given.dir = given.dir or table.remove(words, 1)
   given.verb = words[1] or "list"
-  if not given.dir then
+  if not given.dir or VERBS[given.dir] and not core.file_look(given.dir) then
     return "expected a directory, got none: --dir DIR"
   elseif words[2] or not VERBS[given.verb] then
     return "VERB: expected one of list, verify, dump, got "

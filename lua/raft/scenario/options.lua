@@ -63,6 +63,9 @@ local SCHEMA = {
   concurrency = { "whole", min = 1, max = 60, default = 5 },
   schedule = { "table" },
   starts = { "boolean" },
+  -- A recorded schedule has fault rates. An exact replay does not use them.
+  fault_rates = { "table", inner = true },
+  weather = { alias = "fault_rates" },
   of = { "string" },
   live = { "boolean" },
   seed = { "whole" },

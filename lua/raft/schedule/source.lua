@@ -201,13 +201,13 @@ end
 
 --- Writes a schedule as Lua source that returns a plain table, for sim.replay.
 ---@param given Schedule
----@param head string put before the source, for example comments
+---@param head string? put before the source, for example comments
 ---@return string
 function source.table_text(given, head)
   local body = body_of(given, { "return {" })
   local needs_raft = body:find("raft%.null") or body:find("raft%.map {}")
-  return head .. (needs_raft and 'local raft = require "raft"\n\n' or "")
-    .. body
+  return (head or "")
+    .. (needs_raft and 'local raft = require "raft"\n\n' or "") .. body
 end
 
 return source
