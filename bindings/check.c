@@ -358,7 +358,7 @@ int binding_check_action (lua_State *L, int index) {
 
 /* run (budget) visits up to 'budget' more search nodes. It returns the verdict
 ** "linearizable", "not" or "unknown", or "running" if the budget ran out first.
-** If the Lua model has to apply an operation, it returns "asking", the id of
+** If the Lua model has to apply an operation, run returns "asking", the id of
 ** the model's state and the number of the operation. */
 static int method_run (lua_State *L) {
   static const char *const words[] = { "running", "asking", "linearizable",

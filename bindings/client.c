@@ -20,8 +20,8 @@
 **
 ** take () returns the number of a completed call, or nothing if there is none.
 ** After a success, the number is followed by true and the result. After a
-** failure, it is followed by nil, the error message and code, the leader's id,
-** and the milliseconds to wait before a retry.
+** failure, the number is followed by nil, the error message and code, the
+** leader's id, and the milliseconds to wait before a retry.
 **
 ** take_batch (numbers, results) moves the numbers and results of completed
 ** calls into the two lists, and returns their count. It stops at the first
@@ -56,8 +56,9 @@ struct client_box {
 };
 
 /* Returns the client that is argument 1. Each method has the metatable of
-** raft.client as its upvalue, because checking the argument's type against it
-** is faster than luaL_checkudata, which looks the metatable up by name. */
+** raft.client as its upvalue, because checking the argument's type against that
+** upvalue is faster than luaL_checkudata, which looks the metatable up by
+** name. */
 static struct client_box *check_box (lua_State *L) {
   struct client_box *box = lua_touserdata (L, 1);
   if (box == NULL || !lua_getmetatable (L, 1)
@@ -205,8 +206,8 @@ static void push_or_nil (lua_State *L, uint64_t number) {
 }
 
 /* Pushes nil, message, code, leader, retry_ms. If the state machine raised the
-** error, the message is taken from call->result, because it may be too long for
-** the call's 'detail'. */
+** error, the message is taken from call->result, because that message may be
+** too long for the call's 'detail'. */
 static int push_failed (lua_State *L, const struct real_call *call) {
   const struct client_call *inner = &call->call;
   lua_pushnil (L);

@@ -268,8 +268,8 @@ static int method_begins_with_zero (lua_State *L) {
 **
 ** Three more fields are set if the times in the file jump backwards by more
 ** than a thousandth of the history's duration. 'back_us' is the size of the
-** jump, 'back_line' is its line in the file, and 'is_sorted' says whether the
-** events were reordered by time. */
+** jump, 'back_line' is the line of the jump in the file, and 'is_sorted' says
+** whether the events were reordered by time. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;

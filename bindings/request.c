@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** request.c - a single request to a single member, for operators.
+** request.c - sends a single request to a single member, for operators.
 **
 **   core.ask ("data/1" | "host:port", method, params, microseconds, tls)
 **     -> value; or nil, message, code, detail

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** request.h - a single request to a single member. */
+** request.h - lets Lua send a single request to a single member. */
 
 #ifndef RAFT_BINDINGS_REQUEST_H
 #define RAFT_BINDINGS_REQUEST_H

@@ -244,7 +244,7 @@ static const char *const event_keys[] = {
   "failed gone read max_age_us round_trip_us report "
 
 /* Reads a "configure" event. The event points to a configuration in a userdata,
-** which is left on the Lua stack to keep it alive. */
+** which is left on the Lua stack so that the pointer stays valid. */
 static void read_configure (const struct field_table *table,
                             struct raft_event *event) {
   struct raft_configuration *value
@@ -264,7 +264,7 @@ static void read_configure (const struct field_table *table,
 }
 
 /* Reads an "install" event. The event points to a snapshot description in a
-** userdata, which is left on the Lua stack to keep it alive. */
+** userdata, which is left on the Lua stack so that the pointer stays valid. */
 static void read_install (const struct field_table *table,
                           struct raft_event *event) {
   lua_State *L = table->L;

@@ -132,7 +132,7 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   machine_begin_call (job->self);
   if (entries->is_guarded) {
     /* The sandbox's replacement for next() remembers table traversals between
-    ** calls. This call makes it forget them, so that an earlier command or
+    ** calls. This call clears those traversals, so that an earlier command or
     ** query cannot affect this one. */
     lua_pushvalue (L, MACHINE_SLOT_BEGIN);
     lua_call (L, 0, 0);

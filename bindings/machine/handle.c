@@ -4,10 +4,11 @@
 ** 'luaraft lint' and specs.
 **
 ** core.machine_open (options) loads a machine file and returns a handle. Two
-** optional arguments give a version's code, encoded as in the log, and its
-** number; that code then runs instead of the file. core.machine_null () opens
-** the machine of null.c, which does nothing. Most methods perform one request
-** of port/machine.h, and return nil, message, code on failure.
+** optional arguments give a version's code, encoded as in the log, and the
+** version's number; that code then runs instead of the file.
+** core.machine_null () opens the machine of null.c, which does nothing. Most
+** methods perform one request of port/machine.h, and return nil, message, code
+** on failure.
 **
 ** apply (entries) takes a list of tables with the fields index, time, random
 ** and command. It returns a list with the 'status' and the result ('value') of
@@ -21,8 +22,8 @@
 ** snapshot () starts a snapshot, pull () returns its next piece, and restore ()
 ** takes the list of all pieces. snapshot (true) takes the snapshot in the
 ** background, as a real member does, and also returns whether a child process
-** was forked for it. Its second and third argument set the request's fields
-** must_normalise and pause_limit_us (port/state.h).
+** was forked. The second and third arguments of snapshot () set the request's
+** fields must_normalise and pause_limit_us (port/state.h).
 **
 ** Four methods perform an upgrade. prepare (version) converts the state for the
 ** code in version.code, and returns the hash of the old state. switch () then

@@ -4,8 +4,8 @@
 **
 ** This file provides the deterministic random numbers of a log entry. It also
 ** provides the functions with which lua/raft/machine/guard.lua tells ordinary
-** errors from fatal errors. A fatal error may occur on one member only, so it
-** halts the machine, and the machine's code must not catch it:
+** errors from fatal errors. A fatal error may occur on one member only, so such
+** an error halts the machine, and the machine's code must not catch the error:
 **
 **   handler (message)      called for each error, where it is raised
 **   caught (message)       called after a protected call has failed

@@ -4,10 +4,10 @@
 **
 ** A struct lua_machine is one Lua state that runs one version of a machine's
 ** code; an upgrade uses two. The "instance" is the object that the machine's
-** new() returned. Names such as snapshot() and restore() are its methods. A
-** "request" is a struct machine_request (port/machine.h). A machine "halts",
-** and fails all later requests, after an error that other members might not
-** get. */
+** new() returned. Names such as snapshot() and restore() are methods of the
+** instance. A "request" is a struct machine_request (port/machine.h). A machine
+** "halts", and fails all later requests, after an error that other members
+** might not get. */
 
 #ifndef RAFT_BINDINGS_MACHINE_STATE_H
 #define RAFT_BINDINGS_MACHINE_STATE_H
@@ -287,7 +287,7 @@ void machine_report_halt (struct lua_machine *self,
                           struct machine_request *request);
 /* Pops a value and stores it in a registry table under 'slot' (enum
 ** machine_slot). A protected call uses this to hand a value to its caller,
-** because it cannot change the caller's stack. */
+** because a protected call cannot change the caller's stack. */
 void machine_set_slot (lua_State *L, int slot);
 /* Pushes the registry table that machine_set_slot writes to, or nil if 'L' does
 ** not belong to a machine. */

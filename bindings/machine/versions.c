@@ -79,7 +79,7 @@ static bool open_state (struct lua_machine *state,
 /* Encodes the old state for an upgrade from a version that keeps its state in
 ** files to a version that keeps it in memory. With 'closes_first', the old
 ** version has already been closed so that the new version could open those
-** files. It is then reopened for the export. */
+** files. The old version is then reopened for the export. */
 static bool export_files (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   bool ok;
@@ -96,8 +96,8 @@ static bool export_files (struct machine_upgrade *upgrade) {
 /* Returns whether to test that the new code can restore its own snapshot
 ** (check_restart). The test is skipped if the state is large and the new code
 ** has no migrate(). The upgrade itself then calls restore(), and the test would
-** double the time needed. It is also skipped for a machine with its own files,
-** which a restore would overwrite. */
+** double the time needed. The test is also skipped for a machine with its own
+** files, which a restore would overwrite. */
 static bool needs_check (const struct machine_upgrade *upgrade) {
   return upgrade->request->checks_restart && !upgrade->to->has_files
          && (upgrade->to->has_migrate

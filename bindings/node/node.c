@@ -3,11 +3,11 @@
 ** node.c - the userdata raft.node: a member that runs in this process.
 **
 ** The member has its own threads; the Lua functions here only query, control
-** and stop it. node_start creates the userdata first and lets it own all
-** resources, so that the garbage collector frees them if node_start raises an
-** error. Collecting the userdata stops the member and joins its threads. It
-** calls no Lua function, so trace records that Lua has not taken yet are
-** dropped. */
+** and stop the member. node_start creates the userdata first and lets it own
+** all resources, so that the garbage collector frees the resources if
+** node_start raises an error. Collecting the userdata stops the member and
+** joins its threads. The finalizer calls no Lua function, so trace records that
+** Lua has not taken yet are dropped. */
 
 #include "bindings/node/node.h"
 
@@ -188,8 +188,8 @@ static int node_take (lua_State *L) {
   return 1;
 }
 
-/* phase () -> "open" or "ended". If an error has stopped the member, its
-** message and code are returned too. */
+/* phase () -> "open" or "ended". If an error has stopped the member, the
+** error's message and code are returned too. */
 static int node_phase (lua_State *L) {
   struct raft_detail detail;
   int status;

@@ -3,7 +3,8 @@
 ** node.h - members (core/uv) for Lua: the userdata raft.node.
 **
 ** Declares what luaopen_raft_core adds to its table, and what the files of
-** this directory share. Lua programs use it through lua/raft/node.lua. */
+** this directory share. Lua programs use raft.node through
+** lua/raft/node.lua. */
 
 #ifndef RAFT_BINDINGS_NODE_NODE_H
 #define RAFT_BINDINGS_NODE_NODE_H

@@ -8,7 +8,7 @@
 ** reads its log output exits.
 **
 ** This file uses static variables, because a signal handler has no context
-** argument. They are used between binding_signals_take and
+** argument. The variables are used between binding_signals_take and
 ** binding_signals_restore, by one node at a time. binding_signals_restore
 ** reinstalls the former handlers. */
 

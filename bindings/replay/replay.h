@@ -15,10 +15,10 @@
 ** read () returns nil, message, code.
 **
 ** admit (entry) takes an encoded log entry, and returns whether the caller must
-** apply it to the machine, and the name of the client that sent it. After
-** applying the entry, the caller passes the encoded result to keep (is_ok,
-** result). hash () returns the hash of all results, or nil if the snapshot's
-** hash does not cover all earlier results. */
+** apply the entry to the machine, and the name of the client that sent the
+** entry. After applying the entry, the caller passes the encoded result to
+** keep (is_ok, result). hash () returns the hash of all results, or nil if the
+** snapshot's hash does not cover all earlier results. */
 
 #ifndef RAFT_BINDINGS_REPLAY_REPLAY_H
 #define RAFT_BINDINGS_REPLAY_REPLAY_H

@@ -11,9 +11,10 @@
 ** members report a fixed name, so that trace hashes do not depend on the Lua
 ** version.
 **
-** If an assertion fails inside a state machine, the simulator catches it with a
-** longjmp. The only Lua frames that this skips belong to that machine's
-** lua_State, which is therefore never used again, not even to close it. */
+** If an assertion fails inside a state machine, the simulator catches the
+** failure with a longjmp. The only Lua frames that this skips belong to that
+** machine's lua_State, which is therefore never used again, not even for
+** lua_close. */
 
 #include <stdio.h>
 #include <stdlib.h>

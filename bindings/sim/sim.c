@@ -4,7 +4,8 @@
 **
 ** All calls into members run inside sim_guarded, which catches failed
 ** assertions with longjmp. Lua must not be called inside the guard, so
-** arguments are read before it and results are pushed after it. */
+** arguments are read before the guarded call and results are pushed
+** afterwards. */
 
 #include "bindings/sim/sim.h"
 

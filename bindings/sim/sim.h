@@ -3,7 +3,8 @@
 ** sim.h - the simulator (core/sim) for Lua: the userdata raft.simulation.
 **
 ** Declares what luaopen_raft_core adds to its table, and what the files of
-** this directory share. Lua programs use it through lua/raft/sim.lua. */
+** this directory share. Lua programs use raft.simulation through
+** lua/raft/sim.lua. */
 
 #ifndef RAFT_BINDINGS_SIM_SIM_H
 #define RAFT_BINDINGS_SIM_SIM_H

@@ -4,7 +4,7 @@
 **
 ** process_start takes a list of the program and its arguments, and returns the
 ** process or nil, message, code. The list's field 'log' names a file for the
-** child's output. Its field 'outlives' lets the child continue when this
+** child's output. The list's field 'outlives' lets the child continue when this
 ** process ends.
 **
 ** process:write (text) returns whether the child's standard input accepted all

@@ -91,9 +91,9 @@ static void hook_every_instruction (lua_State *L) {
 
 /* Handles the timer signal. When the time is up, the debug hook gets one more
 ** timer period to end the process. If that does not happen, the code is stuck
-** in a C function. Its Lua stack is then not changing, so this handler reads
-** the line number from it and exits. If reading the stack crashes, a SIGSEGV
-** handler writes the message without a line number. */
+** in a C function. The Lua stack is then not changing, so this handler reads
+** the line number from that stack and exits. If reading the stack crashes, a
+** SIGSEGV handler writes the message without a line number. */
 static void on_tick (int number) {
   lua_State *L = turn.state != NULL ? *turn.state : NULL;
   int ticks_max = turn.patience * TICKS;

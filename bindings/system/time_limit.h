@@ -30,8 +30,8 @@ RAFT_HIDDEN_BEGIN
 ** the texts 'before' and 'after'. */
 void binding_time_limit_open (lua_State *L);
 /* Starts timing a turn, which is one uninterrupted run of user code. Returns
-** the previous turn. To resume timing the previous turn, pass it to this
-** function again; its time then restarts from zero. */
+** the previous turn. To resume timing the previous turn, pass that turn to this
+** function again; the turn's time then restarts from zero. */
 struct timed_turn binding_time_limit_begin (struct timed_turn next);
 /* Ends the process if the user code that is being timed has used up its
 ** processor time. */

@@ -6,7 +6,7 @@
 ** other table is first traversed to see whether it must be encoded as an array
 ** or as a map. For a map, a second traversal collects its keys into a userdata,
 ** which is then sorted. The keys are also stored in a Lua table, so that they
-** stay alive if a finalizer (__gc) removes them from the map during the
+** stay alive if a finalizer (__gc) removes these keys from the map during the
 ** encoding. No memory leaks if Lua raises an error. The recursion depth is
 ** bounded, because values may nest at most 64 levels. */
 

@@ -28,7 +28,7 @@
 
 /* A compact map (machine/compact) is a userdata that a machine uses like a
 ** table. The userdata begins with this struct, through which the encoder
-** encodes it. */
+** encodes the map. */
 struct binding_compact {
   /* Appends the map encoded as a table at nesting depth 'depth'. Errors:
   ** RAFT_EINVALID (too many levels), RAFT_ENOMEM. */
@@ -75,7 +75,7 @@ int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
                           struct raft_detail *detail);
 
 /* Pushes a userdata with an empty buffer and returns the buffer. Garbage
-** collection of the userdata frees it. */
+** collection of the userdata frees the buffer. */
 struct raft_buffer *binding_buffer_push (lua_State *L);
 
 /* Pushes nil, message and code, and returns 3. If 'detail' is NULL or empty,

@@ -4,8 +4,8 @@
 **
 ** raft_assert is also active in release builds. The runtime (core/uv or
 ** core/sim) sets up a guard (a setjmp target) before each call into a member. A
-** failed assertion jumps back to that guard; without a guard it aborts the
-** process.
+** failed assertion jumps back to that guard; without a guard the assertion
+** aborts the process.
 **
 ** Code that runs under a guard must not assert from within a Lua call or while
 ** it holds a lock, because longjmp would neither unwind Lua nor release the

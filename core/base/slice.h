@@ -37,7 +37,8 @@ static inline void raft_block_retain (struct raft_block *block) {
   block->owners++;
 }
 
-/* Drops a reference, and frees the block if it was the last. Accepts NULL. */
+/* Drops a reference, and frees the block if that reference was the last.
+** Accepts NULL. */
 static inline void raft_block_release (struct raft_block *block) {
   if (block == NULL) {
     return;

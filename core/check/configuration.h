@@ -58,9 +58,9 @@ void configuration_set_state (struct configuration *configuration,
 bool configuration_has (const struct configuration *configuration,
                         uint32_t operation);
 
-/* Applies an operation to the configuration. Returns CHECK_RUNNING when it has
-** taken effect, CHECK_NOT when it cannot take effect, CHECK_ASKING, or
-** CHECK_UNKNOWN when out of memory. */
+/* Applies an operation to the configuration. Returns CHECK_RUNNING when the
+** operation has taken effect, CHECK_NOT when it cannot take effect,
+** CHECK_ASKING, or CHECK_UNKNOWN when out of memory. */
 enum check_verdict configuration_take (struct configuration *configuration,
                                        uint32_t operation);
 

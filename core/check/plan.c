@@ -154,8 +154,8 @@ static bool is_viewer (enum check_action action) {
 
 /* Divides the array plan->lists among the operation lists of all objects
 ** (struct plan_component). Each *_end field first counts the operations of its
-** list. It is then set to the start of that list, and fill_lists advances it to
-** the end. */
+** list. The field is then set to the start of that list, and fill_lists
+** advances the field to the end. */
 static void divide_lists (struct plan *plan) {
   uint32_t at = 0;
   uint32_t i;

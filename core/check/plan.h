@@ -2,9 +2,9 @@
 **
 ** plan.h - a history prepared for the linearizability search (check.h).
 **
-** The plan contains everything that can be computed before the search, because
-** it does not depend on the states of the objects (components) that the
-** operations act on.
+** The plan contains everything that can be computed before the search, that is,
+** everything that does not depend on the states of the objects (components)
+** that the operations act on.
 **
 ** An operation is pending between its call and its return. A search node has
 ** one bit per pending operation, which says whether the operation has taken

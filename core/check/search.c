@@ -18,7 +18,8 @@
 **     event, the state of each component, and one bit per pending operation
 **     that says whether it has taken effect.
 ** (2) Only operations on the component of the waiting operation are tried.
-**     Others do not affect it, and are tried when their own return is next.
+**     Others do not affect that component, and are tried when their own return
+**     is next.
 ** (3) If all changes of a component commute and no read-only operation is
 **     pending, only the waiting operation is tried.
 ** (4) Read-only operations take effect as soon as the state matches
@@ -259,9 +260,9 @@ static enum check_verdict out_of_memory (struct check *check) {
 }
 
 /* Records the configuration in check->now as visited, and pushes it onto the
-** search stack unless it was visited before. The search reached it by applying
-** 'operation' to 'parent'. Returns CHECK_LINEARIZABLE if the configuration has
-** reached the end of the history. */
+** search stack unless it was visited before. The search reached the
+** configuration by applying 'operation' to 'parent'. Returns CHECK_LINEARIZABLE
+** if the configuration has reached the end of the history. */
 static enum check_verdict enter (struct check *check,
                                  const struct memo_entry *parent,
                                  uint32_t operation) {

@@ -33,8 +33,8 @@ int visible_merge_state (struct configuration *configuration,
 /* Returns whether the next read of the component can no longer succeed. This is
 ** the case if no appends or inserts can turn the current state into the value
 ** that was read, and no operation called before the read returns can produce
-** that value. 'waiting' is the operation whose return is the next event; it
-** must act on 'component'. */
+** that value. 'waiting' is the operation whose return is the next event; that
+** operation must act on 'component'. */
 bool visible_read_is_impossible (const struct configuration *configuration,
                                  uint32_t component, uint32_t waiting);
 

@@ -3,10 +3,10 @@
 ** answer.c - handles responses from members.
 **
 ** The client accepts a successful response to any attempt of a call, since a
-** command has only one result within its session. It acts on a refusal only if
-** the refusal answers the last attempt. Otherwise an outdated "not leader"
-** response could redirect the client away from the leader that it has found
-** since.
+** command has only one result within its session. The client acts on a refusal
+** only if the refusal answers the last attempt. Otherwise an outdated "not
+** leader" response could redirect the client away from the leader that it has
+** found since.
 **
 ** Invariant: a call ends with a refusal (an error that means "not applied", see
 **            raft_error_is_refusal) only if each of its attempts was

@@ -381,9 +381,9 @@ raft_time client_silence_end (const struct client *client,
   return since + request->silence_us + 2 * at->connect_us;
 }
 
-/* Returns whether the client may close the connection. It must not while a
-** request that cannot be sent again waits there, because the response may still
-** arrive. */
+/* Returns whether the client may close the connection. The connection must stay
+** open while a request that cannot be sent again waits there, because the
+** response may still arrive. */
 static bool may_hang_up (const struct client *client, unsigned endpoint) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint

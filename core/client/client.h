@@ -109,8 +109,8 @@ void client_on_time (struct client *client);
 /* Returns when client_on_time has to be called, or RAFT_TIME_MAX. */
 raft_time client_deadline (const struct client *client);
 /* Returns the earlier of client_deadline and 'limit'. This is cheaper than
-** client_deadline, because it scans the sent requests only if one of them may
-** time out before 'limit'. */
+** client_deadline, because this function scans the sent requests only if one of
+** them may time out before 'limit'. */
 raft_time client_deadline_until (struct client *client, raft_time limit);
 
 /* Returns the number of calls that have not completed. */

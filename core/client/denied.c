@@ -3,10 +3,10 @@
 ** denied.c - connections on which one side refuses the other's certificate.
 **
 ** With TLS 1.3 a client sends requests before it learns that its certificate is
-** refused. The member has read none of them, so those attempts certainly had no
-** effect. A single refusal may only mean that one member has outdated
-** certificate files, so calls fail early only when the certificate check has
-** failed with every endpoint. */
+** refused. The member has read none of these requests, so those attempts
+** certainly had no effect. A single refusal may only mean that one member has
+** outdated certificate files, so calls fail early only when the certificate
+** check has failed with every endpoint. */
 
 #include "client/inside.h"
 

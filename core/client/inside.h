@@ -40,9 +40,9 @@
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
 /* The client avoids a member that stopped responding for about as long as a few
-** elections take. It avoids the member for at most half of the request's
-** remaining time, so that the request can still try that member again in case
-** it is the leader. */
+** elections take. The client avoids the member for at most half of the
+** request's remaining time, so that the request can still try that member again
+** in case the member is the leader. */
 #define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
 /* If a call reaches its deadline when its last attempt has been unanswered for
 ** at least this long, the call fails with a timeout instead of the error of an

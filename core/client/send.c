@@ -2,8 +2,8 @@
 **
 ** send.c - sends waiting requests.
 **
-** A proposal gets its sequence number when it is sent for the first time and
-** keeps it, so that every member recognises a duplicate (Diss. 6.3). */
+** A proposal gets its sequence number when first sent, and keeps that number,
+** so that every member recognises a duplicate (Diss. 6.3). */
 
 #include "client/inside.h"
 
@@ -107,8 +107,8 @@ static raft_time longest_wait (const struct client *client) {
 ** cancels that request once no proposal is waiting. The request uses the
 ** shortest silence timeout (how long its connection may stay silent) among the
 ** waiting proposals. But if unanswered attempts have doubled the request's
-** timeout, it keeps the longer value, unless all waiting proposals would reach
-** their deadlines before that timeout ends. */
+** timeout, the request keeps the longer value, unless all waiting proposals
+** would reach their deadlines before that timeout ends. */
 static void pump_session (struct client *client) {
   const struct client_call *waits;
   struct client_call *open = &client->open;

@@ -4,13 +4,14 @@
 ** disk, or makes writes and syncs fail.
 **
 ** The wrapped disk ('below') can be the real disk, the simulated disk, or the
-** wrapper in fault/fs.h. This wrapper passes requests to it in the order of
-** their submission, and completes them in that order, never inside submit().
+** wrapper in fault/fs.h. This wrapper passes requests to the wrapped disk in
+** the order of submission, and completes them in that order, never inside
+** submit().
 **
 ** A request with an injected failure never reaches the wrapped disk. The
 ** wrapper in fault/fs.h must learn of a failed sync, so that it never writes
 ** the changes that the sync covered. A callback (fault_disk_on_sync_failed)
-** tells it. */
+** reports the failure to that wrapper. */
 
 #ifndef RAFT_FAULT_DISK_H
 #define RAFT_FAULT_DISK_H

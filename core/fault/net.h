@@ -11,9 +11,9 @@
 **
 ** Faults are injected at the sender. To block the direction from A to B, call
 ** fault_net_block_outgoing on A and fault_net_block_incoming on B: A then drops
-** its messages, and B refuses A's greetings. Peer 0 stands for all clients.
-** Clients do not use this wrapper, so the receiving member drops their requests
-** instead (fault_net_hears_client). */
+** its messages to B, and B refuses A's greetings. Peer 0 stands for all
+** clients. Clients do not use this wrapper, so the receiving member drops their
+** requests instead (fault_net_hears_client). */
 
 #ifndef RAFT_FAULT_NET_H
 #define RAFT_FAULT_NET_H

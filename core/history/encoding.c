@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** encoding.c - converting UTF-16 to UTF-8; see encoding.h. */
+** encoding.c - detects a text file's encoding and line endings, and converts
+** UTF-16 to UTF-8; see encoding.h. */
 
 #include "history/encoding.h"
 

@@ -4,9 +4,9 @@
 **
 ** A process (Jepsen's term for a client) calls one operation at a time. An
 ** operation ends at most once: with 'ok' (it took effect), 'fail' (it had no
-** effect) or 'info' (unknown). Its call and its end are each an event.
-** Operations and events are numbered from 0. An operation takes about 70 bytes
-** of memory, and equal values are stored only once. */
+** effect) or 'info' (unknown). An operation's call and its end are each an
+** event. Operations and events are numbered from 0. An operation takes about 70
+** bytes of memory, and equal values are stored only once. */
 
 #ifndef RAFT_HISTORY_HISTORY_H
 #define RAFT_HISTORY_HISTORY_H
@@ -107,11 +107,11 @@ int history_sort (struct history *history, bool *is_sorted);
 ** backwards by more than a thousandth of the history's duration. */
 bool history_goes_back (const struct history *history);
 
-/* Moves the key out of each operation's input and output into its field 'key'.
-** This is for histories of jepsen.independent, which writes key and value as
-** one list: [KEY 3], [KEY [OLD NEW]], or [KEY OLD NEW] for a compare-and-set.
-** Does nothing if the operations have keys already, or if their inputs are not
-** such lists.
+/* Moves the key out of each operation's input and output into the operation's
+** field 'key'. This is for histories of jepsen.independent, which writes key
+** and value as one list: [KEY 3], [KEY [OLD NEW]], or [KEY OLD NEW] for a
+** compare-and-set. Does nothing if the operations have keys already, or if
+** their inputs are not such lists.
 ** Errors: RAFT_ENOMEM. */
 int history_split_pairs (struct history *history);
 

@@ -7,9 +7,9 @@
 ** calls each 'done' exactly once, in that order, on the member's thread, and
 ** never from inside submit().
 **
-** After a failed FS_SYNC it is unknown whether the data written before it is
-** on the disk, and a later successful sync does not prove it either (Rebello
-** et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020). */
+** After a failed FS_SYNC, data written earlier may or may not be on the disk,
+** even if a later sync succeeds (Rebello et al., "Can Applications Recover from
+** fsync Failures?", USENIX ATC 2020). */
 
 #ifndef RAFT_PORT_FS_H
 #define RAFT_PORT_FS_H

@@ -44,13 +44,13 @@ struct machine_entry {
 
 /* Maximum size of one encoded result. A larger result is replaced by an error.
 ** The limit is not configurable, because all members have to compute the same
-** results. It applies to each result separately, so a request with 256 entries
-** can produce up to 256 MiB. */
+** results. The limit applies to each result separately, so a request with 256
+** entries can produce up to 256 MiB. */
 #define MACHINE_RESULT_MAX ((size_t)1024 * 1024)
 
 /* The number of bytes left free at the start of a block that holds a large
 ** result. The member writes the header of its response to the client there, so
-** that it need not copy the result. */
+** that the member need not copy the result. */
 #define MACHINE_HEAD_BYTES 16
 
 /* The result of one command. */
@@ -62,7 +62,7 @@ struct machine_result {
   size_t size;
   /* APPLY: a copy of a large result in its own block, after MACHINE_HEAD_BYTES
   ** reserved bytes. The runtime creates the block, and the submitter of the
-  ** request must release it. NULL for small results. */
+  ** request must release the block. NULL for small results. */
   struct raft_block *separate_block;
 };
 

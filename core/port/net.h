@@ -43,8 +43,9 @@ struct port_net {
   /* Closes a client's connection after all pending data is sent. */
   void (*hang_up) (struct port_net *net, uint64_t connection);
   /* Sets the address of a member according to the configuration. The runtime
-  ** connects to it, and reconnects until the address changes. An address of
-  ** NULL makes the runtime forget the member. The runtime copies 'address'. */
+  ** connects to that address, and reconnects until the address changes. An
+  ** address of NULL makes the runtime forget the member. The runtime copies
+  ** 'address'. */
   void (*set_address) (struct port_net *net, raft_id member,
                        const char *address);
 };

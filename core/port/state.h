@@ -15,8 +15,8 @@
 ** numbers are part of the wire protocol. */
 enum machine_evidence {
   MACHINE_EVIDENCE_NONE, /* there is no hash */
-  /* Either the states differ, or they are equal but the machine encodes them
-  ** differently in its snapshots. */
+  /* Either the states differ, or they are equal but the machine encodes the
+  ** states differently in its snapshots. */
   MACHINE_EVIDENCE_WEAK,
   MACHINE_EVIDENCE_STRONG /* the states differ */
 };
@@ -68,9 +68,10 @@ struct machine_state_request {
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */
   /* A hash with which members can compare equal states that the machine encodes
-  ** differently. The last PULL sets it if 'evidence' is MACHINE_EVIDENCE_WEAK.
-  ** It is the hash of the state after a test restore of the snapshot, or 0 if
-  ** saving and restoring a second time changes that hash again. */
+  ** differently. The last PULL sets this field if 'evidence' is
+  ** MACHINE_EVIDENCE_WEAK. The value is the hash of the state after a test
+  ** restore of the snapshot, or 0 if saving and restoring a second time changes
+  ** that hash again. */
   uint64_t restored_hash;
   bool is_forked;                 /* set by SNAPSHOT */
   /* Set by a PULL that failed because the child process that encodes the

@@ -98,7 +98,8 @@ int raft_on_configure (struct raft *raft, const struct raft_event *event) {
 /* ---- completing a change ------------------------------------------------ */
 
 /* Sends the commit index to all members, so that removed members also learn
-** that the change is committed. The leader then stops sending to them. */
+** that the change is committed. The leader then stops sending to the removed
+** members. */
 static void change_finish (struct raft *raft) {
   raft_broadcast_heartbeat (raft);
   raft_update_followers (raft);

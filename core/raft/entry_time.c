@@ -8,7 +8,7 @@
 **
 ** - An entry's time exceeds that of the previous entry by at most the elapsed
 **   monotonic time plus the limit clock_step_us. A larger step is allowed only
-**   if the median of the voters' known wall clocks confirms it.
+**   if the median of the voters' known wall clocks confirms the step.
 ** - If the latest entry time is more than clock_step_us ahead of the wall
 **   clocks, entry times advance at 15/16 of real time until the clocks catch
 **   up. */

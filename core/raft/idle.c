@@ -16,10 +16,10 @@
 ** pauses, the leader keeps the usual heartbeat rate.
 **
 ** A follower that suspects that the leader is down, for example because a
-** client is waiting, returns to the usual timeout. It also wakes all voters, by
-** sending them an AppendEntries result without the 'idle' flag. A live leader
-** then resumes its heartbeats. If the leader is dead, the woken voters are back
-** at the usual timeout too, and so grant their votes sooner. */
+** client is waiting, returns to the usual timeout. That follower also wakes all
+** voters, by sending them an AppendEntries result without the 'idle' flag. A
+** live leader then resumes its heartbeats. If the leader is dead, the woken
+** voters are back at the usual timeout too, and so grant their votes sooner. */
 
 #include "raft/idle.h"
 
@@ -119,7 +119,7 @@ void raft_idle_send_heartbeat (struct raft *raft) {
 }
 
 /* Handles a follower's result after the leader has announced a pause. A result
-** that does not confirm the pause wakes the leader, unless it answers a
+** that does not confirm the pause wakes the leader, unless the result answers a
 ** heartbeat from before the announcement. During a pause even such an old
 ** result wakes the leader, because its sender has just become reachable
 ** again. */

@@ -22,9 +22,9 @@
 ** configurations. For this to work, a leader sends a lease only to followers
 ** that have durably stored the configuration that sets the lease's duration.
 **
-** Once a leader has told another member to start an election, it has no lease
-** for the rest of its term. That election may start at any later time, and
-** members vote in it even during a lease.
+** Once a leader has told another member to start an election, the leader has no
+** lease for the rest of its term. That election may start at any later time,
+** and members vote in that election even during a lease.
 **
 ** Difference from Diss. 6.4.1: the duration of a lease is not the election
 ** timeout but part of the configuration, so that all members use the same

@@ -140,8 +140,8 @@ struct raft_message_append_result {
 
 struct raft_message_read { /* for READ and READ_RESULT */
   /* An id below 2^53 that the leader copies from the request to the result. The
-  ** follower chooses it at random, so that after a restart it does not accept
-  ** the result of an old request. */
+  ** follower chooses the id at random, so that after a restart the follower
+  ** does not accept the result of an old request. */
   uint64_t context;
   /* READ_RESULT: the follower must apply the log up to this index before it
   ** serves its reads. */

@@ -3,9 +3,9 @@
 ** priority.c - priorities of voters as leaders.
 **
 ** A priority influences when a member starts an election and to which member a
-** leader transfers leadership. It does not influence who may win: voters ignore
-** priorities when they vote, so the election restriction (Paper 5.4.1) always
-** applies.
+** leader transfers leadership. A priority does not influence who may win:
+** voters ignore priorities when they vote, so the election restriction (Paper
+** 5.4.1) always applies.
 **
 ** A leader hands over to a member of higher priority only after that member has
 ** been healthy for priority_settle_us without interruption. An unstable member

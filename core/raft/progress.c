@@ -81,10 +81,10 @@ void raft_progress_sent (struct raft_progress *progress, raft_index last,
   window_add (progress, last, bytes);
 }
 
-/* Marks the pending disk read for this follower as outdated, so that its
-** entries are discarded. The read stays pending, so no new read starts until it
-** has finished. Otherwise each late acknowledgement could start another
-** read. */
+/* Marks the pending disk read for this follower as outdated, so that the
+** entries that it loads are discarded. The read stays pending, so no new read
+** starts until the outdated one has finished. Otherwise each late
+** acknowledgement could start another read. */
 static void load_mark_outdated (struct raft_progress *progress) {
   progress->load_is_outdated = progress->load_ticket != 0;
 }

@@ -87,9 +87,9 @@ void raft_progress_init (struct raft_progress *progress, raft_id id,
 uint64_t raft_progress_free_bytes (const struct raft_progress *progress,
                                    const struct raft_limits *limits);
 /* Returns whether entries may be sent to this follower now. The result is false
-** while entries are being read from disk for it, an AppendEntries of PROBE mode
-** is unanswered, a snapshot is being sent, or a limit on data in flight is
-** reached. */
+** while entries are being read from disk for the follower, an AppendEntries of
+** PROBE mode is unanswered, a snapshot is being sent, or a limit on data in
+** flight is reached. */
 bool raft_progress_may_send (const struct raft_progress *progress,
                              const struct raft_limits *limits);
 /* Records that the leader has sent 'bytes' bytes of entries, up to index

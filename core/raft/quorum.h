@@ -34,9 +34,9 @@ static inline void raft_quorum_insert (uint64_t *sorted, uint32_t count,
 ** 0) the result is UINT64_MAX. 'count' is at most RAFT_MEMBERS_MAX.
 **
 ** If the values are match indexes, the result is the index that may be
-** committed. If they are heartbeat rounds, it is the last round that a majority
-** has answered. If they are the times of the voters' last responses, a majority
-** has responded at or after the resulting time. */
+** committed. For heartbeat rounds, the result is the last round that a majority
+** has answered. If the values are the times of the voters' last responses, a
+** majority has responded at or after the resulting time. */
 uint64_t raft_quorum_reached (const uint64_t *reached, uint32_t count);
 
 /* Returns the result of an election among 'count' voters. An empty set counts

@@ -2,7 +2,7 @@
 **
 ** raft.c - creates the engine, and dispatches each event to its handler.
 **
-** A step is one call of raft_step. It reserves all memory that it may need
+** A step is one call of raft_step. A step reserves all memory that it may need
 ** before it changes anything. Each handler also makes its checks first, so a
 ** failed step updates only the engine's time, random bits and step count.
 **

@@ -15,7 +15,7 @@
 ** chapters 3, 4.2.3, 6.4, 9.6, 10.2.
 **
 **   while running:
-**     status = raft_step (raft, &event);        status != 0: nothing changed
+**     status = raft_step (raft, &event);        status != 0: no effects
 **     for each effect of raft_effects (raft, &count):
 **       APPEND    encode the new entries                          at once
 **       PERSIST   write; send PERSISTED when durable              in order
@@ -152,8 +152,8 @@ struct raft_effect {
     ** covers them. */
     struct { raft_index index; } compact;
     /* Send the newest snapshot, which covers at least 'index', to a member.
-    ** Answer with SENT when it is installed or has failed. At most one SNAPSHOT
-    ** effect per member is pending. */
+    ** Answer with SENT when the snapshot is installed or the transfer has
+    ** failed. At most one SNAPSHOT effect per member is pending. */
     struct {
       raft_id to;
       raft_index index;
@@ -247,8 +247,8 @@ int raft_new (struct raft **raft, struct raft_memory *memory,
               uint64_t random);
 void raft_free (struct raft *raft);
 
-/* Handles one event. After an error the engine is unchanged and there are no
-** effects.
+/* Handles one event. After an error there are no effects, and the engine is
+** unchanged, except that its time, random bits and step count may be updated.
 ** Errors: RAFT_ENOMEM, and by event:
 ** - PROPOSE: RAFT_ENOT_LEADER; RAFT_EOVERLOADED (limit unapplied_bytes);
 **   RAFT_ETOO_LARGE; RAFT_EDISK_FULL (on this member or on a majority);
@@ -342,7 +342,8 @@ uint64_t raft_step_count (const struct raft *raft);
 bool raft_is_idle (const struct raft *raft);
 
 /* Returns whether leadership was transferred to this member less than
-** transfer_interval_us ago. If so, it must not pass leadership on by itself. */
+** transfer_interval_us ago. If so, this member must not pass leadership on by
+** itself. */
 bool raft_transfer_is_too_soon (const struct raft *raft);
 /* Returns the best next leader among the 'candidates' that are healthy, have
 ** applied about as much as this leader, and could answer commands within

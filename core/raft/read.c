@@ -2,7 +2,7 @@
 **
 ** read.c - linearizable reads without writing to the log (Diss. 6.4).
 **
-** When a read arrives, the leader notes its commit index and starts a
+** When a read arrives, the leader notes the commit index and starts a
 ** heartbeat round. Once a majority has answered, no newer leader can have
 ** committed anything before the read arrived, and the read may be served as
 ** soon as that index is applied. The reads also wait until the no-op of the

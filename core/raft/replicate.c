@@ -62,7 +62,7 @@ void raft_append_noop (struct raft *raft) {
 }
 
 /* Returns 0 if the follower's disk is full. Otherwise returns the time since
-** which it has been silent, plus 1 so that the result is never 0. */
+** which the follower has been silent, plus 1 so that the result is never 0. */
 static uint64_t progress_can_write (const struct raft_progress *progress) {
   return progress->disk_full ? 0 : raft_silent_since (progress) + 1;
 }
@@ -148,10 +148,10 @@ static void replicate_send (struct raft *raft,
   m.kind = RAFT_MESSAGE_APPEND;
   m.to = progress->id;
   if (previous < raft->log.base || progress->mode == RAFT_SNAPSHOT) {
-    /* This is a heartbeat to a follower that needs compacted entries. It
-    ** normally uses previous index 0, which matches any log. In REPLICATE mode
-    ** it uses the log's base index, so that a follower that has missed entries
-    ** rejects the heartbeat and the leader notices. */
+    /* This is a heartbeat to a follower that needs compacted entries. The
+    ** heartbeat normally uses previous index 0, which matches any log. In
+    ** REPLICATE mode it uses the log's base index, so that a follower that has
+    ** missed entries rejects the heartbeat and the leader notices. */
     previous = progress->mode == RAFT_REPLICATE ? raft->log.base : 0;
   }
   m.as.append.previous_index = previous;
@@ -260,8 +260,9 @@ int raft_on_loaded_for (struct raft *raft, const struct raft_event *event) {
   return RAFT_OK;
 }
 
-/* Sends an AppendEntries without entries to all followers. Its previous index
-** is nextIndex - 1, so a follower that has missed entries rejects it. */
+/* Sends an AppendEntries without entries to all followers. The message's
+** previous index is nextIndex - 1, so a follower that has missed entries
+** rejects it. */
 void raft_broadcast_heartbeat (struct raft *raft) {
   raft->round++;
   raft->round_began[raft->round % RAFT_ROUNDS] = raft->now;
@@ -309,7 +310,7 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
   }
   raft_maybe_confirm_reads (raft);
   /* Look the follower up again, because committing a configuration may have
-  ** removed it. */
+  ** removed the follower. */
   progress = raft_find_progress (raft, m->from);
   if (progress != NULL) {
     raft_replicate_to (raft, progress);

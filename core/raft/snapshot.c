@@ -19,8 +19,9 @@
 ** lets other members start an election first (priority.c), but does start one
 ** in the end, because it may have the only copy of a committed entry. As a
 ** leader it refuses commands and transfers leadership to the first member that
-** has all entries (transfer.c). When it installs a snapshot that ends within
-** its log, it keeps the entries after it, since they may be committed.
+** has all entries (transfer.c). When the member installs a snapshot that ends
+** within its log, it keeps the entries after the snapshot, since those may be
+** committed.
 **
 **   base            snapshot_index       applied    last
 **    |  retained         |                  |         |

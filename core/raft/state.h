@@ -68,8 +68,8 @@ struct raft {
   /* The leader's process has ended: a connection to it was refused. */
   bool leader_has_ended;
   raft_time election_deadline; /* unused by a leader */
-  /* When this member entered the current term. It is 0 if it entered the term
-  ** before this process started, or once the term has a known leader. */
+  /* When this member entered the current term. 0 if that was before this
+  ** process started, or once the term has a known leader. */
   raft_time term_began;
   /* True if this member has already delayed its election for a better candidate
   ** since it last had a leader. */
@@ -159,7 +159,8 @@ void raft_become_pre_candidate (struct raft *raft);
 void raft_become_candidate (struct raft *raft, enum raft_reason reason);
 void raft_become_leader (struct raft *raft);
 /* Updates the leader's list of followers: all members of the latest
-** configuration and, until it is committed, of the previous one. */
+** configuration and, until that configuration is committed, of the previous
+** one. */
 void raft_update_followers (struct raft *raft);
 void raft_set_vote (struct raft *raft, raft_id candidate);
 void raft_reset_election (struct raft *raft);

@@ -5,12 +5,13 @@
 ** Members are compared by, in this order:
 **   1. whether they are replaying their log, that is, far behind in applying;
 **   2. their priority (priority.c);
-**   3. the time until they could answer a command, if it clearly differs.
+**   3. the time until they could answer a command, if that time clearly
+**      differs.
 **
 ** A leader transfers leadership to the best one. In an election a member lets
-** better candidates start first. It delays its own election only once, because
-** it may have the only copy of a committed entry, and then no other member can
-** win (Paper 5.4.1). */
+** better candidates start first. The member delays its own election only once,
+** because it may have the only copy of a committed entry, and then no other
+** member can win (Paper 5.4.1). */
 
 #include "raft/state.h"
 

@@ -27,7 +27,7 @@
 /* A member counts as responsive if it answered one of the last four probes. */
 #define RESPONDS_US (4 * RAFT_PROBE_US)
 /* If a round trip took more than twice the estimated round trip plus this
-** margin, the engine's caller measures it again at once. */
+** margin, the engine's caller measures the round trip again at once. */
 #define JITTER_US (50 * RAFT_MILLISECOND)
 
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
@@ -70,8 +70,8 @@ const struct raft_measured *raft_measured_of (const struct raft *raft,
 
 /* Returns for how long a voter counts as responsive after it has answered a
 ** probe. That time is longer while this member is idle (idle.c), because it
-** then sends fewer probes. It stays longer after the member wakes, until new
-** answers have had time to arrive. */
+** then sends fewer probes. The time stays longer after the member wakes, until
+** new answers have had time to arrive. */
 static raft_time responds_us (const struct raft *raft) {
   bool was_idle
     = raft->idle.is_idle

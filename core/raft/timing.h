@@ -3,8 +3,9 @@
 ** timing.h - adapts timeouts to measured round-trip and disk sync times.
 **
 ** Measurements decide when a member starts an election and which member is
-** asked to lead. They never decide who may win or how long a lease lasts, so a
-** wrong measurement can cause a delay, but cannot violate safety. */
+** asked to lead. Measurements never decide who may win or how long a lease
+** lasts, so a wrong measurement can cause a delay, but cannot violate
+** safety. */
 
 #ifndef RAFT_RAFT_TIMING_H
 #define RAFT_RAFT_TIMING_H
@@ -37,7 +38,7 @@ struct raft_timing {
 RAFT_HIDDEN_BEGIN
 
 void raft_on_measured (struct raft *raft, const struct raft_event *event);
-/* Marks a member as unresponsive because the link to it is down. Its
+/* Marks a member as unresponsive because the link to it is down. The member's
 ** measurements no longer affect timeouts or the choice of the next leader. */
 void raft_timing_forget (struct raft *raft, raft_id member);
 

@@ -3,18 +3,19 @@
 ** transfer.c - transfers leadership to another member (Diss. 3.10).
 **
 ** The leader stops accepting commands, waits until the other member has all
-** entries, and tells it to start an election immediately. If the transfer has
-** not succeeded in the time allowed for an election (raft_vote_us), the leader
-** accepts commands again. The vote requests of the other member carry the flag
-** 'transfer', so that members vote although they still receive messages from
-** the leader (Diss. 4.2.3).
+** entries, and tells that member to start an election immediately. If the
+** transfer has not succeeded in the time allowed for an election
+** (raft_vote_us), the leader accepts commands again. The vote requests of the
+** other member carry the flag 'transfer', so that members vote although they
+** still receive messages from the leader (Diss. 4.2.3).
 **
 ** A leader with a full disk, or with a stalled disk or state machine,
 ** transfers leadership by itself to a member without these problems. If there
-** is none, it stays leader and emits the trace record raft.stays. Before such a
-** transfer it waits one election timeout, so that the followers can report
-** whether they have stalled too, for example on the same slow command. A new
-** leader that is far behind in applying its log counts as stalled.
+** is none, the leader stays in office and emits the trace record raft.stays.
+** Before such a transfer the leader waits one election timeout, so that the
+** followers can report whether they have stalled too, for example on the same
+** slow command. A new leader that is far behind in applying its log counts as
+** stalled.
 **
 ** A member that got leadership by a transfer keeps it for transfer_interval_us,
 ** unless an operator asks for another transfer. */
@@ -67,7 +68,7 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
 ** followers report the same problem. That is normally the election timeout, as
 ** lengthened for slow links. The shorter, configured timeout is enough if a
 ** majority has stored an entry that the leader is still writing, since that
-** proves that their disks are faster. */
+** proves that the followers' disks are faster. */
 static raft_time transfer_patience_us (const struct raft *raft) {
   return raft->commit > raft->log.stable ? raft->options.election_us
                                          : raft_election_us (raft);
@@ -129,7 +130,7 @@ void raft_send_timeout_now (struct raft *raft, raft_id member) {
 
 /* Starts, continues or times out a leadership transfer. Called after each
 ** heartbeat and each AppendEntries result. Once the target has all entries,
-** each call sends TIMEOUT_NOW again, in case it was lost. */
+** each call sends TIMEOUT_NOW again, in case the last one was lost. */
 void raft_maybe_transfer (struct raft *raft) {
   const struct raft_progress *progress;
   if (raft->transferee == RAFT_ID_NONE) {

@@ -3,9 +3,9 @@
 ** vote.c - elections: pre-votes, votes and their results.
 **
 ** - A member has one vote per term, given to the first valid candidate and
-**   stored on disk before it is sent (Paper 5.2).
-** - It votes only for a candidate whose log is at least as up to date as its
-**   own (Paper 5.4.1).
+**   stored on disk before the vote is sent (Paper 5.2).
+** - A member votes only for a candidate whose log is at least as up to date as
+**   its own (Paper 5.4.1).
 ** - Before a candidate increases its term, it asks in a pre-vote whether it
 **   would win. A pre-vote changes nothing on the voter (Diss. 9.6).
 ** - A member that has received a message from a leader within the minimum

@@ -4,8 +4,8 @@
 ** a member of a new cluster.
 **
 ** A backup is a snapshot file. Recovery treats it like an old directory that
-** has this snapshot and no entries. The operator restores it once for each
-** member of the new cluster.
+** has this snapshot and no entries. The operator restores the backup once for
+** each member of the new cluster.
 **
 ** Rule: what recovery writes (entry 1, the snapshot, and a configuration entry
 **       after the snapshot) depends only on the backup and the new

@@ -108,7 +108,8 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
 /* Returns whether the log contains the snapshot's last entry, or begins right
 ** after it (as in replica/snapshot/choose.c). The result is also true if there
 ** is no snapshot. If the result is false, the log is left over from an
-** interrupted snapshot installation, and a starting member would discard it. */
+** interrupted snapshot installation, and a starting member would discard the
+** log. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;

@@ -53,7 +53,7 @@ struct replica_survivor {
   /* Says why the snapshots are damaged, if none is usable although the log has
   ** been compacted. The text is empty otherwise. A member with such damage can
   ** still take part in its cluster, but a new cluster cannot be created from
-  ** it. */
+  ** its directory. */
   struct raft_detail damage;
   raft_index configuration_index;
   struct wire_configuration configuration;

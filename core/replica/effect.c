@@ -87,10 +87,10 @@ static void perform_role (struct replica *replica,
   }
 }
 
-/* Updates the member list after the engine's configuration has changed. If it
-** changed because entries were received or truncated, the list was already
-** updated during the PERSIST effect. Only a configuration that this leader
-** appended still has to be decoded from the entry cache. */
+/* Updates the member list after the engine's configuration has changed. If the
+** configuration changed because entries were received or truncated, the list
+** was already updated during the PERSIST effect. Only a configuration that this
+** leader appended still has to be decoded from the entry cache. */
 static void perform_configuration (struct replica *replica,
                                    const struct raft_effect *effect) {
   raft_index index = effect->as.configuration.index;

@@ -7,9 +7,10 @@
 ** functions.
 **
 ** Rule: a completion (a durable write, entries read from the log, an answer of
-**       the machine) does not go to the engine at once. Its callback records
-**       it, and replica_process_pending turns it into an event. If memory runs
-**       out, that function tries again later, so no completion is lost.
+**       the machine) does not go to the engine at once. A callback records the
+**       completion, and replica_process_pending turns that record into an
+**       event. If memory runs out, that function tries again later, so no
+**       completion is lost.
 ** Rule: raft_step is never called while the engine's effects are being
 **       performed.
 ** Invariant: when control returns to the runtime, every effect of the last step
@@ -155,8 +156,8 @@ void replica_open_engine (struct replica *replica);
 
 /* ---- step.c: events in, effects out ----------------------------------- */
 /* Sets the time and random number of an event, passes it to the engine and
-** performs the effects. If raft_step fails, returns its error and changes
-** nothing. */
+** performs the effects. If raft_step fails, returns that error and performs no
+** effects. */
 int replica_step (struct replica *replica, struct raft_event *event);
 /* Like replica_step, for an event that must not be lost. Returns false if the
 ** step failed. After running out of memory, the caller must submit the event

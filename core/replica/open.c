@@ -3,11 +3,11 @@
 ** open.c - starts a member by opening its log and state machine, restoring a
 ** snapshot, and creating the Raft engine.
 **
-** The log is opened first, because it locks the directory: no machine may open
-** its files there while another process uses them. The engine is created last,
-** because its election timeout starts at its creation. A snapshot in stored
-** format 2 says which code the machine runs, so its metadata is read before the
-** machine opens. */
+** The log is opened first, because that locks the directory: no machine may
+** open its files there while another process uses those files. The engine is
+** created last, because its election timeout starts at its creation. A snapshot
+** in stored format 2 says which code the machine runs, so its metadata is read
+** before the machine opens. */
 
 #include <string.h>
 

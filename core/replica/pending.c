@@ -5,15 +5,15 @@
 ** Each part (module) of a member has a function replica_process_PART and a
 ** cheap test replica_PART_may_work (in work.h of its directory). If all tests
 ** are false, the member is settled. It stays settled during routine events,
-** such as heartbeats and probes. For those events it saves the time of running
-** the tests and of computing each part's deadline.
+** such as heartbeats and probes. For those events the member saves the time of
+** running the tests and of computing each part's deadline.
 **
 ** Rule: if replica_PART_may_work is false, replica_process_PART does nothing.
 ** Rule: a test must not depend on the engine's state. If a test depends on the
 **       time, it must stay false until the deadline of its part.
-** Rule: each call from the runtime unsettles the member, unless it begins with
-**       replica_enter_routine. Each effect of the engine, except SEND and
-**       TRACE, unsettles it too.
+** Rule: each call from the runtime unsettles the member, unless the call begins
+**       with replica_enter_routine. Each effect of the engine, except SEND and
+**       TRACE, unsettles the member too.
 **
 ** A build with RAFT_CROSS_CHECK asserts these rules at every event. */
 

@@ -25,9 +25,9 @@
 
 /* ---- measuring ---------------------------------------------------------- */
 
-/* Passes a measurement to the engine. It bypasses replica_step because the
-** event has no effects and needs no random number. If memory runs out, the
-** measurement is dropped. */
+/* Passes a measurement to the engine. This function bypasses replica_step
+** because the event has no effects and needs no random number. If memory runs
+** out, the measurement is dropped. */
 static void step_measured (struct replica *replica, struct raft_event *event) {
   struct port_clock *clock = replica->options.clock;
   event->kind = RAFT_EVENT_MEASURED;
@@ -58,8 +58,9 @@ static raft_time measure_sync (struct replica *replica) {
 ** unapplied commit is not enough, because the commit index is unknown after a
 ** start. So the result is at least APPLY_ENTRY_US per unapplied entry. A member
 ** that gave up leadership because a snapshot will pause its machine
-** (snapshot/pause.c) adds RAFT_REPLAYING_US. It then seems too busy to lead,
-** and does not get leadership back too early because of its high priority. */
+** (snapshot/pause.c) adds RAFT_REPLAYING_US. That member then seems too busy to
+** lead, and does not get leadership back too early because of its high
+** priority. */
 static raft_time measure_backlog (const struct replica *replica) {
   struct raft_indexes raft = raft_get_indexes (replica->raft);
   raft_time assumed, waited;
@@ -141,8 +142,8 @@ void replica_on_probe (struct replica *replica, raft_id from,
   } else if (event.as.measured.has_round_trip
              && raft_round_trip_has_jumped (replica->raft, from)) {
     /* After a partition or a pause, all answers that were held up arrive
-    ** together, and the link appears slow. A new probe shows whether it really
-    ** is slow. */
+    ** together, and the link appears slow. A new probe shows whether the link
+    ** really is slow. */
     measure_own (replica);
     send_probe (replica, from, replica->now, false);
   }

@@ -4,7 +4,7 @@
 ** closed or stopped, freed.
 **
 ** Callbacks of the runtime run last, when no other function of the member is
-** on the stack, because they may free the member. */
+** on the stack, because a callback may free the member. */
 
 #include "replica/replica.h"
 

@@ -229,9 +229,9 @@ raft_time replica_deadline (const struct replica *replica);
 void replica_flush (struct replica *replica);
 
 /* Takes a snapshot of the applied state, whatever the size of the log, so that
-** the log can be compacted. replica_status.snapshot shows when it is complete;
-** a failure is traced. Errors: RAFT_ENO_METHOD (the machine has no snapshots),
-** RAFT_ECLOSED. */
+** the log can be compacted. replica_status.snapshot shows when the snapshot is
+** complete; a failure is traced. Errors: RAFT_ENO_METHOD (the machine has no
+** snapshots), RAFT_ECLOSED. */
 int replica_snapshot (struct replica *replica);
 
 /* ---- closing ---------------------------------------------------------- */

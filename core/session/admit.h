@@ -14,7 +14,7 @@ RAFT_HIDDEN_BEGIN
 /* Returns RAFT_OK, or the error with which the command is refused. On success,
 ** *is_fresh is true if the machine has to apply the command, and false if the
 ** command is a duplicate. *record is set to the record that holds, or will
-** hold, the command's result. It is left unchanged for a command that has
+** hold, the command's result. *record is left unchanged for a command that has
 ** neither a session nor an idempotency key. */
 int replica_admit_command (struct session_table *table,
                            const struct wire_entry *entry,

@@ -21,7 +21,7 @@ static uint64_t head_max (const struct session_table *like) {
 /* Returns the maximum size of the metadata that a member with these limits can
 ** write in stored format 1. It allows for the sessions, their stored results,
 ** and one batch of results by which the table may exceed its size limit before
-** it is trimmed. This bound does not apply to format 2, where the size depends
+** being trimmed. This bound does not apply to format 2, where the size depends
 ** on the limits that past leaders had, not on this member's. */
 static uint64_t meta_max (const struct session_table *like) {
   return head_max (like) + like->bounds.sessions_max * 64

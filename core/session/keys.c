@@ -100,9 +100,9 @@ int replica_keys_reserve (struct session_table *table,
 /* ---- commands ---------------------------------------------------------- */
 
 /* Inserts a key into the list, which is sorted by expiry time. The key usually
-** belongs right after the key that was added last. It belongs earlier if its
-** entry specifies a shorter retention time (keep_us) than earlier entries
-** did. */
+** belongs right after the key that was added last. The new key belongs earlier
+** if its entry specifies a shorter retention time (keep_us) than earlier
+** entries did. */
 static void insert (struct session_keys *keys, struct session_key *key) {
   struct session_key **place
     = keys->added != NULL && keys->added->expires <= key->expires

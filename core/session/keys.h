@@ -11,8 +11,8 @@
 **            against the time of the entry being applied, so it does not matter
 **            when the key's memory is freed.
 ** Rule: a key is never dropped early. When the keys reach their memory limit,
-**       the leader refuses commands with new keys before they enter the log
-**       (replica/requests/sender.c). */
+**       the leader refuses commands with new keys before those commands enter
+**       the log (replica/requests/sender.c). */
 
 #ifndef RAFT_SESSION_KEYS_H
 #define RAFT_SESSION_KEYS_H

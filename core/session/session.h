@@ -44,8 +44,8 @@
 ** separate allocation. */
 #define SESSION_INLINE_BYTES 40
 /* Maximum number of acknowledged results that are dropped while one command is
-** applied. If the client has acknowledged more, the rest are dropped with its
-** later commands. */
+** applied. If the client has acknowledged more, the rest are dropped with the
+** client's later commands. */
 #define SESSION_ACKNOWLEDGED_MAX 256
 
 struct session;
@@ -211,7 +211,7 @@ const struct session_record *replica_session_applied (
 
 /* Stores the result of a new command, unless it exceeds bounds.result_max. If
 ** memory runs out the result is lost, but the command is still recorded as
-** applied, and its bytes still count towards the limit. */
+** applied, and the result's size still counts towards the limit. */
 void replica_session_keep (struct session_table *table,
                            struct session_record *record, int status,
                            const uint8_t *data, size_t size);
@@ -249,8 +249,8 @@ static inline bool replica_session_is_swept (
 }
 
 /* If the stored results exceed their size limit, expires the least recently
-** used session and returns its id. Returns 0 once they are within the limit.
-** Call this function until then. */
+** used session and returns its id. Returns 0 once the results are within the
+** limit. Call this function until then. */
 uint64_t replica_session_trim (struct session_table *table);
 
 /* Returns a hash of the sessions and their records, so that tests can compare

@@ -221,8 +221,8 @@ struct transfer {
 };
 
 /* Asks the leader to transfer leadership to the next voter. A voter is skipped
-** if it has no state and the leader's luaraft version is too old to send it a
-** snapshot on request. Such a voter must refuse the transfer. */
+** if it has no state and the leader's luaraft version is too old to send that
+** voter a snapshot on request. Such a voter must refuse the transfer. */
 static void request_transfer (struct simulation *sim, void *argument) {
   struct transfer *transfer = argument;
   struct sim_member *leader = simulation_leader (sim);

@@ -30,7 +30,7 @@ RAFT_HIDDEN_BEGIN
 ** 'directory' and 'place' are the descriptor and the path of the member's
 ** directory. Socket paths have a short maximum length. Where the system has
 ** /proc/self/fd, the socket's path therefore goes through the descriptor and is
-** always short enough; elsewhere it starts with 'place'.
+** always short enough; elsewhere the socket's path starts with 'place'.
 ** Errors: RAFT_EINVALID: the path is too long. */
 int real_admin_path (int directory, const char *place, char *path,
                      size_t capacity);

@@ -286,8 +286,9 @@ static bool is_due (struct real_client *caller) {
 }
 
 /* Makes the event loop's descriptor readable. That costs two system calls and a
-** loop iteration, so it is done only if the application may be polling the
-** descriptor, that is, after it has called real_client_descriptor. */
+** loop iteration, so this is done only if the application may be polling the
+** descriptor, that is, after the application has called
+** real_client_descriptor. */
 static void wake_host (struct real_client *caller) {
   if (caller->is_watched) {
     (void)uv_async_send (&caller->wake);

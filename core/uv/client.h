@@ -29,8 +29,8 @@ struct real_call {
   /* Identifies the call. Numbers start at 1 and are reused after
   ** real_client_recycle, so that Lua can keep the pending calls in an array.
   ** Ever-growing numbers would go into the table's hash part, which Lua
-  ** rebuilds on every insertion if it is exactly full (for example with 64
-  ** pending calls). */
+  ** rebuilds on every insertion if that part is exactly full (for example with
+  ** 64 pending calls). */
   uint64_t number;
   struct raft_buffer result;  /* the call's result, as MessagePack */
   bool is_command;            /* started by real_client_propose */

@@ -35,7 +35,7 @@ int real_directory_join (const char *path, raft_id id,
 /* Locks and reads 'from', the directory of a surviving member, without changing
 ** it, and describes its contents in *survivor. 'is_interrupted', which may be
 ** NULL, is called before each disk operation, and cancels the work by returning
-** true. Once it has returned true, it must always return true.
+** true. Once the callback has returned true, it must always return true.
 ** Errors: those of replica_recover, with an explanation in *detail;
 ** RAFT_ECANCELLED: interrupted. */
 int real_directory_inspect (const char *from, const struct raft_limits *limits,

@@ -107,7 +107,7 @@ static int make_parent (const char *path) {
 
 /* Creates the directory and its missing parents. The directory's entry in its
 ** parent is synced even if the directory already exists, since the user may
-** have created it just now. */
+** have created the directory just now. */
 static int do_make (struct real_disk *disk) {
   char *path = disk->path;
   for (size_t i = 1; path[i] != '\0'; i++) {
@@ -254,9 +254,9 @@ static int do_list (struct real_disk *disk, struct fs_request *request) {
 /* Turns off copy-on-write for a file (attribute C in chattr(1)). Otherwise
 ** btrfs needs a new block for every overwrite, which fails on a full disk even
 ** if the file has preallocated blocks. The attribute only takes effect on empty
-** files. It also disables btrfs checksums, but our files have their own. A
-** failure to set the attribute is ignored, because the log writer can cope with
-** a full disk by waiting for free space (wal/writer.c). */
+** files. The attribute also disables btrfs checksums, but our files have their
+** own. A failure to set the attribute is ignored, because the log writer can
+** cope with a full disk by waiting for free space (wal/writer.c). */
 static void overwrite_in_place (int file) {
 #ifdef __linux__
   struct statfs about;
@@ -495,7 +495,7 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       break;
     /* real_unlink removes a file while holding it open. NFS would rename such a
     ** file to .nfsXXXX instead of removing it, so a plain unlinkat is used if
-    ** the directory has a lock file, as it does on network file systems. */
+    ** the directory has a lock file, as is the case on network file systems. */
     case FS_REMOVE:
       request->status = of_call (
         disk->remote_lock >= 0

@@ -230,8 +230,9 @@ void real_server_fail (struct real_server *server, int status,
 
 /* ---- loop iterations ---------------------------------------------------- */
 
-/* Stops the member because its log has no address for it to listen at. Either
-** the member was not added to the configuration yet, or it was removed. */
+/* Stops the member because its log has no address at which the member could
+** listen. Either the member was not added to the configuration yet, or it was
+** removed. */
 static void fail_unlisted (struct real_server *server,
                            const struct replica_status *status) {
   raft_index index = status->raft.configuration_index;

@@ -298,7 +298,8 @@ struct port_clock *real_faults_clock (struct real_server *server) {
 /* Delivers an extra copy of a message as if a third member had sent it, and
 ** asserts that this member reports an error. No error is expected if this
 ** member ignores all messages from the third member. To recognise that case, a
-** truncated copy is delivered too: it causes an error unless it is ignored. */
+** truncated copy is delivered too: that copy causes an error unless the sender
+** is ignored. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size) {
   struct real_faults *faults = &server->faults;

@@ -3,8 +3,8 @@
 ** inside.h - the internal structs and functions of a server (server.h).
 **
 ** The "server" is the real runtime around one member: its event loop, sockets
-** and threads. "The member" is the struct replica inside it. A "link" is an
-** outgoing connection to another member.
+** and threads. "The member" is the struct replica inside the server. A "link"
+** is an outgoing connection to another member.
 **
 ** Unless stated otherwise, everything here runs on the event loop's thread,
 ** "the member's thread". All calls into the member go through

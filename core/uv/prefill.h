@@ -12,7 +12,7 @@
 **
 ** Invariant: all bytes after the offset 'written' (struct real_file) are zero.
 ** So writing zeros there ("prefilling") never changes the file's contents,
-** whether it succeeds, fails or is torn by a crash. */
+** whether the write succeeds, fails or is torn by a crash. */
 
 #ifndef RAFT_UV_PREFILL_H
 #define RAFT_UV_PREFILL_H

@@ -73,8 +73,8 @@ static void leave_loop (struct real_runner *runner) {
   uv_mutex_unlock (&runner->mutex);
 }
 
-/* Takes the loop back after a job, waiting if the standby thread is running it.
-** Returns false if the loop has ended in the meantime. */
+/* Takes the loop back after a job, waiting if the standby thread is running the
+** loop. Returns false if the loop has ended in the meantime. */
 static bool regain_loop (struct real_runner *runner) {
   bool is_alive;
   uv_mutex_lock (&runner->mutex);
@@ -92,8 +92,8 @@ static bool regain_loop (struct real_runner *runner) {
 }
 
 /* Returns the worker whose short jobs the runner thread performs next, or NULL.
-** If one of the two workers had to wait last time, it goes first now, so that
-** neither can starve. */
+** If one of the two workers had to wait last time, that worker goes first now,
+** so that neither can starve. */
 static struct real_worker *choose_worker (struct real_runner *runner) {
   struct real_worker *worker = runner->passed_over;
   if (worker == NULL || !real_worker_has_inline_jobs (worker)) {

@@ -53,8 +53,8 @@ struct wal_batch {
   size_t slice_capacity;
   /* If this is the first batch of a segment: the log's latest configuration
   ** entry, which such a batch repeats. The batch holds its own reference until
-  ** it is written, because a truncation in the same batch may release the log's
-  ** reference. */
+  ** the batch is written, because a truncation in the same batch may release
+  ** the log's reference. */
   struct raft_slice configuration;
   uint64_t sealed_size; /* size on disk, in bytes */
 };

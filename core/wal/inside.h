@@ -22,9 +22,9 @@
 #include "wal/recovery/contents.h"
 #include "wal/wal.h"
 
-/* After this time without writes, an empty batch (a mark) is written. It shows
-** recovery that the batch before it was synced, so damage to that batch is not
-** mistaken for an interrupted write. */
+/* After this time without writes, an empty batch (a mark) is written. The mark
+** shows recovery that the preceding batch was synced, so damage to that batch
+** is not mistaken for an interrupted write. */
 #define WAL_IDLE_US (100 * RAFT_MILLISECOND)
 /* When a peer reports that it has synced more of its log, this log stores the
 ** report with its next batch. If there is no batch within this time, the report
@@ -212,8 +212,8 @@ bool wal_has_notes (const struct wal *wal);
 ** of 'size' bytes already exists. */
 void wal_spare_continue (struct wal *wal, uint64_t size);
 /* Records whether the disk is full, and tells the log's owner if that has
-** changed. If it is full, sets 'retry_at' to the time of the next attempt to
-** get space. */
+** changed. If the disk is full, sets 'retry_at' to the time of the next attempt
+** to get space. */
 void wal_spare_set_full (struct wal *wal, bool yes);
 /* Continues the log in the segment that was created in advance. */
 void wal_spare_use (struct wal *wal);
@@ -225,7 +225,7 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment);
 void wal_remover_continue (struct wal *wal);
 /* Reserves space for one more element in 'older_bytes'. Errors: RAFT_ENOMEM. */
 int wal_remover_reserve (struct wal *wal);
-/* Appends 'size' to 'older_bytes'. It is the size of the current segment, which
+/* Appends 'size' to 'older_bytes'. 'size' is that of the current segment, which
 ** the next segment is about to replace. Call wal_remover_reserve first. */
 void wal_remover_add (struct wal *wal, uint64_t size);
 void wal_remover_free (struct wal *wal);

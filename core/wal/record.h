@@ -87,16 +87,16 @@
 ** kind of record instead of damage or an incomplete batch.
 **
 ** RESET empties the log after a snapshot was installed. The snapshot covers the
-** entries up to 'index', and the log continues after it. (Earlier releases
-** wrote 0 as that entry's term.) RESET also discards the log's configurations,
-** since the snapshot contains the latest one. MEMBERS stores a copy of the
-** snapshot's configuration in case the snapshot gets damaged. The copy is
-** encoded as an entry of term 1, because its original term is unknown.
+** entries up to 'index', and the log continues after that index. (Earlier
+** releases wrote 0 as that entry's term.) RESET also discards the log's
+** configurations, since the snapshot contains the latest one. MEMBERS stores a
+** copy of the snapshot's configuration in case the snapshot gets damaged. The
+** copy is encoded as an entry of term 1, because its original term is unknown.
 **
-** A batch without records stores a new term and vote. If it only repeats the
-** term and vote of the previous batch, it is called a mark. A mark proves to
-** recovery that the previous batch was durable. A batch whose only records are
-** PEER_START and PEER_BATCH also counts as a mark.
+** A batch without records stores a new term and vote. If such a batch only
+** repeats the term and vote of the previous batch, it is called a mark. A mark
+** proves to recovery that the previous batch was durable. A batch whose only
+** records are PEER_START and PEER_BATCH also counts as a mark.
 **
 ** START, PEER_START, PEER_BATCH and RETIRED serve to detect a directory that
 ** was replaced by an older copy. Each time a process starts, it writes a random

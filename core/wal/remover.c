@@ -50,8 +50,9 @@ static void on_directory_synced (struct fs_request *request) {
 }
 
 /* Returns whether the reader (reader.c) allows the removal of the oldest
-** segment: no read is pending, and it does not have that segment open. If the
-** reader is idle but still has that segment open, starts to close it. */
+** segment: no read is pending, and the reader does not have that segment open.
+** If the reader is idle but still has that segment open, starts to close the
+** segment. */
 static bool reader_lets_go (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   if (reader->is_busy) {
@@ -73,7 +74,7 @@ static bool reader_lets_go (struct wal *wal) {
 /* Returns whether removal must wait, because the batch being written may
 ** truncate entries that the snapshot does not cover. 'contents' already lacks
 ** these entries. But after a crash before the batch is durable, recovery would
-** still need their segments. */
+** still need the segments that hold them. */
 static bool awaits_truncation (const struct wal *wal) {
   return wal->writing != NULL && wal->writing->removes_entries
          && wal->last_before > wal->compact_to;

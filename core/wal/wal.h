@@ -37,8 +37,8 @@ struct wal_identity {
 
 /* Identifies a durable batch by its number and by a random id that the writing
 ** process chose at startup. Peers remember the positions of this log. If they
-** know a batch that this log has no trace of (wal_has_position), its directory
-** was replaced by an older copy. */
+** know a batch that this log has no trace of (wal_has_position), this log's
+** directory was replaced by an older copy. */
 struct wal_position {
   uint64_t start; /* the random id of the process; 0: no batch is known */
   uint64_t batch;
@@ -101,8 +101,8 @@ struct wal_options {
   ** file when the directory is complete. */
   bool is_unfinished;
   /* A random number that identifies this start of the process. wal_open writes
-  ** it to the log. If it is 0, wal_open does not write it, and wal_position
-  ** reports no position. */
+  ** the number to the log. If the number is 0, wal_open does not write it, and
+  ** wal_position reports no position. */
   uint64_t start;
   struct raft_limits limits;
   void *owner;
@@ -238,8 +238,8 @@ bool wal_has_position (const struct wal *wal,
 /* Records the last batch that a peer has reported as synced (its position).
 ** Does nothing if the peer has already reported a later batch, or if
 ** wal_persist_peer has not stored the peer yet. This log writes the position
-** with its own next batch. If no batch follows, it writes the position after
-** WAL_NOTE_US or when it is closed. */
+** with its own next batch. If no batch follows, the log writes the position
+** after WAL_NOTE_US or on closing. */
 void wal_note (struct wal *wal, raft_id member,
                const struct wal_position *position);
 /* Returns the last batch that 'member' has reported as synced. The result's

@@ -194,7 +194,8 @@ static void copy_latest_vote (const struct wal *wal,
 }
 
 /* Queues a record without a body, with the numbers 'a' and 'b' (record.h).
-** Unless 'ticket' is 0, 'durable' receives it once the record is synced. */
+** Unless 'ticket' is 0, 'durable' receives the ticket once the record is
+** synced. */
 static int queue_numbers (struct wal *wal, uint64_t ticket,
                           enum wal_record_kind kind, uint64_t a, uint64_t b) {
   struct wal_reservation more = { 0, 0, kind == WAL_PEER, 0 };
@@ -447,7 +448,7 @@ static bool fits_current (const struct wal *wal,
   return size <= space_for (wal, batch);
 }
 
-/* Returns whether an empty batch (a mark) fits into the current segment. It
+/* Returns whether an empty batch (a mark) fits into the current segment. A mark
 ** takes one sector, but may need more as the first batch of a segment, which
 ** repeats the configuration and the peers. */
 static bool mark_fits (const struct wal *wal) {

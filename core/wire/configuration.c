@@ -4,7 +4,7 @@
 **
 ** The payload is canonical, so its keys have a fixed order and are read one
 ** after another. A payload may come from another member; it is validated
-** completely before the engine uses it. */
+** completely before the engine uses the configuration. */
 
 #include "wire/configuration.h"
 

@@ -21,8 +21,8 @@
 **       56     8  time               the leader's wall clock, microseconds
 **       64     8  random             a random number chosen by the leader
 **       72     8  payload checksum   XXH3-64, computed by the client or by
-**                                    the member that received the command
-**                                    from it, never recomputed
+**                                    the member that received the command from
+**                                    the client, never recomputed
 **       80        payload            one MessagePack value, or empty; canonical
 **                                    unless a third-party client encoded it
 **

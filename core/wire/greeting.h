@@ -45,8 +45,8 @@ struct wire_greeting {
   uint64_t start;
   /* Set by the member that answers a greeting: the last position (start number
   ** and batch number) that it has recorded of the connecting member's log, or
-  ** 0. If the connecting member lacks that batch, its directory was replaced by
-  ** an older copy. */
+  ** 0. If the connecting member lacks that batch, the connecting member's
+  ** directory was replaced by an older copy. */
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */

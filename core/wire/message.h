@@ -185,7 +185,7 @@ void wire_message_scratch_init (struct wire_message_scratch *scratch,
 void wire_message_scratch_free (struct wire_message_scratch *scratch);
 
 /* Appends the complete notification. For AppendEntries, 'entries' contains the
-** message->as.append.entry_count encoded entries; otherwise it is NULL.
+** message->as.append.entry_count encoded entries; otherwise 'entries' is NULL.
 ** Errors: RAFT_ENOMEM. Nothing is appended on error. */
 int wire_message_encode (struct raft_buffer *out, uint64_t group,
                          const struct raft_message *message,

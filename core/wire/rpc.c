@@ -3,9 +3,9 @@
 ** rpc.c - encodes and decodes requests, responses and notifications.
 **
 ** If memory runs out, an encoder restores the previous size of the buffer, so
-** that it never contains an incomplete message. The functions that an encoder
-** calls can only fail with RAFT_ENOMEM, so the encoder may combine their
-** results with |=.
+** that the buffer never contains an incomplete message. The functions that an
+** encoder calls can only fail with RAFT_ENOMEM, so the encoder may combine
+** their results with |=.
 **
 ** The decoder returns views of the params and results, which are decoded later
 ** by the code that needs them. */

@@ -53,7 +53,7 @@ void wire_scan_init (struct wire_scan *scan,
 ** Errors: RAFT_EMALFORMED (the byte 0xc1, or too deep), RAFT_ETOO_LARGE (too
 ** many bytes or elements). Errors are reported as early as possible, even if
 ** the rest of the object has not arrived. After an error every further call
-** returns it again. */
+** returns the same error. */
 int wire_scan_feed (struct wire_scan *scan, const uint8_t *data, size_t size,
                     uint64_t *object_size);
 

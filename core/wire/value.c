@@ -7,8 +7,8 @@
 ** call, and returns that call's result. A string takes two appends, for header
 ** and bytes, so value_bytes reserves memory for both first.
 **
-** Only inline functions of msgpack-c are used, because the name of its library
-** differs between versions. */
+** Only inline functions of msgpack-c are used, because the name of msgpack-c's
+** library differs between versions. */
 
 #include "wire/value.h"
 

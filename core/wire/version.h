@@ -37,7 +37,7 @@ enum wire_feature {
 };
 
 /* Features that affect only the messages between two members. They are used as
-** soon as both members have them, without agreement in the cluster. */
+** soon as both members have the features, without agreement in the cluster. */
 #define WIRE_FEATURES_PAIRWISE \
   (WIRE_FEATURE_AGREE | WIRE_FEATURE_READ | WIRE_FEATURE_SNAPSHOT_REQUEST \
    | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE)

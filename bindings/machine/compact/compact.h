@@ -68,7 +68,7 @@ bool machine_compact_is_exact (struct wire_view bytes);
 /* Decodes the snapshot in self->image and pushes it as the argument of
 ** restore(). The encoding does not say which tables were compact maps. So this
 ** function calls snapshot() on the new, empty instance, and creates compact
-** maps wherever that result has them. */
+** maps wherever that result has compact maps. */
 void machine_compact_push_image (lua_State *L, struct lua_machine *self);
 /* Checks the snapshot on top of the stack, which was taken after migrate().
 ** Raises an error if it has a plain table where new() creates a compact map. A

@@ -2,11 +2,11 @@
 **
 ** image.c - decodes a snapshot directly into compact maps.
 **
-** A state that fits the memory limit as compact maps might exceed it if it were
-** first decoded into Lua tables. The encoding does not record which tables were
-** compact, so snapshot() is first called on a new, empty instance. Wherever
-** that result (the "pattern") has a compact map, the decoder creates a compact
-** map too. */
+** A state that fits the memory limit as compact maps might exceed that limit if
+** the state were first decoded into Lua tables. The encoding does not record
+** which tables were compact, so snapshot() is first called on a new, empty
+** instance. Wherever that result (the "pattern") has a compact map, the decoder
+** creates a compact map too. */
 
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"

@@ -95,7 +95,7 @@ static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
 
 /* Returns whether the key's current value, which the command will return, is
 ** within the size limit for results. If not, kv.lua runs the command, and the
-** usual error is raised when its result is encoded. */
+** usual error is raised when the command's result is encoded. */
 static bool answer_fits (const struct compact_map *map,
                          const struct compact_key *key) {
   const struct tree_record *old

@@ -140,7 +140,7 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
                                           && low < node->count ? low : 0);
   size_t shared = shared_size (key, near);
   /* The key does not start with the prefix that all keys of this node share, so
-  ** it sorts before or after all of them. */
+  ** the key sorts before or after all keys of the node. */
   if (shared < node->prefix) {
     *at = shared == key.size || key.data[shared] < near.data[shared]
             ? 0 : node->count;

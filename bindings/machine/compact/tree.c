@@ -3,9 +3,9 @@
 ** tree.c - searches, changes and reads a B-tree.
 **
 ** Insertion and removal work from the root down. Before entering a node, they
-** split it if it is full, or add records from a sibling if it is at its minimum
-** size. Each such step leaves a valid tree with the same records, so nothing
-** has to be undone when memory runs out. */
+** split the node if it is full, or add records from a sibling if the node has
+** the minimum size. Each such step leaves a valid tree with the same records,
+** so nothing has to be undone when memory runs out. */
 
 #include "bindings/machine/compact/tree.h"
 

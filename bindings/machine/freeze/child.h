@@ -4,8 +4,8 @@
 **
 ** A member uses such a child to encode a snapshot or to test an upgrade while
 ** commands continue. The child has a copy of the parent's memory, and no
-** descriptor but its end of a pipe. It is killed when the thread that started
-** it ends. */
+** descriptor but its end of a pipe. The child is killed when the thread that
+** forked it ends. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_CHILD_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_CHILD_H

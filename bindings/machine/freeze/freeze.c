@@ -82,8 +82,8 @@ static void body_methods (lua_State *L, struct machine_job *job) {
 }
 
 /* Calls the machine's snapshot() and keeps the result under MACHINE_SLOT_IMAGE.
-** Unless the result is an iterator function, it is also copied, because the
-** next command may change it. */
+** Unless the result is an iterator function, the result is also copied, because
+** the next command may change the original. */
 static void body_snapshot (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   struct raft_detail detail = { "" };
@@ -295,9 +295,9 @@ static void try_restoring (struct machine_job *job,
 }
 
 /* In the forked child, releases the Lua heap if the copy of the snapshot value
-** does not point into it and no more Lua code has to run. This saves memory,
-** because the kernel duplicates each page that the parent changes while the
-** child still maps it. */
+** does not point into that heap and no more Lua code has to run. This saves
+** memory, because the kernel duplicates each page that the parent changes while
+** the child still maps that page. */
 static void maybe_abandon_state (struct lua_machine *self) {
   if (!self->has_pieces && self->frozen->copy.map_count == 0
       && self->frozen->copy.lender == NULL
@@ -338,14 +338,15 @@ static void in_child (struct machine_child *child, void *argument,
 }
 
 /* Returns whether to take the snapshot in a forked child. A machine without the
-** sandbox never runs in a child, because it may use files, threads and locks
-** that the child lacks. Forking requires free memory of more than twice the
-** state's size, for copy-on-write pages and the child's copy of the snapshot
-** value. If the child will also test restoring the snapshot, free memory must
-** exceed three times the size. For a state below FORK_BYTES, a child is forked
-** only if that test is needed. Compact maps do not count towards FORK_BYTES,
-** because they are never copied. There is also no fork for raft.kv, whose state
-** is one compact map, or if the previous child was killed or hung. */
+** sandbox never runs in a child, because the machine may use files, threads and
+** locks that the child lacks. Forking requires free memory of more than twice
+** the state's size, for copy-on-write pages and the child's copy of the
+** snapshot value. If the child will also test restoring the snapshot, free
+** memory must exceed three times the size. For a state below FORK_BYTES, a
+** child is forked only if that test is needed. Compact maps do not count
+** towards FORK_BYTES, because they are never copied. There is also no fork for
+** raft.kv, whose state is one compact map, or if the previous child was killed
+** or hung. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child

@@ -6,8 +6,8 @@
 ** On Linux, a child process writes the snapshot of a large, sandboxed machine.
 ** In all other cases the member does that work in small steps. If the machine's
 ** snapshot() returns a value, the value is copied at once and the copy is
-** encoded step by step. If it returns a function, the calls of that function
-** are spread over the steps.
+** encoded step by step. If snapshot() returns a function, the calls of that
+** function are spread over the steps.
 **
 ** Compact maps (compact/map.h) are copy-on-write and never copied, so their
 ** size is ignored when deciding whether a state is large. */

@@ -4,8 +4,8 @@
 ** must never change.
 **
 ** The hash of a table is computed from the sum of the hashes of its key-value
-** pairs. So it does not depend on their order, and it can be updated when one
-** pair changes. */
+** pairs. So the table's hash does not depend on the order of the pairs, and can
+** be updated when one pair changes. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_HASH_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_HASH_H

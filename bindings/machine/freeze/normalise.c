@@ -4,9 +4,9 @@
 ** stable, so that members with equal states get equal hashes. If a child
 ** process takes the snapshot, the child does this instead (freeze.c).
 **
-** Commands have to wait during this work, so a member requests it only after
-** the state hashes of members have differed. The snapshot is restored in a
-** second Lua state, because restore() may change variables that all instances
+** Commands have to wait during this work, so a member requests the work only
+** after the state hashes of members have differed. The snapshot is restored in
+** a second Lua state, because restore() may change variables that all instances
 ** share. A machine without the sandbox is never restored in this way, because
 ** its code could change the machine's files. */
 

@@ -4,7 +4,7 @@
 ** taken without a child process.
 **
 ** That is the hash of the state after a test restore of the snapshot. Members
-** compare it, because a machine may save equal states differently. */
+** compare this hash, because a machine may save equal states differently. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_NORMALISE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_NORMALISE_H
@@ -17,7 +17,7 @@ RAFT_HIDDEN_BEGIN
 ** performed. If a snapshot request has must_normalise set, the function
 ** restores the snapshot's pieces into a second Lua state, *trial, and sets
 ** 'restored_hash' in the last MACHINE_PULL. *trial is NULL between snapshots.
-** The caller must free it when it frees 'running'. */
+** The caller must free *trial together with 'running'. */
 void machine_normalise (struct lua_machine **trial, struct lua_machine *running,
                         struct machine_request *request);
 

@@ -82,8 +82,8 @@ static uint64_t with_garbage (const struct lua_machine *self, unsigned times) {
 /* Returns the memory use up to which garbage collection may be postponed, or 0
 ** if it must not be postponed. Uncollected garbage could make a command fail,
 ** because Lua 5.1, LuaJIT and the string buffers of later versions do not
-** collect it when an allocation fails. So the extra garbage may fill only a
-** quarter of the memory that would otherwise be free at the peak of the next
+** collect garbage when an allocation fails. So the extra garbage may fill only
+** a quarter of the memory that would otherwise be free at the peak of the next
 ** cycle. That peak is estimated for Lua 5.3, where memory use grows by the size
 ** of the live data during a cycle. */
 static uint64_t ceiling_of (const struct lua_machine *self) {
@@ -128,9 +128,9 @@ void machine_collector_release (struct lua_machine *self) {
 }
 
 /* The allocator must be able to restart the collector, because one command can
-** make any amount of garbage. Restarting it from the allocator is safe on every
-** supported Lua, where LUA_GCRESTART only sets the threshold of the next step
-** and a flag. */
+** make any amount of garbage. Restarting the collector from the allocator is
+** safe on every supported Lua, where LUA_GCRESTART only sets the threshold of
+** the next step and a flag. */
 void machine_collector_restart (struct machine_collector *collector,
                                 lua_State *L) {
   if (collector->restart_at != 0) {

@@ -35,8 +35,8 @@ struct machine_collector {
   /* The memory use at which the collector restarts; 0: it is not stopped. */
   uint64_t restart_at;
   /* While the collector is stopped, machine_collector_observe writes to shared
-  ** pages, so that the kernel copies them. It does so in proportion to the
-  ** memory that commands allocate. */
+  ** pages, so that the kernel copies them. The function writes in proportion to
+  ** the memory that commands allocate. */
   uint64_t shared_pages; /* pages that are left to copy */
   uint64_t paced_bytes;  /* the memory use at the last such write */
 };
@@ -56,8 +56,9 @@ void machine_collector_observe (lua_State *L, struct lua_machine *self);
 ** earlier if the memory limit requires it. */
 void machine_collector_hold (struct lua_machine *self);
 /* Writes to a few heap pages after a fork, so that their copy-on-write faults
-** happen now and not during garbage collection. Returns true if it should be
-** called again. After the last page it calls machine_collector_release. */
+** happen now and not during garbage collection. Returns true if this function
+** should be called again. After the last page, calls
+** machine_collector_release. */
 bool machine_collector_unshare (struct lua_machine *self);
 /* Lets a stopped collector restart as soon as its next cycle is due. */
 void machine_collector_release (struct lua_machine *self);

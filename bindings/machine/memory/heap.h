@@ -3,9 +3,9 @@
 ** heap.h - the memory of one machine's Lua state.
 **
 ** This allocator speeds up the small, short-lived objects that each command
-** creates. Lua passes the size of a block when it frees it, and only one thread
-** uses a Lua state at a time. So small blocks need no header and no lock,
-** unlike those of malloc:
+** creates. Lua passes the size of a block when freeing the block, and only one
+** thread uses a Lua state at a time. So small blocks need no header and no
+** lock, unlike those of malloc:
 **
 **   chunk, from malloc   | page | page | page | …
 **   page                 | struct heap_page | block | block | …   of one size

@@ -18,7 +18,7 @@ struct large_head {
 /* Huge pages shorten the pauses for resizing a table, garbage collection and
 ** fork, by saving page faults, TLB misses and page table entries. The range is
 ** widened to whole pages, because advising only part of a mapping would split
-** it, and realloc could then no longer move it with mremap. */
+** the mapping, and realloc could then no longer move the block with mremap. */
 void *machine_prefer_huge_pages (void *block, size_t size) {
 #ifdef MADV_HUGEPAGE
   if (block != NULL && size >= 2 * HUGE_PAGE_BYTES) {

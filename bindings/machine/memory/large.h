@@ -2,8 +2,9 @@
 **
 ** large.h - the blocks of a heap (heap.h) that come from malloc.
 **
-** Each block has a header that links it into a list, so that the heap can visit
-** all memory of a Lua state after it has forked for a snapshot. */
+** Each block has a header that links the block into a list, so that the heap
+** can visit all memory of a Lua state after the process has forked for a
+** snapshot. */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H

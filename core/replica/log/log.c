@@ -160,9 +160,9 @@ void replica_log_begin_after (struct replica *replica,
     replica_first_version_cut (replica, 0);
   }
   if (log->term < head->term) {
-    /* The power failed after the snapshot became durable but before its term
-    ** did. This member cannot have voted in that term, because a vote is synced
-    ** together with its term. */
+    /* The power failed after the snapshot became durable but before the
+    ** snapshot's term did. This member cannot have voted in that term, because
+    ** a vote is synced together with its term. */
     log->term = head->term;
     log->vote = 0;
   }

@@ -101,7 +101,7 @@ void replica_log_compact (struct replica *replica, raft_index index);
 int replica_log_reserve_noop (struct replica *replica);
 /* Reserves memory for additional entries in the cache. Errors: RAFT_ENOMEM. */
 int replica_log_reserve (struct replica *replica, size_t count);
-/* Appends an entry to the cache, which takes its own reference to it. */
+/* Appends an entry to the cache, which takes its own reference to the entry. */
 void replica_log_push (struct replica *replica, struct raft_slice entry);
 /* Performs the APPEND effect: encodes entries that this member proposes. */
 void replica_log_append (struct replica *replica,

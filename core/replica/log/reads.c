@@ -135,8 +135,9 @@ bool replica_process_loads (struct replica *replica) {
       moved = load->state != LOAD_WANTED || moved;
     } else if (load->state == LOAD_READ) {
       /* RAFT_EINVALID means that the entries are no longer in the log. The
-      ** engine still gets a LOADED event. It ignores the missing entries if it
-      ** no longer needs them, and otherwise reports a corrupt log. */
+      ** engine still gets a LOADED event. The engine ignores the missing
+      ** entries if they are no longer needed, and otherwise reports a corrupt
+      ** log. */
       if (load->wal.status != RAFT_OK && load->wal.status != RAFT_EINVALID) {
         load_damaged (replica, load);
       } else {

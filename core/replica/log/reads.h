@@ -3,8 +3,8 @@
 ** reads.h - reads older entries back from the log.
 **
 ** A load is one such read. It exists from the engine's LOAD effect until the
-** engine has handled its LOADED event, or longer if its entries are still being
-** applied. */
+** engine has handled the matching LOADED event, or longer if the loaded entries
+** are still being applied. */
 
 #ifndef RAFT_REPLICA_LOG_READS_H
 #define RAFT_REPLICA_LOG_READS_H

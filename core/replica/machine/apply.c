@@ -2,14 +2,14 @@
 **
 ** apply.c - applies committed entries, in batches.
 **
-** A batch has two passes. Before the machine gets it, each entry is checked
-** against the session table, in log order: that decides whether the machine
-** applies it. When the machine has answered, the results are added to the
-** result hash and the session table in the same order, and are sent to the
-** clients that wait.
+** A batch has two passes. Before the machine gets the batch, each entry is
+** checked against the session table, in log order: that decides whether the
+** machine applies the entry. When the machine has answered, the results are
+** added to the result hash and the session table in the same order, and are
+** sent to the clients that wait.
 **
 ** For example, if a batch contains a command and a retry of that command, only
-** the original goes to the machine, and both entries get its result.
+** the original goes to the machine, and both entries get the original's result.
 **
 ** Rule: only the session table decides whether a command is applied, and the
 **       table depends only on the log. The table is trimmed to its limits every
@@ -235,9 +235,9 @@ static void keep_result (struct replica *replica,
   struct session_table *sessions = &replica->machine->sessions;
   if (plan->session == 0) {
     /* The command has an idempotency key. The limit key_bytes bounds the memory
-    ** for keys and their results. The leader checks it before it knows the
-    ** sizes of the results, so the total can overshoot. Once the total reaches
-    ** twice the limit, results are no longer stored. */
+    ** for keys and their results. The leader checks the limit before knowing
+    ** the sizes of the results, so the total can overshoot. Once the total
+    ** reaches twice the limit, results are no longer stored. */
     if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
       replica_keys_keep (sessions, plan->record, outcome->status,
                          (struct wire_view){ outcome->data, outcome->size });

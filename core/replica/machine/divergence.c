@@ -74,7 +74,7 @@ static void stop_diverged (struct replica *replica,
 }
 
 /* Compares this member's result hash with the majority's ('verdict'), and stops
-** the member if they differ. */
+** the member if the hashes differ. */
 static void accept_verdict (struct replica *replica,
                             const struct digest_point *verdict,
                             const struct digest_trail *trail) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** machine.c - opens and closes a member's state machine, updates the module's
-** state after a snapshot is restored, and reports its status. */
+** state after a snapshot is restored, and reports the module's status. */
 
 #include "replica/machine/machine.h"
 
@@ -49,8 +49,8 @@ static raft_index last_known (const struct replica *replica) {
 /* Returns whether the machine's own database, which includes the entries up to
 ** 'held', is newer than the backup from which this member was restored.
 ** Restoring a backup creates a snapshot followed by one new configuration
-** entry. If the database already includes that entry's index, it got there by
-** applying a different entry, in the old cluster. */
+** entry. If the database already includes that entry's index, the machine got
+** there by applying a different entry, in the old cluster. */
 static bool is_past_backup (const struct replica *replica, raft_index held) {
   return replica_configuration (replica)->recovered != 0
          && held == replica_opening_chosen (replica) + 1

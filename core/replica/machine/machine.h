@@ -97,8 +97,8 @@ void replica_machine_adopt (struct replica *replica,
                             struct session_table *old);
 /* Called when the result hash continues from a snapshot at 'index'. If the
 ** machine keeps a newer state on disk, the member skips the commands that this
-** state already includes. The hash then lacks their results, so this function
-** excludes it from comparisons between members. */
+** state already includes. The hash then lacks the results of those commands, so
+** this function excludes the hash from comparisons between members. */
 void replica_machine_hash_from (struct replica *replica, raft_index index);
 /* Fills in the result hash and the code versions for a snapshot. */
 void replica_machine_describe (const struct replica *replica,

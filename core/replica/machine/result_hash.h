@@ -10,8 +10,8 @@
 ** functions do no I/O.
 **
 ** Rule: a point is decided when a majority of the voters has reported the same
-**       hash; members with another hash are wrong. It is undecidable when no
-**       hash can reach a majority any more. */
+**       hash; members with another hash are wrong. A point is undecidable when
+**       no hash can reach a majority any more. */
 
 #ifndef RAFT_REPLICA_RESULT_HASH_H
 #define RAFT_REPLICA_RESULT_HASH_H
@@ -68,7 +68,7 @@ struct digest_poll {
   bool is_reported;
   /* The trail that ends at 'index'. At first this is the first trail that a
   ** member reported. Once the poll is decided, a trail that ends with the
-  ** majority's hash replaces it. */
+  ** majority's hash replaces that first trail. */
   struct digest_trail trail;
   uint32_t count;
   struct replica_digest_report reports[RAFT_MEMBERS_MAX];

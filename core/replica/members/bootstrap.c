@@ -3,11 +3,11 @@
 ** bootstrap.c - creates the directory of an initial member, or of a member that
 ** joins later.
 **
-** Rule: entry 1 has the same bytes on every member, and the cluster's id is
-**       its hash. A member that joins gets entry 1 from the cluster, and all
-**       later entries through normal replication. Every member and every
-**       snapshot keeps a copy of entry 1, because compaction removes it from
-**       the log. */
+** Rule: entry 1 has the same bytes on every member, and the cluster's id is the
+**       hash of that entry. A member that joins gets entry 1 from the cluster,
+**       and all later entries through normal replication. Every member and
+**       every snapshot keeps a copy of entry 1, because compaction removes it
+**       from the log. */
 
 #include <string.h>
 

@@ -11,8 +11,8 @@
 **
 ** Rule (Diss. 4.2.1): a new voter is ready when a round took less than an
 **            election timeout. A round replicates the entries that existed
-**            when it began. A ready voter lags so little that it cannot delay
-**            commits for long.
+**            when the round began. A ready voter lags so little that it cannot
+**            delay commits for long.
 ** Rule (Diss. 4.3): a leader whose latest configuration is joint performs step
 **            4, even without a request.
 ** Rule: only the leader's memory holds the request. Apart from step 4, a new
@@ -156,7 +156,7 @@ static uint32_t voters_changed (const struct wire_configuration *from,
   return raft_id_set_difference (&a.voters, &b.voters);
 }
 
-/* Step 3: builds the requested configuration in *next. If 'joint' is set, it
+/* Step 3: builds the requested configuration in *next. If 'joint' is set, *next
 ** also keeps the voters of 'now' as the old half of a joint configuration. */
 static void enter (const struct wire_configuration *now,
                    const struct wire_configuration *wanted, bool joint,

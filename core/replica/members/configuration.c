@@ -222,8 +222,8 @@ void replica_connect_members (struct replica *replica) {
 }
 
 /* After a long absence, this member may get connections from members that its
-** log does not name yet. It must connect back to them, because one may be the
-** leader that has to send it the missing entries. */
+** log does not name yet. This member must connect back to them, because one may
+** be the leader that has to send the missing entries. */
 void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting) {
   if (greeting->address[0] != '\0'
@@ -251,7 +251,8 @@ static void disconnect_removed (struct replica *replica) {
 }
 
 /* Stops this member if it was removed, but only after a delay, so that its last
-** messages can reach the others. Returns whether it stopped the member. */
+** messages can reach the others. Returns whether this call stopped the
+** member. */
 static bool leave_cluster (struct replica *replica) {
   struct replica_dialled *dialled = &replica->members->dialled;
   struct raft_detail why;

@@ -4,10 +4,11 @@
 **
 ** When members connect, they exchange greetings that list the features of their
 ** builds. When all members of the latest configuration have announced a
-** feature, the leader proposes an entry of kind AGREED that names it. From that
-** entry on the feature is in use on every member, permanently; snapshots
-** contain it. Members then refuse the greeting of a build that lacks the
-** feature, and such a build stops when it has to apply the AGREED entry.
+** feature, the leader proposes an entry of kind AGREED that names the feature.
+** From that entry on the feature is in use on every member, permanently;
+** snapshots record the feature. Members then refuse the greeting of a build
+** that lacks the feature, and such a build stops when it has to apply the
+** AGREED entry.
 **
 **   member 1   announces a b      a b      a b
 **   member 2   announces a        a b      a b     (a newer build)
@@ -19,9 +20,9 @@
 **       lack. The one exception is a new cluster without older builds: see
 **       assumed_features.
 ** Rule: the feature AGREE is the ability to decode AGREED entries. No entry
-**       enables it, but the leader proposes an AGREED entry only if all members
-**       have announced AGREE. Features that concern only two members, such as a
-**       kind of message, need no entry either.
+**       enables AGREE, but the leader proposes an AGREED entry only if all
+**       members have announced AGREE. Features that concern only two members,
+**       such as a kind of message, need no entry either.
 ** Source: the cluster versions of etcd and CockroachDB. */
 
 #include <string.h>
@@ -42,10 +43,10 @@ bool replica_has_applied_own_term (const struct replica *replica) {
 
 /* Returns the features assumed for a member that has not connected yet. The
 ** option 'assumes_format_2' (replica.h) says that no member runs an older
-** build. With it, a new cluster assumes support for stored format 2, so that it
-** can store client names from the start. If the log has commands, nothing is
-** assumed, because the absent member may run with --format 1 to keep a
-** downgrade possible. */
+** build. With that option, a new cluster assumes support for stored format 2,
+** so that client names can be stored from the start. If the log has commands,
+** nothing is assumed, because the absent member may run with --format 1 to keep
+** a downgrade possible. */
 static uint64_t assumed_features (const struct replica *replica) {
   return replica->options.assumes_format_2
              && replica_last_command (replica) == 0
@@ -65,8 +66,9 @@ static uint64_t announced_by (struct replica *replica, raft_id member) {
            : assumed_features (replica);
 }
 
-/* Returns the features that all members have announced, or 0 if none of them is
-** new. 'known' holds the features that need no further AGREED entry. */
+/* Returns the features that all members have announced, or 0 if none of these
+** features is new. 'known' holds the features that need no further AGREED
+** entry. */
 static uint64_t announced (struct replica *replica, uint64_t known) {
   const struct wire_configuration *value = &replica->members->configuration;
   uint64_t all = replica->version.features;

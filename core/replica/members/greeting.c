@@ -5,9 +5,9 @@
 **
 ** Rule: a peer's incarnation, which identifies its data directory, is durable
 **       in the local log before the engine gets the first message of that peer.
-**       So if a peer returns with its old id but a new directory, every member
+**       So if a peer returns with the same id but a new directory, every member
 **       that relied on the peer's votes and entries detects the data loss, even
-**       after a restart of its own. */
+**       if that member has restarted since. */
 
 #include <string.h>
 
@@ -259,7 +259,9 @@ static bool has_accepted (struct replica *replica, raft_id member) {
 ** majority. If fewer voters refuse it, the member keeps running, since those
 ** voters may be the misconfigured ones. A member that has just joined ignores
 ** "wrong cluster" refusals: it knows only the addresses in the initial
-** configuration, and another cluster may be using them by now. */
+** configuration, and another cluster may be using those addresses by now. Such
+** a member's log still lacks the entry that adds the member, so 'has_joined' is
+** true when the member is absent from its own configuration. */
 static bool is_shut_out (struct replica *replica) {
   const struct raft_id_set *voters = &replica->members->voters;
   bool has_joined = !replica_is_member (replica, replica->identity.member);

@@ -63,8 +63,8 @@ struct replica_dialled {
   raft_time removed_at;  /* when this member was removed; 0: it was not */
 };
 
-/* After a start, each peer reports the last log write that it knows this member
-** to have made, which reveals an outdated directory (position.c). This struct
+/* After a start, each peer reports the last log write of this member that the
+** peer knows of, which reveals an outdated directory (position.c). This struct
 ** tracks the wait for those reports. */
 struct replica_positions {
   bool is_awaiting;
@@ -115,9 +115,9 @@ void replica_positions_heard (struct replica *replica, raft_id member);
 ** member to whose greeting we reply. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting);
-/* Tells a peer our log position (the last durable write) once after its link
-** comes up. Raft messages carry the position too, but two followers may
-** exchange none for a long time. */
+/* Tells a peer our log position (the last durable write) once after the link to
+** that peer comes up. Raft messages carry the position too, but two followers
+** may exchange none for a long time. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
 /* Checks 'greeting', a peer's answer to our greeting. If the peer remembers a

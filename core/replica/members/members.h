@@ -94,7 +94,7 @@ bool replica_has_other_voters (const struct replica *replica);
 ** configuration. */
 void replica_connect_members (struct replica *replica);
 /* Acts on a committed configuration: closes the links to removed members, and
-** stops this member if it was removed. Returns whether it stopped the
+** stops this member if it was removed. Returns whether this call stopped the
 ** member. */
 bool replica_process_members (struct replica *replica);
 
@@ -103,8 +103,8 @@ bool replica_process_members (struct replica *replica);
 ** greeting. */
 const struct replica_peer *replica_peer_of (const struct replica *replica,
                                             raft_id member);
-/* Returns whether this member accepts messages from 'member'. It does once the
-** id of that member's data directory (its incarnation) is durable in the local
+/* Returns whether this member accepts messages from 'member'. That is so once
+** the incarnation (data directory id) of 'member' is durable in the local
 ** log. */
 bool replica_peer_is_accepted (const struct replica *replica, raft_id member);
 /* Returns whether a member can decode this kind of message, according to its
@@ -118,7 +118,7 @@ bool replica_peer_has_feature (const struct replica *replica, raft_id member,
 bool replica_process_peers (struct replica *replica);
 
 /* Each log write has a sequence number, its ticket. The engine numbers only the
-** writes that it has requested, so its tickets differ from the log's:
+** writes that it has requested, so the engine's tickets differ from the log's:
 **
 **   log      1  2  3  4  5  6
 **   engine   1  2     3     4
@@ -136,8 +136,8 @@ bool replica_peers_await_reset (const struct replica *replica);
 
 /* ---- position.c ------------------------------------------------------- */
 /* Called when the member has opened. After this call, the member ignores Raft
-** messages until the other members have had a chance to report that its
-** directory is an outdated copy. */
+** messages until the other members have had a chance to report that this
+** member's directory is an outdated copy. */
 void replica_positions_start (struct replica *replica);
 /* Returns whether this member may handle messages from other members, which it
 ** may once the wait begun by replica_positions_start is over. */
@@ -169,8 +169,8 @@ raft_id replica_format_lacking (struct replica *replica);
 ** greetings. */
 bool replica_process_features (struct replica *replica);
 /* Called when this leader has appended an AGREED entry, which enables protocol
-** features. Records them, so that the leader does not propose them again in
-** this term. */
+** features. Records these features, so that the leader does not propose them
+** again in this term. */
 void replica_features_appended (struct replica *replica,
                                 const struct wire_entry *entry);
 /* Applies an AGREED entry, which enables the protocol features that it lists.

@@ -44,8 +44,8 @@ struct replica_peer {
   uint64_t start;
   /* We have told the peer our last durable log write since the link came up. */
   bool has_position;
-  /* The hash of the peer's machine code when we last warned that it differs
-  ** from ours, or 0. We warn only once per hash. */
+  /* The hash of the peer's machine code when we last warned that this hash
+  ** differs from ours, or 0. We warn only once per hash. */
   uint64_t machine_hash;
 };
 
@@ -59,8 +59,8 @@ struct replica_peers {
   bool has_work;
   uint64_t written;      /* durable writes that the engine did not request */
   /* Ticket of the pending write that empties the log when a snapshot is
-  ** installed; 0: none. It is kept here because, like the writes of
-  ** incarnations, the engine does not count it. */
+  ** installed; 0: none. The ticket is kept here because the engine counts
+  ** neither this write nor the writes of incarnations. */
   uint64_t reset_ticket;
   struct replica_peer list[REPLICA_PEERS_MAX];
 };

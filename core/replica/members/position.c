@@ -6,11 +6,11 @@
 ** others have counted. Members therefore send their log position, which
 ** identifies their last durable write (wal/record.h), with each message, and
 ** record the newest position of each other member. When member A connects to
-** member B, B replies with the position that it has recorded for A. If A's log
+** member B, B replies with the position that B has recorded for A. If A's log
 ** lacks this position, A stops permanently.
 **
 ** Rule: after it starts, a member ignores Raft messages until each other member
-**       has answered its greeting or refused the connection, but at most for
+**       has answered the greeting or refused the connection, but at most for
 **       AWAIT_US. If the operator has set an election timeout, that time is the
 **       limit instead.
 ** Rule: truncating entries never removes a write batch from the log. An intact
@@ -117,8 +117,9 @@ static void list_voters (const struct replica *replica, raft_id added,
 
 /* Stops this member because its directory is an outdated copy, and logs a
 ** RETIRED record that prevents later starts. Without the record, a later start
-** would notice the problem only if it reached a peer that remembers the lost
-** write. 'missing' is the position of that write, as reported by 'member'. */
+** would notice the problem only if the member reached a peer that remembers the
+** lost write. 'missing' is the position of that write, as reported by
+** 'member'. */
 static void retire (struct replica *replica, raft_id member,
                     const struct wal_position *missing) {
   raft_id added = replica->members->configuration.used + 1;

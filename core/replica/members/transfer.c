@@ -87,9 +87,9 @@ static int transfer_step (struct replica *replica, raft_id member,
 
 /* A leader may start a transfer by itself, to keep a snapshot from pausing
 ** commands (snapshot/pause.c). If such a transfer is under way, makes 'caller',
-** who named no successor, wait for it and returns true. A member that requests
-** a transfer in order to shut down thus keeps running until the new leader is
-** known. */
+** who named no successor, wait for that transfer and returns true. A member
+** that requests a transfer in order to shut down thus keeps running until the
+** new leader is known. */
 static bool transfer_join (struct replica *replica,
                            const struct replica_caller *caller) {
   struct replica_admin *admin = &replica->members->admin;

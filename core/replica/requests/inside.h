@@ -52,13 +52,13 @@ void replica_answer_denied (struct replica *replica,
 
 /* ---- sender.c --------------------------------------------------------- */
 /* Returns whether the leader may answer a retry from 'client' with the result
-** of an earlier attempt in 'session', instead of appending a new entry. It must
-** not if another client may own that session. */
+** of an earlier attempt in 'session', instead of appending a new entry. The
+** result is false if another client may own that session. */
 bool replica_sender_may_join (const struct replica *replica, uint64_t session,
                               struct wire_view client);
 /* Checks the session, client name and idempotency key of an entry that the
 ** leader is to propose, and removes the client's name if the entry does not
-** need to store it. Errors, some of them explained in *why: RAFT_EDENIED,
+** need to store the name. Errors, some of them explained in *why: RAFT_EDENIED,
 ** RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,
                           struct raft_detail *why);

@@ -4,12 +4,13 @@
 **
 ** A client closes a connection on which nothing arrives, because the member may
 ** be gone. So while a request has no answer, the member sends [2, "alive", []]
-** to clients whose greeting asks for it, at the interval that they chose.
+** to clients whose greeting asks for keep-alives, at the interval that each
+** client chose.
 **
 ** A member that is no longer the leader does not keep those clients waiting,
-** because the new leader may have the results much sooner. It answers 'unknown'
-** to all commands that are safe to repeat, and the clients resend them to the
-** new leader. */
+** because the new leader may have the results much sooner. The former leader
+** answers 'unknown' to all commands that are safe to repeat, and the clients
+** resend them to the new leader. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"

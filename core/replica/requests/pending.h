@@ -53,8 +53,8 @@ struct replica_call {
   struct replica_caller caller;
   raft_index index;
   raft_term term;
-  /* The client may safely resend the request, because it has a session or an
-  ** idempotency key, or only opens a session. */
+  /* The client may safely resend the request, because the request has a session
+  ** or an idempotency key, or only opens a session. */
   bool may_repeat;
 };
 

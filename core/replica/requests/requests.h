@@ -106,8 +106,8 @@ void replica_keep_alive_on_time (struct replica *replica);
 void replica_answer_value (struct replica *replica,
                            const struct replica_caller *caller,
                            const uint8_t *data, size_t size);
-/* Sends a large result from the block in which its session stores it
-** (replica_session_large), without copying it. */
+/* Sends a large result from the block in which the session table stores it
+** (replica_session_large), without making a copy. */
 void replica_answer_kept (struct replica *replica,
                           const struct replica_caller *caller,
                           struct raft_slice result);
@@ -125,9 +125,9 @@ void replica_answer_error (struct replica *replica,
                            const struct replica_caller *caller, int status,
                            const char *text);
 /* Sends the error for a proposal or a read that was not accepted. During a
-** leadership transfer the engine refuses them with 'busy', which not all
-** clients retry. This function therefore sends 'overloaded' instead, unless the
-** client's greeting says that it handles 'busy'. */
+** leadership transfer the engine refuses such requests with 'busy', which not
+** all clients retry. This function therefore sends 'overloaded' instead, unless
+** the client's greeting says that it handles 'busy'. */
 void replica_answer_refused (struct replica *replica,
                              const struct replica_caller *caller, int status,
                              const char *text);

@@ -7,9 +7,9 @@
 ** adds no second entry: the request waits for the result of the first one.
 **
 ** The table of these commands is only an optimisation. A command may be missing
-** from it, for example after memory ran out. Its retry is then appended as a
-** second entry, and its session recognises the duplicate when it is applied
-** (Diss. 6.3). */
+** from the table, for example after memory ran out. The command's retry is then
+** appended as a second entry, and the session recognises the duplicate when
+** that entry is applied (Diss. 6.3). */
 
 #ifndef RAFT_REPLICA_REQUESTS_RETRIES_H
 #define RAFT_REPLICA_REQUESTS_RETRIES_H

@@ -6,13 +6,13 @@
 ** The client's name is stored in the entry that opens a session, which makes
 ** that client the session's owner, and in each command that has no session. If
 ** the leader has verified that a command of a session is from the owner, the
-** entry records only that fact. If the leader could not verify it, the entry
-** contains the sender's name, and each member compares it with the owner's name
-** when applying the entry.
+** entry records only that fact. If the leader could not verify the sender, the
+** entry contains the sender's name, and each member compares that name with the
+** owner's name when applying the entry.
 **
 ** Rule: while a leader is about to switch to stored format 2, it refuses the
-**       commands of named clients as 'overloaded', so that they retry after the
-**       switch. An entry in format 1 cannot store the name. */
+**       commands of named clients as 'overloaded', so that the clients retry
+**       after the switch. An entry in format 1 cannot store the name. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"

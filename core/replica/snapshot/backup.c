@@ -6,7 +6,7 @@
 ** when the request arrived. 'open_snapshot' opens the newest existing snapshot
 ** at or before a given index. Both return the snapshot's index. 'backup_read'
 ** takes that index and an offset, and returns the next bytes of the file, or an
-** empty string at its end.
+** empty string at the end of the file.
 **
 ** The member keeps the file open between the reads, so a backup can finish even
 ** if a newer snapshot causes the file to be deleted. The member does not verify

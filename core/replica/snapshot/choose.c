@@ -4,9 +4,9 @@
 **
 ** The member uses the newest snapshot that is intact, belongs to this
 ** directory, and leaves no gap before the log. The snapshots are listed before
-** the log is opened, because the log must know which entries they cover.
-** Opening the log syncs the directory, so a listed snapshot cannot vanish in a
-** later power failure.
+** the log is opened, because the log must know which entries the snapshots
+** cover. Opening the log syncs the directory, so a listed snapshot cannot
+** vanish in a later power failure.
 **
 ** For example, with snapshots at the indexes 40 and 80 and a log that starts at
 ** 60, the member uses snapshot 80. If that file is damaged, snapshot 40 cannot
@@ -18,8 +18,9 @@
 **       in elections and replication, and waits for a leader's snapshot
 **       (raft/snapshot.c).
 ** Rule: a member that needs a snapshot does not start if there is no other
-**       voter to send it, or if its log lacks the configuration. The error
-**       lists the data that is still intact, and advises replacing the member.
+**       voter to send one, or if the member's log lacks the configuration. The
+**       error lists the data that is still intact, and advises replacing the
+**       member.
 ** Rule: if the log ends before the snapshot, or has another term at the
 **       snapshot's index, a crash interrupted the installation of that
 **       snapshot. The snapshot is durable, so the member empties the log and
@@ -92,10 +93,12 @@ static void begins_too_late (struct replica *replica) {
   replica_stop (replica, RAFT_ECORRUPT, why.text);
 }
 
-/* Returns whether the member can run while it waits for a leader's snapshot. It
-** must know a committed configuration to fall back on if later ones are
-** truncated. If the log is empty, it must also know the term at its last
-** index. */
+/* Returns whether the member can run while it waits for a leader's snapshot.
+** That takes four conditions. Another voter exists, which could send the
+** snapshot. The member knows a committed configuration to fall back on if later
+** ones are truncated. The member knows its last log term, either from an entry
+** or, if the log holds none, from 'base_term'. And the member's protocol
+** features include the message that requests a snapshot. */
 static bool can_await (const struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
   raft_index committed = log->base_index > 0 ? log->base_index : 1;
@@ -180,8 +183,8 @@ static int check_snapshot (const struct replica *replica,
   }
   /* The log does not record which code applied the entries before version 1 of
   ** the machine's code. Replaying them could give different results. So the
-  ** member refuses a snapshot from before that version if it has written a
-  ** snapshot at or after it. */
+  ** member refuses a snapshot from before that version if the member has also
+  ** written a snapshot at or after that version. */
   if (head->index < version && version <= replica_opening_newest (replica)) {
     return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
                       "the machine", name);

@@ -3,21 +3,21 @@
 ** compare.c - finds members whose states differ.
 **
 ** Each member sends the state hash of its last cluster-wide snapshot (mark.c)
-** to all others, resends it every second, and compares it with the hashes that
-** it receives. So neither a lost message nor a change of the leader loses a
-** comparison.
+** to all others, resends that hash every second, and compares it with the
+** hashes of the others. So neither a lost message nor a change of the leader
+** loses a comparison.
 **
 ** Rule: a member stops only if a majority of the voters report one hash that
-**       differs from its own, and run the same code as it does. Their hashes
-**       and its own must all be reliable. A hash is reliable if the machine
-**       marks it as MACHINE_EVIDENCE_STRONG, or computed it after restoring the
-**       state from a snapshot (port/state.h). Any other difference is only
-**       reported.
+**       differs from its own, and run the same code as that member. The hashes
+**       of the majority and of the member must all be reliable. A hash is
+**       reliable if the machine marks it as MACHINE_EVIDENCE_STRONG, or
+**       computed it after restoring the state from a snapshot (port/state.h).
+**       Any other difference is only reported.
 ** Rule: hashes are kept in memory only. If a member restarts after a mismatch,
-**       the others remind it of the mismatch, and it asks the leader for
-**       another comparison. If its state still differs from the majority's, the
-**       member stops again; if the states are equal, the others stop reporting
-**       a difference. */
+**       the others remind it of the mismatch, and the restarted member asks the
+**       leader for another comparison. If its state still differs from the
+**       majority's, the member stops again; if the states are equal, the others
+**       stop reporting a difference. */
 
 #include <string.h>
 

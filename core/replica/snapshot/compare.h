@@ -78,8 +78,8 @@ void replica_mark_want (struct replica *replica);
 
 /* ---- compare.c -------------------------------------------------------- */
 /* Records the hash of this member's state after entry 'index', compares it with
-** the other members' hashes, and sends it to them. 'state' is the machine's
-** report of how reliable the hash is. */
+** the other members' hashes, and sends it to those members. 'state' is the
+** machine's report of how reliable the hash is. */
 void replica_compare_own (struct replica *replica, raft_index index,
                           uint64_t hash,
                           const struct machine_state_request *state);

@@ -3,18 +3,18 @@
 ** install.c - installs a received snapshot that the engine has accepted.
 **
 ** The member syncs and renames the file, and then resets the log. Once the
-** machine has completed its earlier requests, it restores the snapshot. Finally
-** the engine receives the event INSTALLED.
+** machine has completed its earlier requests, the machine is restored from the
+** snapshot. Finally the engine receives the event INSTALLED.
 **
 ** Rule: each step is durable before the next. After a crash the member finds
 **       either its old state or a snapshot that is newer than its log. In the
-**       second case it resets the log while opening (choose.c).
+**       second case the member resets the log while opening (choose.c).
 ** Rule: a member that had no usable snapshot keeps its log if the new snapshot
-**       ends within it (raft/snapshot.c). Instead of resetting the log, the
-**       member then only waits until the log is durable up to the snapshot's
-**       index.
+**       ends within that log (raft/snapshot.c). Instead of resetting the log,
+**       the member then only waits until the log is durable up to the
+**       snapshot's index.
 ** Rule: the member does not read its log during an installation, and sends no
-**       queries to the machine while restoring it. */
+**       queries to the machine while the machine is being restored. */
 
 #include <string.h>
 

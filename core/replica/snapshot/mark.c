@@ -3,9 +3,9 @@
 ** mark.c - makes all members take their snapshots at the same indexes.
 **
 ** When a snapshot is due, the leader appends an empty entry of kind SNAPSHOT,
-** a mark. Each member begins a snapshot right after applying it. Members can
-** then compare their states (compare.c). If each member decided by the size of
-** its own log, the indexes would differ, because limits, restarts and the
+** a mark. Each member begins a snapshot right after applying the mark. Members
+** can then compare their states (compare.c). If each member decided by the size
+** of its own log, the indexes would differ, because limits, restarts and the
 ** snapshots that operators request differ between members.
 **
 ** Rule: a member that is still busy with another snapshot skips the mark, so
@@ -95,7 +95,7 @@ void replica_mark_clear (struct replica *replica) {
 
 /* Returns whether the due snapshot has to be skipped. No entry is applied while
 ** a snapshot is due. An installation or upgrade may need entries to be applied,
-** so waiting for it to end could deadlock. */
+** so waiting for the installation or upgrade to end could deadlock. */
 static bool has_to_skip (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   enum replica_take_state state = snapshots->take.state;

@@ -85,8 +85,8 @@ bool replica_expects_pause (const struct replica *replica) {
 
 /* Returns a follower that can take over leadership now, or RAFT_ID_NONE. If the
 ** machine has state hashes, the follower must have sent its hash for the
-** skipped mark. It sends the hash at the end of its snapshot, so its own pause
-** is then over. */
+** skipped mark. A follower sends the hash at the end of its snapshot, so the
+** follower's pause is then over. */
 static raft_id find_successor (const struct replica *replica) {
   const struct replica_pause *pause = &replica->snapshots->pause;
   struct raft_id_set finished = *replica_voters (replica);
@@ -144,9 +144,9 @@ bool replica_pause_avoid (struct replica *replica) {
 
 /* Returns whether a leadership transfer is likely to be due to a snapshot.
 ** Messages do not give the reason, so the member assumes that the leader's
-** snapshot pause is similar to its own. It compares its own estimate with only
-** half of snapshot_pause_us, the longest pause that a leader accepts, because
-** the leader's estimate may be higher. */
+** snapshot pause is similar to its own. The member compares its own estimate
+** with only half of snapshot_pause_us, the longest pause that a leader accepts,
+** because the leader's estimate may be higher. */
 static bool expects_transfers (const struct replica *replica) {
   return replica->snapshots->pause.expected_us
          > replica->options.limits.snapshot_pause_us / 2;

@@ -34,8 +34,9 @@ RAFT_HIDDEN_BEGIN
 /* Returns the longest acceptable pause for the snapshot that is about to begin,
 ** or 0 if the snapshot has to be taken in any case. */
 raft_time replica_pause_limit (const struct replica *replica);
-/* Called when the machine has declined the snapshot at 'index', because it
-** would pause for longer than replica_pause_limit allows. */
+/* Called when the machine has declined the snapshot at 'index', because the
+** snapshot would pause the machine for longer than replica_pause_limit
+** allows. */
 void replica_pause_on_declined (struct replica *replica, raft_index index,
                                 const struct machine_state_request *state);
 /* Called when the machine has begun its snapshot at a SNAPSHOT entry. 'state'

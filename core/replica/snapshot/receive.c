@@ -9,14 +9,14 @@
 ** Rule: only blocks from the leader of the current term are accepted, in order
 **       and once. The member drops any other block, and may tell the leader
 **       which block it needs next.
-** Rule: the member acknowledges a block once it has written it. It keeps only
-**       the snapshot's metadata and up to SNAPSHOT_HELD_MAX unwritten blocks in
-**       memory, and drops further blocks.
+** Rule: the member acknowledges a block once the block is written. The member
+**       keeps only the snapshot's metadata and up to SNAPSHOT_HELD_MAX
+**       unwritten blocks in memory, and drops further blocks.
 ** Rule: after a lost link an incomplete snapshot is kept for SNAPSHOT_IDLE_US,
 **       so that the transfer can resume.
-** Rule: a leader does not offer a snapshot to a follower that it can send log
-**       entries to. So a member that has lost its own snapshots asks the leader
-**       for one, until one arrives. */
+** Rule: a leader does not offer a snapshot to a follower that can catch up from
+**       log entries. So a member that has lost its own snapshots asks the
+**       leader for one, until one arrives. */
 
 #include <string.h>
 
@@ -210,7 +210,7 @@ static bool is_same (const struct replica_receive *receive, raft_id from,
 }
 
 /* Copies a block into the next slot of 'held', if it is the next expected block
-** and there is space for it. Returns whether it was copied. */
+** and there is space for it. Returns whether the block was copied. */
 static bool hold_block (struct replica *replica,
                         const struct wire_snapshot *block) {
   struct replica_receive *receive = &replica->snapshots->receive;

@@ -10,8 +10,8 @@
 **       follower. The leader reads the next block when this window has room and
 **       the rate limit (snapshot_rate) allows it.
 ** Rule: the leader does not store which blocks a follower has. After a timeout,
-**       a lost link or a leader change, it offers the snapshot again, and the
-**       follower replies with the block it needs.
+**       a lost link or a leader change, the leader offers the snapshot again,
+**       and the follower replies with the number of the block that it needs.
 ** Rule: a follower that has lost its own snapshots requests one. If the
 **       leader's newest snapshot ends before the follower's log begins, the
 **       leader takes a new snapshot.
@@ -136,9 +136,9 @@ static void close_file (struct replica_send *send) {
 }
 
 /* Called when a snapshot file cannot be read. If it is the newest one, makes
-** this member take a new snapshot. It does so even if it has applied nothing
-** since the unreadable one, because this member also needs a readable snapshot
-** for its own next start. */
+** this member take a new snapshot. The member does so even if it has applied
+** nothing since the unreadable one, because this member also needs a readable
+** snapshot for its own next start. */
 static void take_another (struct replica *replica,
                           const struct replica_send *send, int status) {
   const struct wal_snapshot_reader *reader = &send->reader;

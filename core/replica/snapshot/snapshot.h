@@ -132,8 +132,8 @@ bool replica_pause_holds (const struct replica *replica);
 /* Starts to hold back clients' requests (replica_pause_holds) if 'message' is
 ** part of a leadership transfer that is probably due to a snapshot. The member
 ** assumes so if its own snapshots pause its machine. Returns whether this call
-** started the hold. Call it before the engine gets the message, which makes the
-** engine fail the reads in progress. */
+** started the hold. Call this function before the engine gets the message,
+** which makes the engine fail the reads in progress. */
 bool replica_pause_on_message (struct replica *replica,
                                const struct raft_message *message);
 /* Stops holding requests back for a leadership transfer. Called when a leader

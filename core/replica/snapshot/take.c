@@ -191,8 +191,8 @@ static bool process_encoding (struct replica *replica) {
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
   /* After a start, a machine that persists its own state may be ahead of the
-  ** applied index. Its hash is then not comparable with those of other
-  ** members. */
+  ** applied index. The machine's hash is then not comparable with those of
+  ** other members. */
   take->request.state.is_compared
     = replica_mark_is_due (replica)
       && replica_machine_needs (replica, take->index + 1);
@@ -414,9 +414,9 @@ static bool process_reporting (struct replica *replica) {
 /* ---- deleting older snapshots ------------------------------------------ */
 
 /* The two newest snapshots are kept. But the older of the two is deleted if
-** version 1 of the machine's code was logged between them. Starting from it
-** would replay entries from before that version, and the log does not say which
-** code applied them. */
+** version 1 of the machine's code was logged between them. Starting from the
+** older snapshot would replay entries from before that version, and the log
+** does not say which code applied those entries. */
 static bool is_kept (const struct replica *replica, raft_index index) {
   raft_index version = replica_versions_since (replica);
   return index == replica->snapshots->index

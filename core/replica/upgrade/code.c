@@ -4,9 +4,10 @@
 **
 ** Rule: the machine runs the version that is in force at the last entry that
 **       its state includes. If the log has version 1, the member also applies
-**       the entries before it with the code of version 1, because all members
-**       were running that code when the leader proposed it. If the log has no
-**       version, the member runs the machine file that it was started with. */
+**       the earlier entries with the code of version 1, because all members
+**       were running that code when the leader proposed the version. If the log
+**       has no version, the member runs the machine file that it was started
+**       with. */
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** convert.c - converts this member's state to the new code that a VERSION entry
-** proposes. The entry after it accepts the version (a SWITCH entry that says
-** yes) or rejects it (any other entry).
+** proposes. The next entry accepts the version (a SWITCH entry that says yes)
+** or rejects the version (any other entry).
 **
 **   idle ─► (saving) ─► prepared ─┬─ yes ─► switched
 **                                 └─ no ──► discarded

@@ -24,8 +24,8 @@ bool replica_is_upgrading (const struct replica *replica) {
 }
 
 /* The leader holds back commands between VERSION and SWITCH, except when full
-** disks prevent it from appending SWITCH. It then passes commands to the
-** engine, which refuses them, so that clients learn of the full disks. */
+** disks prevent it from appending SWITCH. The leader then passes commands to
+** the engine, which refuses them, so that clients learn of the full disks. */
 bool replica_upgrade_holds (const struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
   return decide->stage == DECIDE_POLLING
@@ -134,8 +134,8 @@ static int check_moment (const struct replica *replica,
 
 /* Appends the VERSION entry, or first starts the background trial of the new
 ** code (preflight.c). Answers the operator at once instead if the request
-** changes nothing, or if the version that it expects to replace is not the
-** current one. */
+** changes nothing, or if the version that the request expects to replace is not
+** the current one. */
 static void propose (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   const struct upgrade_request *request = &decide->request;
@@ -309,7 +309,7 @@ static bool process_polling (struct replica *replica) {
 
 /* Appends the SWITCH entry, which accepts or rejects the upgrade. If the engine
 ** refuses the entry, the leader proposes it again after each event, so that no
-** command is appended before it. */
+** command is appended before SWITCH. */
 static bool process_decided (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   uint8_t verdict = decide->failure[0] == '\0' ? WIRE_SWITCH_YES

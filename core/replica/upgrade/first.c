@@ -15,8 +15,9 @@
 **       applied a command with other code.
 ** Rule: a member whose log has no version applies nothing until it becomes
 **       leader or learns that the leader's log has none either. Otherwise it
-**       might apply entries with a source file that was edited while it was
-**       down, although an entry that it lacks records the right code. */
+**       might apply entries with a source file that was edited while the member
+**       was down, although an entry that the member lacks records the right
+**       code. */
 
 #include <string.h>
 
@@ -27,10 +28,10 @@
 ** leader has answered for the first time. */
 #define ANNOUNCE_US RAFT_SECOND
 /* How long a new leader waits for the other members to announce their code.
-** Meanwhile it holds back the cluster's first command, so that version 1 can
-** precede all commands. Such a version 1 can use the newest revision of the
-** sandbox, since there are no earlier results to reproduce, and members need
-** not take a snapshot after it. */
+** Meanwhile the leader holds back the cluster's first command, so that version
+** 1 can precede all commands. Such a version 1 can use the newest revision of
+** the sandbox, since there are no earlier results to reproduce, and members
+** need not take a snapshot after that version. */
 #define EXPECT_US RAFT_SECOND
 /* Replaces EXPECT_US if only a majority has to announce its code, not every
 ** member. A leader is in contact with a majority, so this timeout expires only
@@ -94,11 +95,11 @@ raft_index replica_first_version_index (const struct replica *replica) {
 
 /* Returns whether the machine runs the right code for the entries before
 ** version 1. The entry of version 1 may be truncated after the machine has
-** loaded its code. If commands were applied, that code is still right, because
-** all members were already running it. If none were applied, the truncated
-** version may use a newer revision of the sandbox than the other members do.
-** The result is then false, so that the member reloads its local source
-** file. */
+** loaded that version's code. If commands were applied, that code is still
+** right, because all members were already running it. If none were applied, the
+** truncated version may use a newer revision of the sandbox than the other
+** members do. The result is then false, so that the member reloads its local
+** source file. */
 static bool has_right_code (const struct replica *replica) {
   const struct upgrade_first *first = &replica->upgrade->first;
   return replica_code_is (replica, &first->version)
@@ -292,8 +293,8 @@ bool replica_first_version_holds (const struct replica *replica) {
 }
 
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
-** it waits until the whole log is applied, because version 1 may use the newest
-** sandbox rules only if no command precedes it. */
+** the leader waits until the whole log is applied, because version 1 may use
+** the newest sandbox rules only if no command precedes that version. */
 static bool lead (struct replica *replica) {
   const struct upgrade_code *code = &replica->upgrade->code;
   struct wire_machine_version version = { 0 };

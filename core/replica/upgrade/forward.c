@@ -11,8 +11,8 @@
 **       RAFT_EUNKNOWN, and may repeat the upgrade.
 ** Rule: before it reports success, the forwarding member waits up to APPLY_US
 **       until it has applied the upgrade too. Otherwise the operator could
-**       still read the old version number from it, and name that as the version
-**       to replace in the next upgrade. */
+**       still read the old version number from that member, and name that as
+**       the version to replace in the next upgrade. */
 
 #include <string.h>
 

@@ -145,7 +145,7 @@ struct upgrade_decide {
   bool is_preflight_due;
   /* The background trial of the new code (preflight.c) has succeeded. The trial
   ** checks that the new code can restore its own snapshots, so the leader skips
-  ** that check when it converts its state. */
+  ** that check when converting the leader's own state. */
   bool has_passed_preflight;
   struct upgrade_reports ready;
   /* Why the upgrade is rejected; empty if it is accepted. */

@@ -3,9 +3,10 @@
 ** preflight.c - has the leader's machine try an upgrade in the background,
 ** before the VERSION entry makes commands wait (MACHINE_PREFLIGHT).
 **
-** Rule: this trial, the preflight, can reject an upgrade but not accept it. It
-**       converts a state from before the VERSION entry, so all members must
-**       still convert their states at that entry and report the result.
+** Rule: this trial, the preflight, can reject an upgrade but not accept one.
+**       The trial converts a state from before the VERSION entry, so all
+**       members must still convert their states at that entry and report the
+**       result.
 ** Rule: a preflight that is no longer needed is cancelled at once, also when
 **       the member stops, because the new code may be in an endless loop. */
 

@@ -7,8 +7,8 @@
 ** Each member converts its machine's state to the new code. 'close_first' lets
 ** members close the old state before they build the new one, which saves
 ** memory. 'timeout_us' limits how long the leader waits for the conversions.
-** 'limits' changes the session limits that it names. With 'forward', a follower
-** or learner sends the request to the leader.
+** 'limits' changes the session limits that the field lists. With 'forward', a
+** follower or learner sends the request to the leader.
 **
 ** The answer holds the number, hash and log index of the version that is active
 ** afterwards, and whether the request changed the version. */

@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: MIT
 **
 ** upgrade.h - upgrades the machine's code. The log records each version of the
-** code, so all members change to it at the same index. In an upgrade, each
-** member converts its state to the new code. Other directories call these
-** functions; the state, struct replica_upgrade, is private (inside.h).
+** code, so all members change to a new version at the same index. In an
+** upgrade, each member converts its state to the new code. Other directories
+** call these functions; the state, struct replica_upgrade, is private
+** (inside.h).
 **
 **   log        … │ u: VERSION 3                  │ u+1: SWITCH yes │ …
 **   leader       │ holds all proposals           │ once members are ready
 **   member    v2 │ converts a copy, and reports  │ drops v2        │ v3
 **
 ** Rule: the leader decides whether an upgrade succeeds, and logs that decision.
-**       It can thus reject new code whose conversion never ends, which would
-**       otherwise block every member for good.
+**       The leader can thus reject new code whose conversion never ends, which
+**       would otherwise block every member for good.
 ** Rule: a VERSION entry has no effect unless the next entry is a SWITCH that
 **       accepts it. A new leader's no-op therefore cancels an undecided
 **       upgrade.
@@ -50,8 +51,8 @@ bool replica_upgrade_allows_queries (const struct replica *replica);
 bool replica_upgrade_allows_snapshot (const struct replica *replica);
 /* Called before a received snapshot replaces the state. Cancels any conversion,
 ** and skips the committed entries that were waiting for a change of the
-** machine's code, since the snapshot covers them. Returns false if it has to be
-** called again later. */
+** machine's code, since the snapshot covers them. Returns false if this
+** function has to be called again later. */
 bool replica_upgrade_yield (struct replica *replica);
 
 /* ---- versions.c ------------------------------------------------------- */
@@ -77,10 +78,10 @@ void replica_versions_adopt (struct replica *replica,
 
 /* ---- code.c ----------------------------------------------------------- */
 /* Opens the machine with the current version in 'stored', the encoded versions
-** of a snapshot, unless it already runs that code. If 'stored' is empty, uses
-** version 1 from the log, or else the member's local source file. Calls 'done'
-** once, possibly before returning. After a failure the member stops before
-** 'done' is called. */
+** of a snapshot, unless the machine already runs that code. If 'stored' is
+** empty, uses version 1 from the log, or else the member's local source file.
+** Calls 'done' once, possibly before returning. After a failure the member
+** stops before 'done' is called. */
 void replica_code_load (struct replica *replica, struct raft_slice stored,
                         void (*done) (struct replica *replica));
 /* Returns the number of the code version that the machine runs, or 0 if it runs

@@ -140,8 +140,8 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
   }
   /* A member whose disk was emptied or rolled back must never take part again.
   ** So the checker keeps its copy of the member's old log, whose entries still
-  ** count when it checks that a commit had a majority. It does not look at the
-  ** new log. */
+  ** count in the check that a commit had a majority. The checker does not look
+  ** at the new log. */
   if (member->is_wiped) {
     return;
   }
@@ -166,9 +166,10 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
 }
 
 /* Called when a member's process ends. If the member has stopped by itself,
-** sim_check_member has skipped its last event, in which it may have completed a
-** sync or enabled protocol features. This function records the stable index and
-** the features, because checks of other members depend on them. */
+** sim_check_member has skipped the member's last event, in which the member may
+** have completed a sync or enabled protocol features. This function records the
+** stable index and the features, because checks of other members depend on
+** them. */
 void sim_check_ended (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   if (own->is_open && member->state == SIM_MEMBER_STOPPED) {

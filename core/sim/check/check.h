@@ -282,7 +282,8 @@ bool sim_check_has_applied (const struct simulation *sim, raft_index index);
 
 /* Returns whether member 'id' has stored the incarnation (data directory id) of
 ** member 'other'. That is the case once 'id' has granted 'other' a vote,
-** acknowledged its entries, or counted its acknowledgement. */
+** acknowledged entries from 'other', or counted an acknowledgement from
+** 'other'. */
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 

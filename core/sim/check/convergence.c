@@ -3,8 +3,8 @@
 ** convergence.c - whether the cluster has converged after the fault phase.
 **
 ** The cluster has converged when there is one leader, all healed members have
-** its log and have applied it, and no request is pending. A member is "healed"
-** if all its faults have ended; some runs leave a minority faulty
+** stored and applied the leader's log, and no request is pending. A member is
+** "healed" if all its faults have ended; some runs leave a minority faulty
 ** (faults/partial_heal.h). After convergence the leader and the term must stay
 ** the same, and every call must succeed. */
 
@@ -31,8 +31,8 @@ static bool has_log (const struct sim_member *member,
          && status.stable == leading->last;
 }
 
-/* Returns whether the leader believes that the disk of member 'id' is full. It
-** may still believe so after space has been freed. */
+/* Returns whether the leader believes that the disk of member 'id' is full. The
+** leader may still believe so after space has been freed. */
 static bool is_reported_full (const struct raft_status *leading, raft_id id) {
   for (uint32_t i = 0; i < leading->member_count; i++) {
     if (leading->members[i].id == id) {
@@ -42,9 +42,9 @@ static bool is_reported_full (const struct raft_status *leading, raft_id id) {
   return false;
 }
 
-/* Returns whether the member will depose the leader when it reconnects: its
-** links keep going up and down ("flapping"), and its term is higher than the
-** leader's. 'leading' is the leader's status. */
+/* Returns whether the member, on reconnecting, will depose the leader: the
+** member's links keep going up and down ("flapping"), and its term is higher
+** than the leader's. 'leading' is the leader's status. */
 static bool will_end_term (struct simulation *sim,
                            const struct sim_member *member,
                            const struct raft_status *leading) {

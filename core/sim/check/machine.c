@@ -24,8 +24,8 @@ static uint64_t chain_of (uint64_t chain, const struct machine_entry *entry,
 }
 
 /* Records in *applied an entry that no member has applied before. Checks that a
-** client has sent its command, that the client was not told that the command
-** had no effect, and that the command is not applied more often than
+** client has sent the entry's command, that the client was not told that the
+** command had no effect, and that the command is not applied more often than
 ** requested. */
 static void add_applied (struct simulation *sim,
                          const struct machine_entry *entry,
@@ -145,7 +145,7 @@ void sim_check_applied (struct simulation *sim, struct sim_member *member,
 /* After a member has restored a snapshot, resets the checker's record of the
 ** member's last command and its running hash of results. Both continue from the
 ** last command that the snapshot contains. Some member has applied that command
-** before, so the checker knows the hash up to it. */
+** before, so the checker knows the hash up to that command. */
 void sim_check_restored (struct simulation *sim, struct sim_member *member,
                          raft_index base) {
   struct sim_checks *checks = sim->checks;

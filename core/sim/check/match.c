@@ -21,8 +21,8 @@
 
 #include "sim/check/internal.h"
 
-/* The follower must have the leader's entries up to its match index, unless the
-** follower has moved on to a later term. */
+/* The follower must have the leader's entries up to the follower's match index,
+** unless the follower has moved on to a later term. */
 static void check_match_is_true (struct simulation *sim,
                                  const struct sim_member *member,
                                  const struct raft_status *status,
@@ -56,8 +56,8 @@ static unsigned runs_of (const struct check_member *own) {
   return runs;
 }
 
-/* A leader may lower a follower's next index once for each term in its log, and
-** this many times more, because responses can be duplicated. */
+/* A leader may lower a follower's next index once for each term in the leader's
+** log, and this many times more, because responses can be duplicated. */
 #define STEPS_FREE 8
 
 static void check_steps (struct simulation *sim, struct check_member *own,

@@ -4,11 +4,11 @@
 **
 ** When the first member applies a command, the checker may record that member's
 ** state: a "sample". When another member reaches the same index, the checker
-** compares its state with the sample. The cost of a sample is proportional to
-** the size of the state. Early in a run a sample is taken after every command.
-** Later, samples are taken at random indexes, and less often as the state
-** grows. At snapshots, after a restore and at the end of a run, a sample also
-** includes the machine's answers to some client queries. */
+** compares that member's state with the sample. The cost of a sample is
+** proportional to the size of the state. Early in a run a sample is taken after
+** every command. Later, samples are taken at random indexes, and less often as
+** the state grows. At snapshots, after a restore and at the end of a run, a
+** sample also includes the machine's answers to some client queries. */
 
 #include "sim/check/state.h"
 
@@ -134,8 +134,9 @@ static void write_since (raft_index first, raft_index last,
 
 /* Samples the member's state and compares it with the stored sample of the same
 ** index, if there is one. 'entry' is the command that the member has just
-** applied. It is NULL at a snapshot, after a restore ('is_restored') and at the
-** end of the run; in these cases the answers to queries are compared too. */
+** applied. 'entry' is NULL at a snapshot, after a restore ('is_restored') and
+** at the end of the run; in these cases the answers to queries are compared
+** too. */
 static void compare (struct simulation *sim, struct sim_member *member,
                      const struct machine_entry *entry, bool is_restored) {
   struct check_states *states = states_of (sim);

@@ -5,8 +5,8 @@
 ** A vote, a vote request and an acknowledgement promise that the sender's term,
 ** vote or entries are durable. The checker decodes these messages ("claims")
 ** from the bytes that a member sends, and compares them with what the member's
-** status reports as durable. For some claims it also reads the member's disk
-** (check/disk.c). */
+** status reports as durable. For some claims the checker also reads the
+** member's disk (check/disk.c). */
 
 #include "sim/check/internal.h"
 #include "sim/member/version.h"
@@ -199,9 +199,10 @@ static void check_acknowledged (struct simulation *sim,
   const struct check_member *own = &checks->members[member->id];
   const struct check_member *leader = &checks->members[claim->to];
   /* A follower holds an acknowledgement back until a sync completes. Meanwhile
-  ** a leader of a later term may make it remove the acknowledged entry. That is
-  ** no violation: the follower created the acknowledgement before it knew of
-  ** the later term, so the message is like one that the network has delayed. */
+  ** a leader of a later term may make the follower remove the acknowledged
+  ** entry. That is no violation: the follower created the acknowledgement
+  ** before it knew of the later term, so the message is like one that the
+  ** network has delayed. */
   bool is_past = status->term > claim->term;
   if (status->durable_term < claim->term
       || (!is_past && status->stable < claim->match)) {

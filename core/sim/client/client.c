@@ -26,8 +26,8 @@ static raft_time clock_now (struct port_clock *clock) {
 
 /* Supplies random numbers to core/client. While a client is being created, it
 ** draws one to select the address that it contacts first. If the test has
-** chosen that member ('home'), make_inner has put its address first in the
-** list, so this function returns 0 for that draw. */
+** chosen that member ('home'), make_inner has put that member's address first
+** in the list, so this function returns 0 for that draw. */
 static uint64_t clock_random (struct port_clock *clock) {
   if (of_clock (clock)->client == NULL
       && of_clock (clock)->home != RAFT_ID_NONE) {
@@ -394,8 +394,7 @@ static void on_connected (struct sim_client *client,
     return;
   }
   if (sim_connection_find (client->sim->net, event->tag) == NULL) {
-    /* The connection closed before the client was notified that it had
-    ** opened. */
+    /* The connection closed before the client was notified of the opening. */
     at->state = SIM_ENDPOINT_DOWN;
     client_on_disconnected (client->client, event->source, NET_DOWN_ENDED,
                             NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** client.h - a simulated client: core/client over the simulated network, and
-** its random workload.
+** the client's random workload.
 **
 ** The checks (check/client.c) see every operation when it starts and when it
 ** completes. */

@@ -116,9 +116,9 @@ unsigned sim_workload_probe (struct sim_client *client) {
   raft_time deadline = client->sim->partial_heal.members != 0 ? PROBE_US : 0;
   bool may_write = client->has_session;
   client->is_probing = true;
-  /* A client without a session only reads. Its write could be lost on a broken
-  ** connection, and it could not retry without the risk of applying the write
-  ** twice. */
+  /* A client without a session only reads. A write could be lost on a broken
+  ** connection, and the client could not retry without the risk of applying the
+  ** write twice. */
   if (may_write) {
     invoke (client, SIM_WRITE, deadline);
   }

@@ -167,8 +167,8 @@ int sim_disk_contents (const struct sim_disk *disk, const char *name,
                        bool durable, struct raft_buffer *out);
 
 /* Returns a copy with the same files, names and unsynced changes, but without
-** process, locks and open files. It is cheap, because unchanged parts of files
-** are shared. */
+** process, locks and open files. Copying is cheap, because unchanged parts of
+** files are shared. */
 struct sim_disk *sim_disk_copy (const struct sim_disk *disk);
 /* Returns a copy as it would be after a power loss that no unsynced change
 ** survives. */

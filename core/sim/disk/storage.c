@@ -172,8 +172,8 @@ void sim_storage_set_back (struct sim_storage *storage, uint32_t number) {
 }
 
 /* Returns whether the request fails, either because the countdown 'fails_in'
-** has reached it or at random. Only writes and syncs fail, each with their own
-** probability. */
+** has reached this request or at random. Only writes and syncs fail, each with
+** their own probability. */
 static bool fails_now (struct sim_storage *storage,
                        const struct fs_request *request,
                        struct sim_subject subject) {

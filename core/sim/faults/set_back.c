@@ -5,10 +5,10 @@
 ** Such a member must notice the rollback and stop, if a running, connected
 ** member knows of a log batch that the copy lacks. To check that without
 ** trusting the replicas, this file tracks what each member knows. From each
-** handled message it records the number of the last batch that the sender has
-** synced. It expects the receiver to remember that number across a restart if
-** the message arrived at least NOTED_AFTER before the receiver's process ended,
-** unless the receiver's disk was slow or full. */
+** handled message this file records the number of the last batch that the
+** sender has synced. The check expects the receiver to remember that number
+** across a restart if the message arrived at least NOTED_AFTER before the
+** receiver's process ended, unless the receiver's disk was slow or full. */
 
 #include "sim/faults/set_back.h"
 
@@ -21,8 +21,8 @@
 #define NOTED_AFTER (2 * RAFT_SECOND)
 /* A restarted member waits only a limited time for the greetings that reveal a
 ** rollback. So a rollback is injected only if slow links add at most this much
-** to a round trip. If the election timeout is fixed instead of adaptive, they
-** must add nothing. */
+** to a round trip. If the election timeout is fixed instead of adaptive, slow
+** links must add nothing. */
 #define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
 /* ---- tracking what peers know of each member's writes ------------------- */

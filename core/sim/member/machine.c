@@ -116,8 +116,8 @@ static bool runs_out_of_memory (struct sim_machine *machine,
 }
 
 /* Queues an event that calls sim_machine_step again in 10 ms, for a request
-** that is still running. Every pending request needs a queued event, or it
-** would never complete. */
+** that is still running. Every pending request needs a queued event, or the
+** request would never complete. */
 static void step_later (struct sim_member *member, uint64_t number) {
   struct simulation *sim = member->sim;
   struct sim_event *event = sim_event_new (&sim->queue, SIM_EVENT_MACHINE);

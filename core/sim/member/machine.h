@@ -4,8 +4,8 @@
 **
 ** All requests are performed in the order of their submission. By default the
 ** state machine is a key-value store, the "register machine". It stores with
-** each value the index of the entry that wrote it, so that the checks can
-** compare reads and writes by index:
+** each value the index of the entry that wrote the value, so that the checks
+** can compare reads and writes by index:
 **   ["set", key, value, …]  -> index      (… is padding)
 **   ["get", key]            -> [value, index], or [nil, 0] before any write */
 

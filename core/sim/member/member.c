@@ -464,7 +464,7 @@ void sim_member_resume (struct sim_member *member) {
 }
 
 /* Keeps an event until the paused process resumes. Like a full socket buffer,
-** it drops messages beyond the option 'backlog_messages'. */
+** this function drops messages beyond the option 'backlog_messages'. */
 static void wait_for_resume (struct sim_member *member,
                              struct sim_event *event) {
   struct simulation *sim = member->sim;

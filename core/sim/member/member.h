@@ -49,7 +49,7 @@ struct sim_member {
   /* the member's data directory was emptied or rolled back, so it must not take
   ** part again */
   bool is_wiped;
-  /* a file was damaged while it was down; it may refuse to open */
+  /* a file was damaged while the member was down; it may refuse to start */
   bool is_damaged;
   /* the damage has destroyed needed data, so the member must refuse to start */
   bool must_halt;
@@ -137,7 +137,7 @@ bool sim_member_must_return (const struct sim_member *member);
 
 /* Handles an event for this member. An event that was meant for an earlier
 ** process of the member is dropped. If the process is paused, the event waits
-** until it resumes. */
+** until the process resumes. */
 void sim_member_handle (struct sim_member *member, struct sim_event *event);
 
 /* Call this after any call into the member's replica. It makes the replica send

@@ -6,9 +6,9 @@
 ** features (option 'older'), or a future version with additional features
 ** (option 'features'). The cluster switches a protocol feature on once all
 ** members have announced it in their greetings. A member that is added later
-** may lack such a feature: then the others refuse it, or it stops. Both
-** reactions are correct, so the checks do not expect such a member to take
-** part. */
+** may lack such a feature: then the others refuse that member, or the member
+** stops. Both reactions are correct, so the checks do not expect such a member
+** to take part. */
 
 #ifndef RAFT_SIM_MEMBER_VERSION_H
 #define RAFT_SIM_MEMBER_VERSION_H

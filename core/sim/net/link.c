@@ -42,7 +42,8 @@ static void push_link_down (struct sim_net *net, struct sim_member *member,
 }
 
 /* Returns the member's encoded greeting. If the greeting answers a connection
-** attempt, 'answered' is the id of the connecting member. Otherwise it is 0. */
+** attempt, 'answered' is the id of the connecting member. Otherwise 'answered'
+** is 0. */
 static const struct raft_buffer *encode_greeting (struct sim_member *member,
                                                   raft_id answered) {
   struct sim_net *net = member->sim->net;

@@ -121,8 +121,8 @@ void sim_net_drop (struct sim_net *net, const struct sim_event *event);
 
 /* Functions called by clients. sim_connection_dial connects client number
 ** 'client' to 'member'. The event that reports the outcome to the client
-** repeats 'endpoint', the client's slot for this connection, and 'tag', its
-** number for this attempt. */
+** repeats 'endpoint', the client's slot for this connection, and 'tag', the
+** client's number for this attempt. */
 void sim_connection_dial (struct sim_net *net, uint32_t client,
                           unsigned endpoint, raft_id member, uint64_t tag);
 /* Returns NULL when the connection has ended. */

@@ -3,11 +3,11 @@
 ** coverage.h - which rare situations and role changes runs have reached.
 **
 ** Each situation is a coverage point with a name and a counter. The members'
-** code contains no such counters, so they cost nothing in production. Instead
-** the simulator recognises the situations in the members' trace records,
-** statuses, requests and messages. Counting does not affect a run or its trace
-** hash. spec/sim/marks_spec.lua fails if its randomised runs no longer reach
-** one of the points. */
+** code contains no such counters, so coverage costs nothing in production.
+** Instead the simulator recognises the situations in the members' trace
+** records, statuses, requests and messages. Counting does not affect a run or
+** its trace hash. spec/sim/marks_spec.lua fails if its randomised runs no
+** longer reach one of the points. */
 
 #ifndef RAFT_SIM_TRACE_COVERAGE_H
 #define RAFT_SIM_TRACE_COVERAGE_H

@@ -4,10 +4,10 @@
 **
 ** HTTP is parsed on a separate thread. For each connection, that HTTP thread
 ** gets a descriptor that carries unencrypted data. Without TLS, this is the
-** client's socket. With TLS, it is one end of a socket pair, and this file
-** relays data between the other end and the TLS session. In both cases the
-** member's thread keeps owning the client's connection, so connection limits
-** and certificate revocations apply to HTTP connections too.
+** client's socket. With TLS, the descriptor is one end of a socket pair, and
+** this file relays data between the other end and the TLS session. In both
+** cases the member's thread keeps owning the client's connection, so connection
+** limits and certificate revocations apply to HTTP connections too.
 **
 ** Rule: a loop iteration stops passing requests to the member once their total
 **       size reaches TURN_BYTES, so that heartbeats are not delayed. */

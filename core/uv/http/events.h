@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** events.h - the latest trace records of a member, for its status web page. The
-** member's thread adds them while the HTTP thread reads. */
+** member's thread adds records while the HTTP thread reads. */
 
 #ifndef RAFT_UV_HTTP_EVENTS_H
 #define RAFT_UV_HTTP_EVENTS_H

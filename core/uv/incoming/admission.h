@@ -12,8 +12,8 @@
 **
 ** Until its TLS handshake ends, another member can be recognised only by its IP
 ** address. "Members' addresses" are those at which we have tried to reach a
-** member, or from which a member has connected. They are exempt from the limits
-** per address, and their connections are closed last. */
+** member, or from which a member has connected. These addresses are exempt from
+** the limits per address, and connections from them are closed last. */
 
 #ifndef RAFT_UV_INCOMING_ADMISSION_H
 #define RAFT_UV_INCOMING_ADMISSION_H
@@ -99,7 +99,8 @@ struct real_applicant *real_admission_surplus (
   const struct real_applicant *applicant, uint64_t most);
 
 /* Counts a failed TLS handshake against the connection's IP address. The count
-** for an address is reset 'period_us' after its first failure. */
+** for an address is reset 'period_us' after the first failure from that
+** address. */
 void real_admission_note_failure (struct real_admission *admission,
                                   const struct real_applicant *applicant,
                                   raft_time now, raft_time period_us);

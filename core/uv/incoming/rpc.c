@@ -66,11 +66,11 @@ static void send_refusal (struct real_connection *connection,
 }
 
 /* Handles a member that connects again although we still have a connection from
-** it. Sends a refusal message on that old connection, 'older', and closes it.
-** 'ours' is this member's own greeting. Normally the other member has already
-** lost the old connection and never reads the refusal. If a process does read
-** it, that process learns that a second process is running with its
-** identity. */
+** it. Sends a refusal message on that old connection, 'older', and closes that
+** connection. 'ours' is this member's own greeting. Normally the other member
+** has already lost the old connection and never reads the refusal. If a process
+** does read the refusal, that process learns that a second process is running
+** with the same identity. */
 static void replace (struct real_connection *older,
                      const struct wire_greeting *ours) {
   struct wire_refusal refusal;

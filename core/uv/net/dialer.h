@@ -9,9 +9,9 @@
 **
 ** Invariant: the dialer calls the callbacks in struct real_dialer from the
 ** event loop or from real_dialer_report, never from inside the functions of
-** port_dial. After the client has called 'disconnect' for an endpoint, it gets
-** no further callbacks for that connection. All functions run on the loop's
-** thread. */
+** port_dial. After the client has called 'disconnect' for an endpoint, the
+** client gets no further callbacks for that connection. All functions run on
+** the loop's thread. */
 
 #ifndef RAFT_UV_NET_DIALER_H
 #define RAFT_UV_NET_DIALER_H

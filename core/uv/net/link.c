@@ -9,8 +9,8 @@
 ** Snapshots use a second connection (class NET_BULK), so that heartbeats do not
 ** wait behind large blocks of snapshot data. That connection is opened when
 ** there is a snapshot to send and closed when idle. The Raft engine is not
-** notified when it opens or closes. While the second connection is down,
-** snapshots use the first connection. */
+** notified when that connection opens or closes. While the second connection is
+** down, snapshots use the first connection. */
 
 #include <stdlib.h>
 #include <string.h>

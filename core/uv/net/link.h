@@ -16,8 +16,8 @@
 
 enum link_state { LINK_WAITING, LINK_LOOKING, LINK_DIALLING, LINK_UP };
 
-/* One connection attempt. It may outlive its link, because it is freed only
-** when its stream has closed. */
+/* One connection attempt. An attempt may outlive the link, because the attempt
+** is freed only when its own stream has closed. */
 struct link_dial {
   struct real_stream stream; /* must be first */
   uv_connect_t connect;
@@ -29,8 +29,8 @@ struct real_link {
   struct real_server *server;
   raft_id member;
   char address[WIRE_ADDRESS_MAX]; /* the member's configured address */
-  /* The address that the other member announced when it connected to us, if it
-  ** differs from 'address', otherwise empty. */
+  /* The address that the other member announced when it connected to us, if
+  ** that address differs from 'address', otherwise empty. */
   char greeted[WIRE_ADDRESS_MAX];
   bool uses_greeted;              /* the current attempt uses 'greeted' */
   enum link_state state;

@@ -27,8 +27,9 @@
 ** on. */
 static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
                                size_t size, size_t seen) {
-  /* 'on_object' may set 'on_batch' during the loop below. Testing it only once
-  ** keeps the calls of 'on_batch' before and after the loop paired. */
+  /* 'on_object' may set 'on_batch' during the loop below. Testing 'on_batch'
+  ** only once keeps the calls of 'on_batch' before and after the loop
+  ** paired. */
   bool is_batch = stream->on_batch != NULL;
   size_t start = 0;
   if (is_batch) {
@@ -59,8 +60,8 @@ static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
 /* Returns whether the length field of the partly received message is probably
 ** corrupt, so that later messages are being read as its contents. The signs are
 ** that many reads start with a message header and that data arrives slowly. A
-** large command may also contain bytes that look like a header, but it would
-** arrive quickly. */
+** large command may also contain bytes that look like a header, but such a
+** command would arrive quickly. */
 static bool has_damaged_length (struct real_stream *stream, const uint8_t *data,
                                 size_t size) {
   uint64_t now = uv_now (stream->tcp.loop);

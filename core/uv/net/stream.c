@@ -22,9 +22,9 @@
 ** connection if sent data is not acknowledged for this long, even if the peer
 ** is alive and has merely stopped reading. */
 #define UNACKNOWLEDGED_MS 5000
-/* Once real_stream_unread has seen that a peer is reading our data, it does not
-** check that peer again for this long. Each check is a system call, and there
-** may be thousands of peers. */
+/* Once real_stream_unread has seen that a peer is reading our data, the
+** function does not check that peer again for this long. Each check is a system
+** call, and there may be thousands of peers. */
 #define SAMPLE_US (10 * RAFT_SECOND)
 /* Queued slices are encrypted in steps of about this many bytes. That keeps
 ** OpenSSL's output buffer small, and avoids encrypting much data that the

@@ -150,8 +150,9 @@ void real_stream_read (struct real_stream *stream);
 
 /* Passes 'data' to the stream's current callbacks, as if it had just been
 ** received and decrypted. A member uses this after it has looked at the first
-** bytes of a connection to choose between HTTP and MessagePack-RPC: it sets the
-** callbacks of the chosen protocol, and then delivers those bytes to them. */
+** bytes of a connection to choose between HTTP and MessagePack-RPC: the member
+** sets the callbacks of the chosen protocol, and then delivers those bytes to
+** the new callbacks. */
 void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
                           size_t size);
 

@@ -103,7 +103,8 @@ static void run (void *argument) {
 }
 
 /* Prevents this shared library from being unloaded. A thread that did not end
-** in time at shutdown may still be running its code when Lua calls dlclose. */
+** in time at shutdown may still be running the library's code when Lua calls
+** dlclose. */
 static void keep_module_loaded (void) {
   static const char ours;
   Dl_info module;

@@ -109,7 +109,7 @@ bool real_worker_has_inline_jobs (const struct real_worker *worker);
 /* Reserves the queued jobs for the calling thread, which then runs them with
 ** real_worker_perform_claimed. Call this before leaving the event loop, because
 ** another thread may take the loop over while the jobs run. If that thread
-** calls real_worker_end, the reservation makes it wait for the jobs. */
+** calls real_worker_end, the reservation makes that call wait for the jobs. */
 void real_worker_claim (struct real_worker *worker);
 void real_worker_perform_claimed (struct real_worker *worker);
 /* Calls 'complete' for the jobs that are done. */

@@ -26,8 +26,8 @@ struct tls_order {
   /* comma-separated host names and addresses, or NULL */
   const char *hosts;
   /* An earlier certificate of 'key' that is not revoked, or NULL. The new
-  ** certificate inherits the earlier certificate's role. It also inherits the
-  ** hosts, unless 'hosts' is set. */
+  ** certificate inherits the earlier certificate's role. The new certificate
+  ** also inherits the hosts, unless 'hosts' is set. */
   const char *previous;
   uint64_t seconds;          /* how long the certificate is valid */
 };

@@ -192,8 +192,8 @@ int tls_chain_verify (X509_STORE_CTX *store, struct raft_detail *why) {
 
 /* This function checks revocation itself instead of setting
 ** X509_V_FLAG_CRL_CHECK. With that flag, OpenSSL refuses certificates when a
-** revocation list is past its next update time, or when their authority has no
-** list. */
+** revocation list is past its next update time, or when a certificate's
+** authority has no list. */
 int tls_chain_check_lists (STACK_OF (X509) *chain, STACK_OF (X509_CRL) *lists,
                            struct raft_detail *why) {
   for (int i = 0; i < sk_X509_CRL_num (lists); i++) {

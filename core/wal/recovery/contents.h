@@ -114,8 +114,8 @@ int wal_contents_reserve (struct wal_contents *contents,
 void wal_contents_reset (struct wal_contents *contents, raft_index index,
                          raft_term term);
 /* Applies a truncation that keeps only the entries up to 'index', where 'index'
-** is below base_index because its segment was already removed. Drops all
-** entries and lowers base_index to 'index'. */
+** is below base_index because the segment with that index was already removed.
+** Drops all entries and lowers base_index to 'index'. */
 void wal_contents_shorten (struct wal_contents *contents, raft_index index);
 /* Forgets the entries in all segments before 'segment'. Does not remove any
 ** files. */

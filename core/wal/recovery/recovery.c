@@ -6,9 +6,10 @@
 ** replay each segment, repair the end of the log, sync.
 **
 ** Data that recovery reads may exist only in the page cache, because the
-** previous process was killed before it synced the data, or because its sync
+** previous process was killed before it synced the data, or because the sync
 ** failed. Only a later batch proves that a batch is durable. The following
-** steps therefore make the end of the log durable before it counts as open:
+** steps therefore make the end of the log durable before the log counts as
+** open:
 ** 1. A last segment without a batch is removed and later created again,
 **    because its name may not be durable either.
 ** 2. The sector after the last valid batch, and all data after it that is not

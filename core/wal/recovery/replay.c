@@ -156,8 +156,8 @@ static int replay_configuration (struct replaying *now) {
 
 /* A MEMBERS record holds a copy of the snapshot's configuration. It is written
 ** when a snapshot is installed, and repeated at the start of each segment until
-** the log has a configuration entry. Replay ignores the record if it already
-** knows a configuration. */
+** the log has a configuration entry. Replay ignores the record if a
+** configuration is already known. */
 static int replay_members (struct replaying *now) {
   if (now->record->a < 1
       || now->record->a > now->replay->contents->base_index) {

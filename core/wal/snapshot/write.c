@@ -166,9 +166,9 @@ bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
 ** restore them (Rebello et al., USENIX ATC 2020). The member therefore has to
 ** stop, as after a failed sync of the log. The snapshot is removed, so that the
 ** next run does not use a file whose name is not durable. The exception is a
-** snapshot that replaced a file of the same name. It is kept, because the log
-** may already lack the entries that it covers, and recovery accepts that only
-** if a snapshot of this name exists. */
+** snapshot that replaced a file of the same name. That snapshot is kept,
+** because the log may already lack the entries that the snapshot covers, and
+** recovery accepts that only if a snapshot of this name exists. */
 static void on_directory_synced (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (request->status == RAFT_OK) {

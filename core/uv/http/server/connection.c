@@ -262,7 +262,8 @@ static void expire_phase (struct http_connection *connection) {
 }
 
 /* libmicrohttpd misses an end of file that arrives together with data. Shutting
-** down the read side makes the library read again and notice it. */
+** down the read side makes the library read again and notice the end of
+** file. */
 static void probe_end_of_file (struct http_connection *connection) {
   char byte;
   connection->is_probed = connection->phase == HTTP_IDLE;

@@ -3,14 +3,15 @@
 ** inside.h - the HTTP thread: its connections and their requests.
 **
 ** The HTTP thread runs libmicrohttpd (MHD, "the library") by calling MHD_run
-** from an event loop. It turns each HTTP request into "calls", which are RPC
-** requests to the member. A third thread, the rendering thread, builds pages
-** such as /metrics.
+** from an event loop. The thread turns each HTTP request into "calls", which
+** are RPC requests to the member. A third thread, the rendering thread, builds
+** pages such as /metrics.
 **
 ** Invariant: a connection in the phase HTTP_CALLING is either checked for a
 **            response by each MHD_run ("polled") or suspended in libmicrohttpd.
-**            In HTTP_RENDERING it is always suspended, so that libmicrohttpd
-**            cannot close it while the rendering thread uses it. */
+**            In HTTP_RENDERING a connection is always suspended, so that
+**            libmicrohttpd cannot close it while the rendering thread uses the
+**            connection. */
 
 #ifndef RAFT_UV_HTTP_SERVER_INSIDE_H
 #define RAFT_UV_HTTP_SERVER_INSIDE_H
@@ -203,8 +204,8 @@ bool http_read_parameters (struct http_connection *connection);
 
 /* ---- calls.c, health.c, daemon.c ---------------------------------------- */
 const struct http_route *http_route_find (const char *path);
-/* Sends an RPC request to the member. If it succeeds, route->on_result gets the
-** result. If it fails, the HTTP client gets the error as its response. */
+/* Sends an RPC request to the member. On success, route->on_result gets the
+** result. On failure, the HTTP client gets the error as its response. */
 void http_call (struct http_connection *connection, const char *method,
                 struct wire_view params);
 void http_call_query (struct http_connection *connection, const char *method,
@@ -214,7 +215,7 @@ void http_call_on_answer (struct http_connection *connection,
 void http_health_on_result (struct http_connection *connection,
                             struct wire_view result);
 /* Renders the route's page from the member's 'status' on the rendering thread,
-** and then sends it as the response. */
+** and then sends the page as the response. */
 void http_render (struct http_connection *connection, struct wire_view status);
 
 /* ---- response.c --------------------------------------------------------- */

@@ -22,8 +22,8 @@ void http_buffer_clear (struct raft_buffer *buffer) {
 }
 
 /* Returns the maximum size of the request body. It leaves room for the largest
-** command even when it is written as {"$bytes":"…"}, which takes two hex digits
-** per byte. */
+** command even when the command is written as {"$bytes":"…"}, which takes two
+** hex digits per byte. */
 static size_t body_limit (const struct http_connection *connection) {
   return connection->request.route->is_post
            ? 2 * connection->daemon->context->options->limits.entry_bytes : 0;
