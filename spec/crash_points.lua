@@ -127,9 +127,10 @@ local function judge(cluster, client, where)
   end))
 end
 
---- Cuts the power of the members in 'ids'. Of the unsynced data, their disks
--- keep "nothing", "everything" or "some". Raises an error if an acknowledged
--- write is lost.
+--- Runs the scenario up to 'point', an item of crash_points.list, and cuts the
+-- power of the members in 'ids'. Of the unsynced data, their disks keep
+-- "nothing", "everything" or "some". Raises an error if an acknowledged write
+-- is lost.
 function crash_points.lose(point, ids, keeps, bug)
   local where = ("member %d, event %d, keeps %s"):format(point.id,
     point.event, keeps)

@@ -3,8 +3,9 @@
 -- fake_cluster.lua - a mock of the cluster that raft.nemesis and raft.workload
 -- use.
 --
--- It has virtual time, coroutines and one machine that never fails, and records
--- which methods were called. The seed determines each run.
+-- The mock has virtual time and one state machine that never fails, and records
+-- which of its methods were called. A "process" is a coroutine that runs a
+-- nemesis or one client of a workload. The seed determines each run.
 
 local helper = require("spec.helper")
 local history = require("raft.history")
@@ -29,8 +30,9 @@ local function text_of(value)
   return table.concat(parts, " ")
 end
 
--- These methods inject no fault. They log a line such as "0.250 kill 1",
--- advance the clock by verb_us, and return false if 'refuses' lists them.
+-- These methods inject no fault. Each logs the time in seconds, its name and
+-- its arguments, as in "0.250 kill 1". It then advances the clock by the option
+-- verb_us, and returns false if the option 'refuses' lists the method.
 for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
                         "pause", "resume", "clock", "disk", "network",
                         "wipe", "rot", "transfer", "slow_link",
@@ -72,7 +74,8 @@ function Fake:not_applicable(text)
   error({ not_applicable = text }, 0)
 end
 
--- Logs a line such as "0.250 set_members 1 2 | 3". Fails without a leader.
+-- Logs the time, the voters and the learners, as in "0.250 set_members 1 2 |
+-- 3". Fails if there is no leader.
 function Fake:set_members(voters, learners)
   if not self.leading then
     return nil, "nobody leads"
@@ -124,7 +127,8 @@ Process.__index = Process
 function Process:wait()
   local cluster = self.cluster
   while coroutine.status(self.thread) ~= "dead" do
-    -- The process cannot end before it wakes up.
+    -- The awaited process cannot end before its wake-up time, so sleep until
+    -- then.
     coroutine.yield(math.max(self.wake, cluster.time))
   end
 end

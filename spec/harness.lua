@@ -4,14 +4,15 @@
 -- spec's process, under the spec's control.
 --
 -- This module wraps probe.cluster (spec/probe/replica.c). It encodes requests
--- from Lua values, and decodes the answers.
+-- from Lua values, and decodes the answers. The argument 'made' is always a
+-- cluster from harness.new.
 
 local core = require "raft.core"
 local probe = require "raft.probe"
 
 local harness = {}
 
--- The feature bits of a build that supports stored format 2.
+-- The feature bits that a member announces if it supports stored format 2.
 harness.FORMAT_2 = 31
 
 local function encode(value)
@@ -41,7 +42,8 @@ function harness.new(options, format)
   return made
 end
 
---- Returns the id of the leader.
+--- Returns the id of the leader among the first 'members' members (default: 1).
+-- Raises an error if there is none.
 function harness.leader(made, members)
   for id = 1, members or 1 do
     local status = made:status(id)

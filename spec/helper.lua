@@ -12,11 +12,11 @@ local helper = {}
 --- True under scripts/test --full, where specs may take minutes.
 helper.full = os.getenv "RAFT_FULL" == "1"
 
---- One seed for a whole run; scripts/spec prints it first.
+--- The seed for all specs of a run. scripts/spec prints it at the start.
 helper.seed = tonumber(os.getenv "SPEC_SEED" or "1")
 
---- The index that counts as replicated on a majority when there are no voters.
--- It is above any real log index.
+--- A number above any real log index. It stands for the highest index that a
+-- majority has replicated when the set of voters is empty.
 helper.NO_LIMIT = 2 ^ 53 - 1
 
 -- ---- random numbers ------------------------------------------------------

@@ -2,6 +2,7 @@
 --
 -- members_harness.lua - helpers for membership changes in the test cluster of
 -- harness.lua. They send admin requests and read the resulting configuration.
+-- The argument 'made' is always such a cluster.
 
 local harness = require "spec.harness"
 
@@ -11,8 +12,8 @@ function members_harness.address(id)
   return "host:" .. id
 end
 
--- Converts ids to the member list of an admin request. Ids above 'known' are
--- new members, so they get an address.
+-- Converts ids to the member list of an admin request. Ids above 'known' belong
+-- to new members, so their items include an address.
 function members_harness.members(ids, known)
   local list = {}
   for i, id in ipairs(ids) do
@@ -22,7 +23,8 @@ function members_harness.members(ids, known)
 end
 
 -- Starts 'count' servers. The first 'voters' of them form a cluster and elect a
--- leader. The rest have joined but are not in the configuration yet.
+-- leader. The others run too, but are not in the configuration yet. Returns the
+-- cluster, the leader's id and a client of the leader.
 function members_harness.new(count, voters, limits)
   local made = harness.new { members = count, voters = voters or 3,
     traces = true, limits = limits }
@@ -50,8 +52,9 @@ function members_harness.voters(made, id)
   return (members_harness.configuration(made, id)).voters
 end
 
--- Runs the cluster until an admin request is answered. Returns the answer, or
--- nil after 'time' microseconds (default: 5 s).
+-- Runs the cluster until the client 'operator' has an answer to its admin
+-- request with the number 'request'. Returns the answer, or nil after 'time'
+-- microseconds (default: 5 s).
 function members_harness.await(made, operator, request, time)
   for _ = 1, (time or 5e6) / 50000 do
     for _, answer in ipairs(harness.answers(made)) do

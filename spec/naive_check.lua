@@ -42,8 +42,10 @@ local function sorted(list)
   return result
 end
 
--- step(state, f, value) returns whether the operation is possible, the next
--- state, and the operation's result.
+-- Each model has a function step(state, f, value), where 'f' names an
+-- operation, such as "read", and 'value' is its argument. The function returns
+-- whether the operation is possible, the next state, and the operation's
+-- result.
 
 local function register(none)
   return function (state, f, value)

@@ -1,9 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- run.lua - the specs under `luarocks test`, with the Lua that it selected.
+-- run.lua - runs the specs for `luarocks test`, with the Lua interpreter that
+-- LuaRocks selected.
 --
--- The rock does not include raft.probe. If that module cannot be loaded, only
--- the files of spec/lua that do not need it run. scripts/test runs all specs.
+-- The rock does not include raft.probe. If that module cannot be loaded, this
+-- script runs only those files of spec/lua that do not need it. scripts/test
+-- runs all specs.
 --
 --   eval "$(luarocks-5.4 path --tree TREE)" && luarocks-5.4 test
 

@@ -2,7 +2,8 @@
 --
 -- shortcuts.lua - skips work that busted and luassert do for passing specs.
 --
--- Failures are reported as without this file. scripts/spec loads it.
+-- This file makes specs faster, and does not change how failures are reported.
+-- scripts/spec loads it.
 
 local busted = require "busted"
 local luassert = require "luassert"
@@ -11,8 +12,8 @@ local util = require "luassert.util"
 -- ---- assertions -----------------------------------------------------------
 
 -- luassert parses the name of an assertion and walks the stack at every call,
--- which is most of the time of a property test. An assertion that does not hold
--- is still passed to luassert, which reports it.
+-- which takes most of a property test's time. A shortcut therefore checks the
+-- assertion itself, and calls luassert only to report a failure.
 local function shortcut(name, argument_count, holds)
   luassert[name] = function (...)
     if select("#", ...) >= argument_count and holds(...) then
@@ -52,7 +53,8 @@ local function declare_without_traceback(core)
   end
 end
 
--- busted does not export the object that has getTrace.
+-- busted does not export the object that has getTrace, so take that object from
+-- an upvalue.
 local name, core = debug.getupvalue(getmetatable(busted).__index, 1)
 if name == "busted" then
   declare_without_traceback(core)

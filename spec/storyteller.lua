@@ -7,7 +7,9 @@ local raft = require("raft")
 
 local storyteller = {}
 
---- Runs a scripted scenario. If it fails, the spec fails with the same message.
+--- Runs a scenario whose script is the function 'run'. 'more' holds further
+-- options of raft.scenario. If the scenario fails, the spec fails with the same
+-- message.
 function storyteller.tell(run, more)
   local given = { run = run, nodes = 3 }
   for name, value in pairs(more or {}) do

@@ -29,7 +29,8 @@ function wal_harness.first_entry()
   return wal_harness.entry(1, 1, 60, wal_harness.CONFIGURATION)
 end
 
---- Creates a log object on a disk. 'options' override the defaults in SMALL.
+--- Creates a log object on a disk. 'options' override the defaults in
+-- wal_harness.SMALL.
 function wal_harness.log(disk, options)
   local all = {}
   for key, value in pairs(wal_harness.SMALL) do

@@ -8,7 +8,7 @@ local probe = require "raft.probe"
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 --- Calls fn(...) with the bug on, and switches the bug off even if fn raises.
----@param bug string|nil nil: without
+---@param bug string|nil the bug's name, or nil to switch on no bug
 ---@param fn function
 ---@return any ... what fn returns
 return function (bug, fn, ...)

@@ -83,7 +83,8 @@ static void try_entry (struct wire_view view) {
   }
 }
 
-/* Parses the body of an ENTRIES record. The first byte is the entry count. */
+/* Parses the input as an ENTRIES record of the log. The input's first byte is
+** the entry count, and the rest is the record's body. */
 static void try_run (struct wire_view view) {
   size_t heads = WAL_BATCH_HEAD + WAL_RECORD_HEAD, walked = 0;
   struct wal_batch_head head = { .record_count = 1 };

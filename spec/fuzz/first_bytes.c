@@ -2,11 +2,12 @@
 **
 ** first_bytes.c - libFuzzer target: input from unauthenticated connections.
 **
-** The first two bytes choose the mode and the chunk size. Depending on the
-** mode, the rest is parsed as the name in a certificate, or is sent in chunks
-** to a stream, which detects the protocol from the first byte. The stream must
-** decode the same objects with and without TLS, and the input must never give
-** the sender an authenticated identity.
+** The input's first byte chooses a test mode, and its second byte a chunk size.
+** Depending on the mode, the rest is parsed as the name in a certificate, or is
+** sent in chunks to a stream (a connection of core/uv), which detects the
+** protocol from the first byte. The stream must decode the same objects with
+** and without TLS, and the input must never give the sender an authenticated
+** identity.
 **
 ** The input is also sent to a real member in this process that requires TLS.
 ** That member must keep running, reveal no data to the sender, and leave its

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** history.c - libFuzzer target: the parsers of history files.
+** history.c - libFuzzer target: the parsers of history files, which record the
+** operations of a test's clients.
 **
 ** The first byte chooses a chunk size. Parsing the text in chunks must give the
-** same result as parsing it whole, and Lua must be able to decode every stored
-** value. */
+** same result as parsing it whole, and Lua must be able to decode every value
+** that the parser has stored. */
 
 #include <string.h>
 

@@ -2,8 +2,9 @@
 **
 ** http.c - libFuzzer target: bodies, headers and parameters of HTTP requests.
 **
-** JSON that is accepted must become a valid value, and whatever is written as
-** JSON text must be readable again. */
+** If the JSON parser accepts the input, it must produce a valid MessagePack
+** value. The parser must also accept the JSON string that
+** http_json_write_text makes of any input. */
 
 #include <stdlib.h>
 

@@ -3,9 +3,10 @@
 ** snapshot.c - libFuzzer target for the decoder of the session table (client
 ** sessions and idempotency keys) that snapshots and backups contain.
 **
-** The first byte chooses the format, and the size of the parts in which the
-** other bytes arrive. If those bytes are a valid session table, encoding that
-** table and decoding the result must give an equal table. */
+** The first byte chooses the stored format, and the size of the chunks in which
+** the decoder receives the other bytes. If those bytes are a valid session
+** table, encoding that table and decoding the result must give an equal
+** table. */
 
 #include "base/panic.h"
 #include "session/contents.h"

@@ -56,7 +56,8 @@ function round_table.new(options)
   return self
 end
 
---- Adds a member whose log holds the first configuration, as after a join.
+--- Adds a member. Unless options.logs gives it another log, it has only entry 1
+-- (the first configuration), like a server that has just joined.
 function Table:add(id)
   local log = (self.options.logs or {})[id] or { 1 }
   local disk = { term = log[#log], vote = 0, entries = {} }
@@ -225,7 +226,8 @@ function Table:arrive(message)
   return effects, text, code
 end
 
---- Reports to the leader whether sending a snapshot succeeded.
+--- Reports to the leader that it has finished sending the snapshot in
+-- 'message', or, if 'failed' is true, that the transfer failed.
 function Table:sent(message, failed)
   local leader = self.members[message.from]
   if leader.up then
@@ -240,8 +242,8 @@ function Table:send_snapshot(from, to)
 end
 
 --- Finishes installing the received snapshot on a member's disk, and empties
--- the log unless the engine chose to keep it. With 'failed', the disk stays
--- unchanged and the engine is informed of the failure.
+-- the log unless the engine chose to keep it. If 'failed' is true, leaves the
+-- disk unchanged and reports a failure to the engine.
 function Table:install(id, failed)
   local member, disk = self.members[id], self.members[id].disk
   local message = member.arrived
@@ -353,8 +355,9 @@ function Table:run(us)
   end
 end
 
---- Elects a member by firing its timeout and delivering all messages. The other
--- members must no longer be in contact with a leader.
+--- Elects a member by firing its timeout and delivering all messages. It first
+-- advances the clock by 600 ms, so that the other members no longer count as
+-- having heard from a leader recently.
 function Table:elect(id)
   self:wait(600 * MS)
   self:timeout(id)

@@ -56,8 +56,8 @@ static int base_error_name (lua_State *L) {
   return 2;
 }
 
-/* error_detail (text) returns the message that raft_fail writes, and the
-** code. */
+/* error_detail (text) returns the message that raft_fail writes for this text,
+** and the error code that raft_fail returns. */
 static int base_error_detail (lua_State *L) {
   struct raft_detail detail;
   int code
@@ -121,9 +121,10 @@ static void fail_inside (struct raft_guard *inner, bool also_outside) {
   }
 }
 
-/* guarded (also_outside): fails an assertion inside two nested raft_guards.
-** Returns the assertion text that the inner and the outer guard caught, or ""
-** for a guard that caught nothing. */
+/* guarded (also_outside): fails an assertion inside two nested raft_guards. If
+** 'also_outside' is true, a second assertion fails after the inner guard has
+** ended. Returns the assertion text that the inner and the outer guard caught,
+** or "" for a guard that caught nothing. */
 static int base_guarded (lua_State *L) {
   struct raft_guard outer, inner;
   bool also_outside = lua_toboolean (L, 1) != 0;
@@ -191,9 +192,9 @@ static int store_memory (lua_State *L) {
   return 1;
 }
 
-/* churn (count, size) returns the bytes that the arena keeps for reuse,
-** measured after 'count' blocks were allocated, and after all of them were
-** released. */
+/* churn (count, size) returns the bytes that the arena keeps for reuse, at two
+** times: after it has allocated 'count' blocks of 'size' bytes, and after it
+** has released them all. */
 static int store_churn (lua_State *L) {
   struct raft_arena *arena = &check_store (L)->arena;
   size_t count = (size_t)luaL_checknumber (L, 2);
@@ -259,7 +260,7 @@ static int store_cut (lua_State *L) {
   return push_status (L, status);
 }
 
-/* share (n, m): slice n becomes another reference to slice m */
+/* share (n, m): makes slice n refer to the same bytes as slice m. */
 static int store_share (lua_State *L) {
   struct store *store = check_store (L);
   struct raft_slice *slice = check_slice (L, store);

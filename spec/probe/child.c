@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** child.c - compiles bindings/machine/freeze/child.c a second time, so that
-** specs can advance its clock and make its fork () fail. */
+** specs can advance its clock and make its fork () fail. That file runs a
+** function in a child process and reads the child's output. */
 
 #include <pthread.h>
 #include <sys/resource.h>
@@ -64,8 +65,9 @@ static void *start (void *argument) {
 }
 
 /* hung_child (event) forks a child that hangs, and simulates one of the events
-** listed below. Returns "not started" if there is no child, "lost" if reading
-** from the child reports its end, or "awaited" if the reader still waits. */
+** listed below. Returns "not started" if there is no child, "lost" if
+** machine_child_read reports that the child has ended, or "awaited" if that
+** function still waits for the child after READS_MAX polls. */
 static int hung_child (lua_State *L) {
   static const char *const events[]
     = { "fork fails", "time passes", "parent ends", NULL };

@@ -12,7 +12,8 @@
 ** advance (us) lets time pass, and handles deadlines.
 **
 ** done_with () lists the client's network operations, and completed () lists
-** the calls that have finished. Both return each item only once. */
+** the calls that have finished. Neither method repeats an item that it has
+** returned before. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -314,8 +315,8 @@ static int client_l_cancel (lua_State *L) {
   return 0;
 }
 
-/* client:cancel_next (): when the next call completes, its callback cancels the
-** call with the following number. */
+/* client:cancel_next (): makes the callback of the next call that completes
+** cancel another call. If call n completes, call n + 1 is cancelled. */
 static int client_l_cancel_next (lua_State *L) {
   client_at (L)->cancels_next = true;
   return 0;
@@ -328,8 +329,9 @@ static int client_l_call_again (lua_State *L) {
   return 0;
 }
 
-/* client:called_again () returns the status of the call that call_again
-** arranged. This method also works after the client was freed. */
+/* client:called_again () returns the status with which the client accepted or
+** refused the query that client:call_again arranged. This method also works
+** after the client was freed. */
 static int client_l_called_again (lua_State *L) {
   struct probe_client *owner = luaL_checkudata (L, 1, CLIENT_NAME);
   lua_pushstring (L, raft_error_name (owner->again_status));

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** cluster.c - a few members of core/replica in one thread. */
+** cluster.c - the test cluster (cluster.h), which runs a few members of
+** core/replica in one thread. */
 
 #include "spec/probe/cluster.h"
 

@@ -45,7 +45,7 @@ static void add_applied (struct cluster_member *member,
   memcpy (applied->payload, entry->payload, entry->payload_size);
 }
 
-/* Whether the value is a string that begins with 'word'. */
+/* Returns whether 'data' encodes a string that begins with 'word'. */
 static bool begins_with (const uint8_t *data, size_t size, const char *word,
                          struct wire_value *value) {
   struct wire_cursor cursor = { data, size, 0 };
@@ -112,12 +112,14 @@ static uint64_t state_hash (const struct cluster_member *member) {
   return hash;
 }
 
-/* ---- snapshots: index, size, command; numbers have 8 bytes ------------- */
+/* ---- snapshots --------------------------------------------------------- */
 
 /* Bytes per snapshot piece; so few that even a short state has several
 ** pieces. */
 #define IMAGE_PIECE ((size_t)100)
 
+/* Encodes the state: for each applied command, its log index and its size (8
+** bytes each), and then its bytes. */
 static void take_image (struct cluster_member *member) {
   member->image.size = 0;
   member->image_at = 0;
@@ -148,7 +150,9 @@ static void pull_piece (struct cluster_member *member,
   (void)raft_buffer_append (&request->bytes,
                             member->image.data + member->image_at, size);
   request->hash = member->image_hash;
-  /* Restoring this state would change its hash to the hash's tens. */
+  /* Pretend that restoring the snapshot gives a state whose hash is image_hash
+  ** / 10. Hashes that differ only in their last decimal digit then become
+  ** equal. */
   request->state.restored_hash
     = request->state.must_normalise ? member->image_hash / 10 : 0;
   request->state.evidence = evidence_of (member);

@@ -81,8 +81,9 @@ static void exchange_greetings (struct cluster *cluster,
   }
 }
 
-/* Lets 'a' connect to 'b'. Both check the greeting; then messages may be sent
-** from a to b. */
+/* Connects member 'a' to member 'b' and exchanges their greetings, so that 'a'
+** can send messages to 'b'. Returns false if they are already connected, or if
+** 'a' cannot or does not want to connect. */
 static bool link_pair (struct cluster *cluster, raft_id a, raft_id b) {
   struct cluster_member *from = &cluster->members[a];
   struct cluster_member *to = &cluster->members[b];

@@ -13,16 +13,17 @@
 ** and writes twice, and power is lost at each of its moments.
 **
 ** sync, write: each sync (or write) of the scenario fails once. Every subset of
-** its changes is tried as the data that reaches the disk. Then a second process
-** opens the log and writes, as for kill.
+** the failed request's changes is tried as the data that reaches the disk. Then
+** a second process opens the log and writes, as for kill.
 **
 ** recovery: at each moment the process is killed or loses power. Then each sync
-** of the recovery fails once. Both faults are tried with every subset of
-** surviving changes. Finally a third process opens the log and writes, as for
-** kill.
+** of the recovery fails once. For the power loss and for the failed sync, every
+** subset of the unsynced changes is tried as the data that survives. Finally a
+** third process opens the log and writes, as for kill.
 **
-** The check is always the same. The log must open, and must equal the model's
-** state after the last write reported as durable, or after a later write.
+** After every kind of fault, the log must open. Its contents must equal those
+** that scenario.c expects after the last write reported as durable, or after a
+** later write.
 **
 ** In the returned table, 'failure' describes the first case that fails this
 ** check. 'moments', 'images' and 'recoveries' count the fault points, the disk
@@ -116,8 +117,9 @@ static bool is_new (struct crash_run *run, const struct sim_disk *disk,
 
 /* ---- checking a recovery ----------------------------------------------- */
 
-/* Opens, checks and frees the log on the disk. Returns the log's state. Returns
-** NULL if the check failed or if the disk has no log, which may be valid. */
+/* Opens, checks and frees the log on the disk. Returns the state in 'valid'
+** that the log matches. Returns NULL if the check failed, or if the disk has no
+** log, which valid->may_be_missing can allow. */
 static const struct scenario_state *check (struct crash_run *run,
                                            struct sim_disk *disk,
                                            const struct crash_states *valid) {
@@ -203,9 +205,11 @@ struct second_process {
   uint64_t extra_submitted;
 };
 
-/* Repeats the scenario's next write as a leader of a later term would: the same
-** entries at the same offset, with a different header. Recovery must not
-** mistake a mix of sectors from both attempts for one complete write. */
+/* Sets 'step' to repeat the first write of the scenario that the crash lost, as
+** a leader of a later term would: the same entries at the same file offset,
+** with a different header. Recovery must not mistake a mix of sectors from both
+** attempts for one complete write. Returns false if no write was lost, or if
+** that write had no entries. */
 static bool repeat_lost_write (const struct crash_run *run,
                                const struct second_process *second,
                                struct scenario_step *step,
@@ -471,9 +475,10 @@ static void run_once (struct crash_run *run) {
 
 /* ---- failing requests -------------------------------------------------- */
 
-/* Performs the scenario with one failing request. Returns false when the
-** scenario ended before that request. Sets *mask_bits to the number of changes
-** that the failed request could lose. */
+/* Performs the scenario with one failing sync or write, which follows 'after'
+** successful ones. 'mask' selects the changes of the failed request that reach
+** the disk. Returns false if the scenario ended before that request. Sets
+** *mask_bits to the number of changes that the failed request could lose. */
 static bool run_failing (struct crash_run *run, uint64_t after,
                          uint64_t mask, uint32_t *mask_bits) {
   enum sim_disk_fault fault

@@ -5,7 +5,8 @@
 ** probe.crash_damage (options) truncates each file to every smaller size if the
 ** option 'way' is "truncate", or flips each bit if it is "flip". With a
 ** 'stride' of n, only every nth size or bit is tried. The log contains all
-** writes of scenario.c, or is newly created if the option 'what' is "made".
+** writes of scenario.c, unless the option 'what' is "made", which selects a
+** newly created log.
 **
 ** The damaged log must either refuse to open, naming the file and offset, or
 ** open with all its contents. The returned table counts the logs that were

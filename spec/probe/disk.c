@@ -77,8 +77,9 @@ static void on_lost_sync (void *owner, const struct fs_request *sync) {
   fault_fs_on_sync_failed (owner, sync);
 }
 
-/* Wraps the disk in a fault_fs if 'forgets' is set, and wraps the result in a
-** fault_disk if 'troubled' is set. */
+/* Wraps the disk in up to two layers. 'forgets' adds a fault_fs, which loses
+** unsynced changes when the process is killed. 'troubled' adds a fault_disk on
+** top, which delays requests or makes them fail. */
 static void add_fault_layers (struct probe_disk *self, bool forgets,
                               bool troubled) {
   self->fault = NULL;
@@ -331,9 +332,9 @@ static void on_spilled (struct fs_request *request) {
   *(bool *)request->owner = true;
 }
 
-/* spill ([bits]): writes the unsynced changes that fault_fs buffers to the
-** disk; 'bits' seeds the choice of a subset. Returns whether the writes have
-** completed. */
+/* spill ([bits]): makes the fault_fs layer write the unsynced changes that it
+** holds in memory to the disk. If the seed 'bits' is given, only a random
+** subset is written. Returns whether the writes have completed. */
 static int disk_spill (lua_State *L) {
   struct probe_disk *self = probe_disk_check (L, 1);
   bool is_done = false;
@@ -378,8 +379,9 @@ static int disk_fail (lua_State *L) {
   return 0;
 }
 
-/* The disk keeps a pointer to the policy after this call, so the policy is
-** anchored in the Lua registry. */
+/* disk:choose (mask) sets the policy that decides which unsynced changes
+** survive. The disk keeps a pointer to the policy, so the Lua registry keeps
+** the policy alive. */
 static int disk_choose (lua_State *L) {
   struct probe_disk *self = probe_disk_check (L, 1);
   uint64_t mask = (uint64_t)luaL_checknumber (L, 2);

@@ -4,9 +4,9 @@
 **
 ** probe.fault_net () creates a network layer that injects faults. Its method
 ** 'cut' blocks messages to a peer, and 'deafen' blocks messages from a peer.
-** Replies on connection 1 are exempt from faults. net:take () lists the
-** messages that the layer has forwarded since the last call. For example,
-** "2:abc" means that "abc" was sent to peer or connection 2.
+** The layer injects no faults into replies on client connection 1. net:take ()
+** lists the messages that the layer has forwarded since the last call. For
+** example, "2:abc" means that "abc" was sent to peer or connection 2.
 **
 ** probe.fault_clock () creates a clock that can jump and drift. clock:pass (us)
 ** advances the true time. Times are in microseconds, and drift is in parts per
@@ -156,8 +156,8 @@ static int net_hears_client (lua_State *L) {
   return 1;
 }
 
-/* net:pass (us [, is_timer_late]): advances the clock. Sends the messages that
-** are due, unless the timer is late. */
+/* net:pass (us [, is_timer_late]): advances the clock. Then sends the delayed
+** messages that are due, unless 'is_timer_late' is true. */
 static int net_pass (lua_State *L) {
   struct probe_net *net = check_net (L);
   raft_time deadline;

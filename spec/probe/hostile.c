@@ -4,13 +4,14 @@
 **
 ** A seed gives a sequence of inputs: random bytes, valid messages with a few
 ** changes, message bodies with changes and a new checksum (otherwise the
-** checksum would reject them all), deeply nested containers, and wrong
-** lengths. Each input is in a block of its exact size, so that the sanitizers
-** detect reads after its end. It is passed to every parser, and results that
-** must be equal are compared.
+** checksum would reject them all), deeply nested containers, and wrong lengths.
+** Each input is in a block of its exact size, so that the sanitizers detect
+** reads after its end. Every parser receives the input. Where two parsers must
+** agree, this file compares their results.
 **
-** The Lua codec runs in a separate Lua state. That state holds almost nothing
-** else, so a leak in the codec stands out in the process's memory use. */
+** The Lua codec (the encoder and decoder of Lua values) runs in a separate Lua
+** state. That state holds almost nothing else, so a leak in the codec stands
+** out in the process's memory use. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,9 +142,9 @@ static void make_changed (struct hostile *hostile) {
 }
 
 /* body_of returns the offset of the body if the input is a message between
-** members, and otherwise 0. In [2, "raft", [checksum, group, from, to, body]]
-** the first bytes are fixed: 0x93 0x02 0xa4 "raft" 0x95 0xcf, and 0xc6 begins
-** the body. */
+** members, and otherwise 0. Such a message is [2, "raft", [checksum, group,
+** from, to, body]]. Its encoding always starts with 0x93 0x02 0xa4 "raft" 0x95
+** 0xcf, and the body's MessagePack header starts with 0xc6. */
 #define CHECKSUM_AT 9
 static size_t body_of (const struct hostile *hostile) {
   static const uint8_t front[CHECKSUM_AT]
@@ -391,8 +392,8 @@ static double status_kib (const char *name) {
   return kib;
 }
 
-/* Resets the peak of memory usage. Returns false when the system cannot do
-** that; then the peak is that of the whole process. */
+/* Resets the peak of memory usage. Returns false if the system cannot do that,
+** in which case the peak covers the whole life of the process. */
 static bool reset_peak (void) {
   FILE *file = fopen ("/proc/self/clear_refs", "w");
   bool done = file != NULL && fputs ("5", file) >= 0;

@@ -7,13 +7,13 @@
 ** methods init, open, read and close also perform the disk requests that they
 ** cause. After begin_open or persist, the spec must run the disk itself.
 **
-** log:told () returns the state that was recovered when the log opened, and
-** log:events () returns what the log's callbacks have reported since then.
+** log:told () returns the state that the log recovered when it opened.
+** log:events () returns what the log's callbacks have reported since it opened.
 ** log:rest () leaves the log idle until its next deadline. log:free () returns
 ** the number of leaked bytes.
 **
-** A struct wal_position is passed and returned as two numbers: the random id of
-** the writing process, and the number of the batch. */
+** A struct wal_position is passed and returned as two numbers: the start number
+** of the process that wrote the batch, and the number of the batch. */
 
 #include <string.h>
 

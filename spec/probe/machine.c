@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** machine.c - the userdata of bindings/machine/handle.c for specs. */
+** machine.c - lets specs open and call a Lua state machine, through the
+** userdata of bindings/machine/handle.c. */
 
 #include "bindings/machine/freeze/child.h"
 #include "bindings/machine/machine.h"

@@ -3,8 +3,8 @@
 ** message.c - lets specs encode and decode entries, messages between members,
 ** greetings and configurations.
 **
-** Messages are Lua tables as raft.engine:step uses them. Decoded messages are
-** in a userdata with its own arena. */
+** Specs give and receive messages as the Lua tables that raft.engine:step uses.
+** The decoder allocates from a "room": a userdata with its own arena. */
 
 #include <stdio.h>
 #include <string.h>
@@ -119,8 +119,9 @@ static int probe_message_encode (lua_State *L) {
     NULL);
 }
 
-/* Encodes the message in which a member reports the hash of its results. The
-** argument is a table with the fields listed below. */
+/* Encodes the message in which a member reports the hash of the results that
+** its machine has returned. The argument is a table with the fields listed
+** below. */
 static int probe_result_hash_encode (lua_State *L) {
   struct field_table table
     = field_open (L, 1, "hash", "group from to term index hash trail ");
@@ -241,7 +242,7 @@ static void push_decoded (lua_State *L, const struct wire_message *message) {
 }
 
 /* message_params (bytes) returns the params of a "raft" notification, or
-** nothing. */
+** nothing if the bytes are not such a notification. */
 static int probe_message_params (lua_State *L) {
   struct wire_view bytes = view_at (L, 1);
   struct wire_view params;

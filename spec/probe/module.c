@@ -2,10 +2,10 @@
 **
 ** module.c - raft.probe, the Lua module with which specs test C functions.
 **
-** Each part of parts.h adds its functions to one table, named <noun>_<verb>
-** ("quorum_committed"). For tests only: the rock does not install it. It may
-** be opened several times in one state, because busted opens it for each spec
-** file. */
+** Each file that parts.h lists adds its functions to the module's table, under
+** names of the form <noun>_<verb>, such as "quorum_vote". The module is for
+** tests only, so the rock does not install it. It may be opened several times
+** in one Lua state, because busted opens it for each spec file. */
 
 #include "bindings/compat.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** prefill.c - lets specs test prefilling, which writes zeros after the latest
-** write to a preallocated file. The probe ignores the file system type. */
+** write to a preallocated file. This file prefills regardless of the file
+** system's type. */
 
 #include <fcntl.h>
 #include <unistd.h>

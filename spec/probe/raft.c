@@ -3,8 +3,9 @@
 ** raft.c - lets specs call the quorum, membership, log and progress modules of
 ** core/raft.
 **
-** Plain functions, and the userdata raft.probe.log and raft.probe.progress,
-** each with a struct of core/raft. */
+** Specs call the quorum and membership modules through plain functions. The
+** userdata raft.probe.log and raft.probe.progress each hold one struct of
+** core/raft, and offer its functions as methods. */
 
 #include "bindings/compat.h"
 
@@ -177,7 +178,8 @@ static int log_compact (lua_State *L) {
   return 0;
 }
 
-/* log:reset (index, term): the log is empty and begins after that entry. */
+/* log:reset (index, term): discards all entries. The log then continues after
+** an entry with this index and term. */
 static int log_reset (lua_State *L) {
   raft_log_reset (&log_at (L)->log, number_at (L, 2), number_at (L, 3));
   return 0;
@@ -268,8 +270,8 @@ static struct raft_progress *progress_at (lua_State *L) {
   return luaL_checkudata (L, 1, PROGRESS);
 }
 
-/* progress_new (last): the follower's state as a new leader with that last
-** index sees it. */
+/* progress_new (last): returns the replication state that a new leader keeps
+** for a follower. 'last' is the leader's last log index. */
 static int progress_new (lua_State *L) {
   raft_index last = number_at (L, 1);
   struct raft_progress *progress = lua_newuserdata (L, sizeof *progress);

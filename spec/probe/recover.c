@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** recover.c - core/recover for specs, on the disk of a member that is down.
+** recover.c - lets specs run core/recover (recovery from a lost majority) on
+** the disk of a member of the test cluster that is down.
 **
 ** probe.recover (cluster, id, options) recovers the data of member 'id' onto a
 ** new disk. With the option 'look', it only inspects the old disk.
 **
-** In the returned table, 'status' is "ok", an error code with its message in
-** 'text', or "died" if the process was killed. 'same' says whether the old disk
-** is unchanged. 'leaked' counts leaked bytes, and 'requests' counts requests
-** to the new disk. On success, 'survivor' describes the data found.
+** In the returned table, 'status' is "ok", an error code, or "died" if the
+** recovering process was killed. 'text' holds an error's message. 'same' says
+** whether the old disk is unchanged. 'leaked' counts leaked bytes, and
+** 'requests' counts requests to the new disk. On success, 'survivor' describes
+** the data found.
 **
 ** The option 'fail' names a kind of request to the new disk: "write", "sync" or
 ** "any". The first 'after' such requests succeed, and the next one fails with
@@ -17,9 +19,10 @@
 ** killed after 'steps' requests to the new disk. 'capacity' is the size of the
 ** new disk in bytes.
 **
-** After a complete recovery power is lost, and the member gets the new disk.
-** After an incomplete one it gets the new disk only with keep = "killed" (the
-** process was killed) or keep = "power" (power was lost). Then bit n of 'mask'
+** After a complete recovery, this file simulates a power loss and gives the new
+** disk to the member. After an incomplete recovery, the member gets the new
+** disk only if the option 'keep' is "killed" (simulate a killed process) or
+** "power" (simulate a power loss). In a power loss, bit n of the option 'mask'
 ** says whether the nth unsynced change survives. */
 
 #include <string.h>

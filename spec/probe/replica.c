@@ -272,7 +272,7 @@ static int cluster_l_administer (lua_State *L) {
 }
 
 /* cluster:propose (id, connection, request, command) proposes an encoded
-** command. The three session fields of struct wire_propose may follow. */
+** command. Optional last arguments: session, sequence, first_unacknowledged */
 static int cluster_l_propose (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
@@ -527,8 +527,8 @@ static int cluster_l_refused (lua_State *L) {
 }
 
 /* cluster:hear (id, bytes, dialled) delivers a greeting or refusal to member
-** 'id'. 'dialled' is the peer that it connected to; omit it for an incoming
-** connection. */
+** 'id'. 'dialled' is the sender's id if member 'id' opened the connection; omit
+** it for an incoming connection. */
 static int cluster_l_greet (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   size_t size;

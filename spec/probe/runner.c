@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: MIT
 **
-** runner.c - runs planned jobs of two workers with core/uv/runner.c.
+** runner.c - lets specs test core/uv/runner.c with two worker threads. The
+** runner performs short jobs "inline", on the event loop's thread, and another
+** thread takes over the loop if such a job takes long.
 **
 ** runner_jobs takes one plan (a string) for each worker. It returns the jobs in
 ** the order of their completion, how often another thread took over the event
-** loop, and whether a worker was abandoned.
+** loop, and whether a worker was abandoned because it did not end in time.
 **
 ** A plan has one letter per job. In the result, jobs that ran inline have a
 ** capital letter. Each completion submits the next job of its plan.
 **   l  the job is not declared short
 **   b  the job blocks until the loop has submitted the next job
-**   q  the job blocks until the loop has no timer: only its end wakes the loop
+**   q  the job blocks until the loop's timer is stopped, so that only the job's
+**      completion can wake the loop
 **   u  first job of the second plan: submitted when another job has completed
 **   x  the job blocks until its worker was abandoned
 **   z  the job sleeps for 3 ms

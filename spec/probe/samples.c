@@ -289,8 +289,9 @@ static int probe_encode (lua_State *L) {
   return 1;
 }
 
-/* sample_fail (name, n) returns the status when the nth allocation fails,
-** whether the buffer is unchanged, and the number of leaked bytes. */
+/* sample_fail (name, n) encodes a sample while the nth allocation fails.
+** Returns the status, whether the output buffer is unchanged, and the number of
+** leaked bytes. */
 static int probe_fail (lua_State *L) {
   const struct probe_sample *sample = sample_at (L, 1);
   lua_Number fail_at = luaL_checknumber (L, 2);

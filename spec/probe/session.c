@@ -6,9 +6,9 @@
 ** probe.session_table (limits) creates a session table. Its method time (now)
 ** expires the sessions that have been idle for too long. trim () expires the
 ** least recently used sessions until the stored results fit their size limit.
-** Both return a list of the expired ids. open (id) returns the id of the
-** session that expired to make room, or 0. shed () frees a part of the table,
-** and returns true once the table is empty.
+** Both return a list of the expired ids. open (id) opens a session. It returns
+** the id of another session that expired to make room for it, or 0. shed ()
+** frees a part of the table, and returns true once the table is empty.
 **
 ** command (session, sequence, first_unacknowledged, size) returns "fresh" (not
 ** applied yet), "duplicate" (already applied), "lost" (already applied, but the
@@ -16,9 +16,10 @@
 ** duplicate, it also returns the size of the stored result, if any. For a fresh
 ** command, the next batch_end () stores a result of 'size' bytes.
 **
-** probe.meta_sheds (count, size) incrementally frees 'count' results of 'size'
-** bytes that only a snapshot still uses. It returns a list of how many results
-** remain after each step, and the bytes still allocated at the end. */
+** probe.meta_sheds (count, size) creates 'count' command results of 'size'
+** bytes that only a snapshot being written refers to, and frees them in steps.
+** It returns a list of how many results remain after each step, and the bytes
+** still allocated at the end. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -176,8 +177,9 @@ static int table_shed (lua_State *L) {
   return 1;
 }
 
-/* look () returns the table's hash, its own count of bytes, its numbers of
-** sessions and records, the number of allocations, and the allocated bytes. */
+/* look () returns the table's hash, the size in bytes that the table reports,
+** its numbers of sessions and of recorded commands, the number of allocations,
+** and the allocated bytes. */
 static int table_look (lua_State *L) {
   struct table_handle *handle = table_at (L);
   field_push_hex (L, replica_session_table_hash (&handle->table));

@@ -2,9 +2,11 @@
 **
 ** state.c - access to every field of the engine, for specs.
 **
-** A table lists all fields of struct raft and of what it points to. Changing a
-** field must change raft_hash, unless the field has the kind OTHER. state_gaps
-** finds a field that is missing in the table. */
+** Specs use this file to check that raft_hash covers the engine's whole state.
+** The tables below list all fields of struct raft and of the structs that it
+** points to. Changing a field must change raft_hash, unless its table gives it
+** the kind OTHER. state_gaps finds a field of struct raft that is not
+** listed. */
 
 #include "bindings/compat.h"
 
@@ -181,9 +183,10 @@ struct mutation {
   const char *missed; /* the first field that does not change the hash */
 };
 
-/* Checks that changing a field has changed raft_hash. If so, sets the key list
-** .. name in the table at stack index 2. If not, stores that name in
-** mutation->missed. */
+/* Checks that changing a field has changed raft_hash. The field's full name is
+** the prefix 'list' followed by 'name'. If the hash has changed, adds the full
+** name as a key to the Lua table at stack index 2. Otherwise stores the full
+** name in mutation->missed. */
 static void check_change (struct mutation *mutation, const char *list,
                           const char *name) {
   if (raft_hash (mutation->raft) == mutation->before) {
@@ -379,8 +382,9 @@ static int state_set (lua_State *L) {
   return 1;
 }
 
-/* state_new_fails (nth) returns whether the nth allocation of raft_new and
-** raft_copy failed, and the number of bytes that were not freed. */
+/* state_new_fails (nth) creates and copies an engine while the nth allocation
+** fails. Returns whether raft_new or raft_copy failed, and the number of leaked
+** bytes. */
 static int state_new_fails (lua_State *L) {
   struct raft_arena arena;
   struct raft_options options;

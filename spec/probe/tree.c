@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** tree.c - lets specs use the B-tree of compact maps while allocations fail. */
+** tree.c - lets specs test the B-tree behind a machine's compact maps, while
+** allocations fail. */
 
 #include "bindings/compat.h"
 #include "bindings/machine/compact/node.h"

@@ -9,8 +9,9 @@
 
 void raft_probe_value (lua_State *L);
 
-/* value_encode_fail (value, n) returns the status when the nth allocation for
-** the buffer fails, and whether the buffer is unchanged. */
+/* value_encode_fail (value, n) encodes a value while the nth allocation for the
+** output buffer fails. Returns the status, and whether the buffer is
+** unchanged. */
 static int probe_encode_fail (lua_State *L) {
   lua_Number fail_at = luaL_checknumber (L, 2);
   struct raft_detail detail = { "" };
@@ -85,8 +86,9 @@ static int run_round_trip (lua_State *L) {
   return 0;
 }
 
-/* Runs the round trip in a new Lua state whose allocations start to fail.
-** Returns "ok", the name of an error code, or "raised" for a Lua error. */
+/* Calls run_round_trip in a new Lua state. Lua's allocations during that call
+** fail from number 'fail_after' on. Returns "ok", the name of an error code, or
+** "raised" for a Lua error. */
 static const char *try_round_trip (struct meter *meter,
                                    struct round_trip *trip,
                                    uint64_t fail_after) {

@@ -2,8 +2,9 @@
 **
 ** wire.c - lets specs scan, encode and decode values and requests (core/wire).
 **
-** Encoders return bytes; decoders return a table, or nil, message, code. Views
-** are strings. Numbers of 64 bits are as in bindings/value/field.h. */
+** Encoders return bytes; decoders return a table, or nil, message, code. A
+** struct wire_view is passed as a Lua string. bindings/value/field.h describes
+** how 64-bit numbers are passed. */
 
 #include <string.h>
 
@@ -122,7 +123,8 @@ static int probe_skip (lua_State *L) {
 }
 
 /* cursor_take (bytes, what, max): skips one byte and reads a value of the kind
-** 'what'. Returns the cursor's new offset, and whether the read succeeded. */
+** 'what'. 'max' is the largest value allowed for the kind "unsigned". Returns
+** the cursor's new offset, and whether the read succeeded. */
 static int probe_take (lua_State *L) {
   static const char *const names[] = { "next", "value", "array", "map",
                                        "unsigned", "boolean", "string", NULL };

@@ -5,8 +5,9 @@
 **
 ** worker_burst (count, can_wait) runs 'count' jobs while the event loop is
 ** stopped. If 'can_wait' is true, the worker may delay reporting completions.
-** The results are the number of wake-ups, the number of jobs that one loop
-** iteration then completes, and the number of wake-ups before the last job.
+** The function returns how often the worker woke the loop, how many jobs the
+** loop's next iteration completes, and how many of the wake-ups came before the
+** last job.
 **
 ** mailbox_burst (count) queues 'count' records. It returns the number of bytes
 ** in the wake-up pipe before and after all records are taken. */

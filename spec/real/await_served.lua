@@ -8,8 +8,9 @@
 -- A person who follows the manual types slowly enough for the members to catch
 -- up between commands, but a script has to wait. This program exits when the
 -- initial members of each cluster have applied the same entries, and the
--- members that joined later respond. LIST has a line "PID serve ARGUMENTS" per
--- member, with an absolute --dir.
+-- members that joined later respond. The file LIST has a line "PID serve
+-- ARGUMENTS" for each member, in which the argument of --dir must be an
+-- absolute path.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"

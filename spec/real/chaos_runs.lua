@@ -30,14 +30,14 @@ function Runs:write(name, text)
   return path
 end
 
--- Defines three functions for scenarios. The code adds no line to a scenario,
--- because specs check line numbers.
+-- Defines three functions for scenarios. Their code is joined into the
+-- scenario's first line, because specs check the scenario's line numbers.
 --
 -- client_of(cluster, id) returns a client whose calls may take a minute instead
 -- of 3 s. If 'id' is given, the client talks only to that member.
 --
--- await_faults(cluster) waits until all members answer a status request. By
--- then they have read the fault commands that were sent to them earlier.
+-- await_faults(cluster) waits until all members answer a status request. A
+-- member that answers has also read all earlier commands to inject faults.
 --
 -- ready(cluster) waits until all members have machine version 1 and have
 -- durably recorded their peers, and returns the leader.
@@ -101,7 +101,8 @@ function Runs:finish()
   return code, self:read "run.out"
 end
 
---- Polls fn until it returns a true value.
+--- Polls fn until it returns a true value. 'what' names the awaited condition
+-- in the error after a timeout.
 function Runs.wait(what, fn)
   local ends = Cluster.now() + 60
   repeat

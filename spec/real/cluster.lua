@@ -10,8 +10,8 @@
 -- Never sleep. Use wait(), which polls a condition until a deadline.
 --
 -- Call ready() before inspecting a particular member, because elections and
--- writes involve only a majority. Pass steady = true if the leader must not
--- change.
+-- writes need only a majority, so that member may lag. Pass steady = true to
+-- Cluster.new if the leader must not change.
 
 local process = require "spec.real.process"
 local raft = require "raft"
@@ -38,7 +38,8 @@ function Cluster.host()
   return ("127.%d.%d.%d"):format(a % 250 + 2, b, c % 250 + 2)
 end
 
---- Returns a loopback address "127.a.b", which luaraft treats as a host name.
+--- Returns a random loopback address in the short form "127.a.b". luaraft
+-- treats this form as a host name, not as an IP address.
 function Cluster.name()
   local a, b, c = Cluster.host():match "%.(%d+)%.(%d+)%.(%d+)$"
   return ("127.%d.%d"):format(a, b * 256 + c)
@@ -148,9 +149,9 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
---- Adds defaults to the raft.node 'options' under which only the member that
--- 'leads' starts elections. Neither silent followers nor a slow sync make that
--- member give up leadership. @return options
+--- Adds defaults to one member's raft.node 'options' that keep the leader from
+-- changing. Only a member for which 'leads' is true starts elections. Neither
+-- silent followers nor a slow sync make it give up leadership. @return options
 function Cluster.make_steady(options, leads)
   local limits = { sync_stall = "1h" }
   for name, value in pairs(options.limits or {}) do
@@ -262,7 +263,7 @@ function Cluster:greeting(id, as)
 end
 
 --- Connects to member 'id', posing as member 'as', which must never have run.
--- @return a descriptor of raft.probe
+-- @return a descriptor for the socket functions of raft.probe
 function Cluster:greet(id, as)
   local probe, greeting = require "raft.probe", self:greeting(id, as)
   local socket = assert(probe.socket_connect(self.host, PORT + id))
@@ -273,7 +274,9 @@ end
 
 -- ---- waiting --------------------------------------------------------------
 
---- Polls fn until it returns a true value, running a client's loop meanwhile.
+--- Polls fn until it returns a true value, and returns that value. Meanwhile
+-- runs the event loop of 'client', if given. 'what' names the awaited condition
+-- in the error after a timeout.
 function Cluster:wait(what, fn, client)
   local ends = now() + WAIT
   while true do
@@ -287,15 +290,16 @@ function Cluster:wait(what, fn, client)
   end
 end
 
---- Waits until a member's log matches 'pattern'. Another thread writes the log,
--- so a line can appear after the status or the answer that it explains.
+--- Waits until a member's log output matches 'pattern'. The member prints from
+-- a separate thread, so the line about an event can appear after a status or an
+-- answer has already shown that event.
 function Cluster:await_log(id, pattern)
   self:wait(("member %d to log %s"):format(id, pattern), function ()
     return self:log_of(id):find(pattern)
   end)
 end
 
---- The last lines of all logs, for a failure's message.
+--- Returns the last lines of each member's log output, for an error message.
 function Cluster:logs()
   local lines = {}
   for id = 1, self.count do
@@ -351,7 +355,8 @@ function Cluster.has_caught_up(status, last)
 end
 
 --- Waits until the running members are connected and have applied everything,
--- including what a new cluster writes by itself.
+-- including the entries that a new cluster appends without any client's
+-- request.
 -- @return the id of the leader, its status
 function Cluster:ready()
   local leader = self:wait("all members to catch up", function ()
@@ -376,9 +381,10 @@ function Cluster:ready()
 end
 
 --- Closes the last client that has a session, and waits until all members have
--- applied the entry that ends the session. client:close() does not wait for it.
--- An unused session may remain: if the leader is slow to answer, the client
--- repeats its request for a session, and each request opens one.
+-- applied the entry that ends the session. client:close() alone does not wait
+-- for that entry. An unused session may remain: if the leader is slow to
+-- answer, the client repeats its request for a session, and each request opens
+-- one.
 function Cluster:close_last(client)
   local before = select(2, self:ready()).sessions
   client:close()

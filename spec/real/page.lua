@@ -12,9 +12,9 @@ local page = {}
 -- are. It is a script rather than a shell function, so that the pid of a
 -- background job is the member's pid.
 --
--- If the page stores the leader's id in a variable, a short stall must not
--- change the leader. For such a page, the wrapper gives the members longer
--- timeouts.
+-- Some pages store the leader's id in a shell variable, and would fail if the
+-- leader then changed. For such a page, the wrapper gives the members longer
+-- timeouts, so that a short stall causes no election.
 local SHIM = [[
 #!/bin/sh
 dir=$PWD

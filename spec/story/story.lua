@@ -5,7 +5,8 @@
 --
 -- Such a spec drives raft.sim and ends with the expected trace, which is the
 -- same to the microsecond on every Lua and compiler. If an engine change is
--- meant to alter the trace, RAFT_RECORD=1 updates it in the spec file.
+-- meant to alter the trace, run the spec with RAFT_RECORD=1, which rewrites the
+-- expected trace in the spec file.
 
 local sim = require("raft.sim")
 
@@ -34,7 +35,7 @@ function story.query(client, value)
   return done.result
 end
 
--- Wraps a long record. Continuation lines start with a plus sign.
+-- Wraps a long trace record. Continuation lines start with a plus sign.
 local function fold(line)
   local folded, width = "", 0
   for word in line:gmatch("%S+") do

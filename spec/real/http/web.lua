@@ -68,9 +68,10 @@ end
 
 --- Starts a cluster of raft.kv that keeps its leader even on a busy computer:
 -- only member 1 has a short election timeout, and a slow sync does not make it
--- transfer leadership. With stored format 2, the cluster runs the newest
--- raft.kv even if a member starts late.
--- @param options_of (id, cluster) -> further options of raft.node
+-- transfer leadership. The members start with stored format 2, so that the
+-- cluster runs the newest version of raft.kv even if a member starts late.
+-- @param options_of optional function (id, cluster) that returns further
+-- raft.node options for member 'id'
 function web.cluster(count, options_of)
   local cluster = Cluster.new { count = count,
     member = { machine = "raft.kv", check_quorum = "1h", format = 2 } }
@@ -86,7 +87,8 @@ function web.cluster(count, options_of)
 end
 
 --- Pauses a member with SIGSTOP, and waits until all its threads have stopped.
--- They keep running until one of them is scheduled and handles the signal.
+-- The wait is needed because the threads keep running until one of them is
+-- scheduled and handles the signal.
 function web.pause(cluster, id)
   cluster:kill(id, "STOP")
   cluster:wait("member " .. id .. " to pause", function ()

@@ -104,7 +104,9 @@ function Site:forge(stem, order)
   return base .. ".crt"
 end
 
---- Issues a certificate with the openssl command, as an existing PKI would.
+--- Issues a certificate with the openssl command, as an existing PKI would, and
+-- returns its path. 'stem' and 'issuer' (default: "ca") name the files of the
+-- new certificate and of its signer, without the suffix.
 function Site:openssl(stem, extensions, issuer)
   local words = ""
   for _, extension in ipairs(extensions) do
@@ -146,8 +148,9 @@ function Site:dir_of(id)
   return self.dir .. "/" .. id
 end
 
---- Writes a machine that answers commands with entry.client and echoes queries.
--- Returns the file's path.
+--- Writes a machine that answers each command with the client's name
+-- (entry.client), and each query with the query itself. Returns the file's
+-- path.
 function Site:who()
   Site.write(self.dir .. "/who.lua", WHO)
   return self.dir .. "/who.lua"
@@ -195,8 +198,9 @@ function Site:wait(what, fn)
   end
 end
 
---- Waits for a log record with this text, and discards the log up to that
--- record.
+--- Waits until member 'id' logs a record of this 'kind' (default:
+-- "server.denied") that contains 'text'. Discards the member's collected log
+-- output up to that text.
 function Site:traced(id, text, kind)
   local pattern = (kind or "server.denied") .. "[^\n]*"
     .. text:gsub("%p", "%%%0") .. "(.*)"
@@ -231,15 +235,17 @@ end
 
 local OUTSIDER = "/usr/bin/python3 $root/spec/real/tls/outsider.py %s:7101 '%s'"
 
---- Runs outsider.py against member 1. @return the response to each attempt
+--- Connects to member 1 with outsider.py, a client that shares no code with
+-- luaraft. That file describes the items of the list 'attempts'. @return the
+-- response to each attempt
 function Site:outsider(attempts)
   local code, out = self:sh(OUTSIDER:format(self.host, json.encode(attempts)))
   assert(code == 0, out)
   return (select(2, assert(json.decode(out))))
 end
 
---- Runs outsider.py and returns a pipe to it. Its connections to member 1 stay
--- open until the caller closes the pipe.
+--- Runs the test client outsider.py and returns a pipe to it. The client's
+-- connections to member 1 stay open until the caller closes the pipe.
 function Site:occupy(attempts)
   local done = self.dir .. "/occupied"
   Site.write(done, "")

@@ -36,7 +36,7 @@ return M
 ]]
 
 --- Writes version 'number' of the machine, always to the same file.
--- @param more code that migrate runs first
+-- @param more Lua code to run at the start of the machine's function migrate
 -- @return the path of the file
 function ledger.write(cluster, number, more)
   return workshop.write(SOURCE:format(number, more or ""),
@@ -44,10 +44,11 @@ function ledger.write(cluster, number, more)
 end
 
 --- Starts or restarts the only member of a cluster, by default with stored
--- format 2 (docs/formats.md). When started with that format, a new leader
--- delays commands for up to 10 s, until it has logged the first version of the
--- machine's code. Without that delay, a slow sync could let a command come
--- first, which would cause an automatic snapshot that the specs do not expect.
+-- format 2 (docs/formats.md). That format makes a new leader delay commands,
+-- for up to 10 s, until the first version of the machine's code is in the log.
+-- Without the delay, a slow sync could let a command enter the log before that
+-- version, which would cause an automatic snapshot that the specs do not
+-- expect.
 function ledger.restart_single(cluster, options)
   cluster:kill(1)
   cluster:wait_end(1)
@@ -69,7 +70,7 @@ function ledger.upgrade(cluster, given, id)
   return ok, result, code
 end
 
---- Waits until all running members have applied a version.
+--- Waits until all running members have applied machine version 'number'.
 function ledger.await(cluster, number)
   for id in pairs(cluster.pids) do
     cluster:wait(("version %d on member %d"):format(number, id), function ()
@@ -102,7 +103,7 @@ function ledger.load(cluster)
   return self
 end
 
---- Waits for more answers.
+--- Waits until the clients have received 'count' more answers.
 function Load:advance(count)
   local wanted = #self.answers + count
   self.cluster:wait("answers", function ()
@@ -110,8 +111,9 @@ function Load:advance(count)
   end)
 end
 
---- Stops the clients, and compares their answers with the state.
--- @param starts the index at which each version begins
+--- Stops the clients, and compares the answers that they received with those
+-- that the machine has stored.
+-- @param starts for each machine version, the log index at which it begins
 function Load:check(starts)
   local stored = {}
   self.is_over = true
