@@ -59,7 +59,7 @@ end
 --- Creates a client.
 ---@param has_session boolean
 ---@param home integer? the member that it tries first
----@param only boolean? true: it tries no other member
+---@param only boolean? true: the client tries no member other than 'home'
 ---@return integer number
 function Calls:client(has_session, home, only)
   local handle, message = core.client(addresses_for(self, home, only),
@@ -116,9 +116,10 @@ function Calls:invoke(number, kind, bytes, deadline_us, max_age_us)
   return kept.number
 end
 
---- Tracks the longest gap between acknowledged writes. A gap begins at the last
---- acknowledgement, or at the start of the first write if none was acknowledged
---- yet. The gap is measured whenever a write ends, even if the write failed.
+--- Updates self.longest, the longest gap between acknowledged writes. Call it
+--- whenever a write ends, even if the write failed ('is_done' is false). A gap
+--- begins at the last acknowledgement, or at the start of the first write if
+--- none was acknowledged yet.
 function chaos_calls.note_write(self, call, is_done)
   self.written = self.written or call.from
   self.longest = math.max(self.longest, call.to - self.written)

@@ -40,8 +40,9 @@ function certificates.new(dir, nodes)
     due = RENEW_US }, Certificates)
 end
 
---- Renews the next certificate if it is time. The interval grows during the run
---- to limit disk use, because the folder keeps a copy of every certificate.
+--- Renews one certificate if a renewal is due; the members and the client take
+--- turns. The interval between renewals grows during the run to limit disk use,
+--- because the folder keeps a copy of every certificate.
 ---@param now integer microseconds since the run began
 function Certificates:maybe_renew(now)
   if now < self.due then

@@ -41,8 +41,9 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field tries_wrong_index boolean?
 local RealCluster = {}
 
--- How long a workload waits for the first leader before its duration begins.
--- On a busy computer, starting the processes could use up a short duration.
+-- A workload waits up to this long for the first leader, and only then starts
+-- to count the scenario's duration. Otherwise, on a busy computer, starting the
+-- processes could use up a short duration.
 RealCluster.startup_timeout = "10s"
 
 for _, part in ipairs { real_clock, faults, membership, quiet_phase } do
@@ -156,7 +157,8 @@ end
 --- appears later in status(id).upgrade_code.
 ---@param id integer
 ---@param code string an encoded raft.machine.Code
----@param how "beside"|"close_first"
+---@param how "beside"|"close_first" whether the new machine is built while the
+--- old one is still open, or after the old one is closed
 ---@param timeout_us integer
 function RealCluster:upgrade(id, code, how, timeout_us)
   upgrade.start(self.members[id], { code = code, timeout = timeout_us,

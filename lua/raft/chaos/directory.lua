@@ -27,8 +27,9 @@ local LONGEST_US = 30 * 1000 * 1000
 -- ---- collecting -----------------------------------------------------------
 
 -- Returns the start and end time of the failure, or nil if the run did not
--- fail. These times span the operations of the counterexample. Without a
--- counterexample, they are the time at which the violation was found.
+-- fail. If the history is not linearizable, these times span the operations
+-- that prove it (the counterexample). Otherwise both are the time at which the
+-- violation was found.
 local function moment_of(result)
   local first, last
   local found = views.of(result)
@@ -43,10 +44,10 @@ local function moment_of(result)
   return last and math.min(first or last, last), last
 end
 
--- Returns the time window around the failure, as a table with 'from' and 'to'.
--- Its trace records must be read from the log files. Returns nil if there is no
--- failure, or if the records in memory, which go back to the time 'since',
--- cover the window.
+-- Decides whether the report needs older trace records than those in memory,
+-- which go back to the time 'since'. If so, returns the time window around the
+-- failure ('from' and 'to'), for which the caller reads the log files.
+-- Otherwise, or if there is no failure, returns nil.
 local function window_of(result, since)
   local first, last = moment_of(result)
   if last and math.max(first, last - LONGEST_US) - BEFORE_US < since then
@@ -71,7 +72,8 @@ end
 ---@param result SimResult
 ---@param cluster Cluster
 ---@param given { title: string }
----@return Run run with run.window, if it shows only a part of the run
+---@return Run run if it covers only the time around the failure, run.window
+--- holds that time span
 function directory.collect(handle, result, cluster, given)
   local bands = nemesis.bands(cluster)
   local records, since = handle:merged()
@@ -186,7 +188,7 @@ local function reason_of(text)
 end
 
 --- Returns the path that serves as a lock on 'dir'. The luaraft process that
--- succeeds in creating this path owns the directory.
+--- succeeds in creating this path owns 'dir'.
 ---@param dir string
 ---@return string
 function directory.claim_of(dir)

@@ -17,7 +17,7 @@ local ENTRY = 5
 local chaos_disk = {}
 
 --- Returns the set of peers whose incarnation (the id of their data directory)
--- is recorded in the log in 'dir'. The keys of the set are member ids.
+--- is recorded in the log in 'dir'. The keys of the set are member ids.
 ---@param dir string
 ---@return table<integer, boolean>
 function chaos_disk.peers(dir)
@@ -122,7 +122,8 @@ end
 
 --- Simulates bit rot by damaging the last byte of a random log entry.
 ---@param dir string
----@param draw fun(bound: integer): integer returns a random number
+---@param draw fun(bound: integer): integer returns a random number from 1 to
+--- 'bound'
 ---@return boolean is_done false: no entry was found outside the last batch of a
 --- segment
 ---@return boolean? must_refuse true: no snapshot can replace the entry, so the

@@ -10,10 +10,10 @@
 --
 -- start(place) returns the command line of one member, as a list of words.
 -- 'place' has the member's 'id', 'dir', 'host' and 'port', the number of
--- members ('nodes') and the id of the 'leader'. For any member,
--- place.host_of(id) returns its host, and place.port_of(id) returns the port at
--- which the starting member reaches it. place.shared_port_of(id) returns a port
--- at which all other members reach it.
+-- members ('nodes') and the id of the 'leader'. For the member with any given
+-- id, place.host_of(id) returns its host, place.port_of(id) the port at which
+-- the member being started reaches it, and place.shared_port_of(id) one port at
+-- which all other members reach it.
 --
 -- encode(command) returns the bytes of one client request.
 --
@@ -28,18 +28,20 @@
 -- an example.
 --
 -- If only one member accepts writes, the driver sets 'has_leader' to true, so
--- that clients ask only the leader. Its function promote(place) then lists the
--- requests that announce a new leader, each with the receiver's 'id' and the
--- 'bytes' to send. A member also gets its request whenever it starts.
+-- that clients ask only the leader. The driver's function promote(place) then
+-- returns the requests that tell the members that place.leader is the new
+-- leader, each with the receiver's 'id' and the 'bytes' to send. A member also
+-- gets its request whenever it starts.
 --
--- Links between members can be cut if the driver sets 'cuts'. With the value
--- true, members must connect to each other at place.port_of(id). With
--- "shared_ports", they use place.shared_port_of(id), so each member has one
--- address for all its peers. A member listens for its peers on its client port
--- plus the driver's 'peer_port', which defaults to 0.
+-- A test can cut links between members if the driver sets 'cuts'; the members
+-- then talk through a proxy. If 'cuts' is true, the driver must make members
+-- connect to each other at place.port_of(id). If it is "shared_ports", they
+-- must use place.shared_port_of(id), so each member has one address for all its
+-- peers. A member must listen for its peers on its client port plus the
+-- driver's 'peer_port', which defaults to 0.
 --
--- The results of these functions are checked, so that an error message can
--- point to the faulty line of the driver.
+-- This module checks what start, encode, decode and promote return, so that an
+-- error message can point to the faulty function of the driver.
 
 local messages = require "raft.support.messages"
 local source_file = require "raft.support.source"
@@ -115,7 +117,8 @@ end
 --- is missing.
 ---@param name string|table "redis", "etcd", a file that returns a driver, or a
 ---  driver
----@param folder string? the driver file's directory, with a slash at the end
+---@param folder string? the directory in which a relative file name is looked
+--- up, with a slash at the end
 ---@return table
 function driver.load(name, folder)
   local made = name

@@ -24,9 +24,9 @@ local function link_key(from, to)
   return ("%d>%d"):format(from, to)
 end
 
--- Cuts or heals a link at both ends: the sender sends nothing, and the
--- receiver ignores what arrives. With network namespaces the packets are
--- dropped instead.
+-- Applies a link's current state (cut or not) at both ends. While the link is
+-- cut, the sender sends nothing, and the receiver ignores what arrives. With
+-- network namespaces (self.hosts), a firewall drops the packets instead.
 local function send_link(self, from, to)
   local is_cut = (self.cuts[link_key(from, to)] or 0) > 0
   if self.hosts then
@@ -119,7 +119,7 @@ end
 
 --- Sets a fault rate or a delay for all messages.
 ---@param name string see core/fault/net.h
----@param value integer 0: none
+---@param value integer 0 switches the fault off
 function RealCluster:set(name, value)
   for _, member in ipairs(self.members) do
     member:set_fault("set " .. name, value > 0
@@ -129,8 +129,9 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
--- Adds a trace record saying that a member was killed or crashed. The member's
--- remaining output is read first, so that the new record comes last.
+-- Adds a trace record saying that a member was killed or crashed, and
+-- increments the counter named 'count'. The member's remaining output is read
+-- first, so that the new record comes last.
 local function ended(self, id, kind, count)
   self.records:read(id)
   self.records:note(self:now(), kind, id)
@@ -286,7 +287,8 @@ function RealCluster:may_lose(id)
 end
 
 --- Does nothing. The simulator needs this call to learn that a member has lost
---- data. Here, the methods wipe and rot record that themselves.
+--- data. On real processes, the methods wipe and rot mark the member
+--- themselves.
 function RealCluster:lose() -- luacheck: no self
 end
 

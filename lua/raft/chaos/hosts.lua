@@ -189,7 +189,7 @@ end
 -- ---- blocking traffic between hosts ---------------------------------------
 
 --- Blocks or unblocks a link in one direction. Call flush to wait until the
--- change has taken effect.
+--- change has taken effect.
 ---@param from integer 0: the clients
 ---@param to integer
 ---@param is_cut boolean

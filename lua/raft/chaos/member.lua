@@ -5,9 +5,10 @@
 -- It reads commands that cause faults from its standard input
 -- (core/uv/faults.h). On its standard output it writes one line per trace
 -- record: wall clock time in microseconds, member, term, text and JSON,
--- separated by tabs. A member that exits without being killed writes
--- chaos.ended as its last record. If the output cannot be written, the process
--- ends at once, because a run without records cannot be checked.
+-- separated by tabs. A member that exits without being killed writes a last
+-- record of the kind "chaos.ended", with its error. If the output cannot be
+-- written, the process ends at once, because a run without records cannot be
+-- checked.
 
 local core = require "raft.core"
 local node = require "raft.node"
@@ -46,7 +47,7 @@ end
 
 --- Runs a member until the process is killed.
 ---@param path string a file with an encoded table: the options of raft.node,
----  and id
+--- and the member's 'id'
 function chaos_member.run(path)
   local given = read_options(path)
   local id = given.id

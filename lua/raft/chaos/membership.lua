@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- membership.lua - the configuration of a cluster of real processes: spares,
--- changes of members, leases and priorities.
+-- membership.lua - manages the configuration of a cluster of real processes:
+-- adds members that join later, changes the membership, and sets leases and
+-- election priorities.
 
 local core = require "raft.core"
 
@@ -67,9 +68,10 @@ local function with_addresses(self, ids)
   return list
 end
 
---- Requests a change based on an outdated configuration index, which the leader
---- must refuse. While the cluster has its initial configuration, no outdated
---- index exists, so the request uses an index beyond the end of any log.
+--- Tests that the leader refuses a membership change that names an outdated
+--- configuration (by its log index); the run fails if the leader accepts it.
+--- While the cluster has its initial configuration, no outdated index exists,
+--- so the request uses an index beyond the end of any log.
 ---@param self RealCluster
 ---@param leader MemberProcess
 ---@param change table

@@ -4,7 +4,7 @@
 --
 -- A Process tracks the member's directory, its last reported state, and the
 -- faults that must be injected again after each restart. Methods that end the
--- process wait for it to exit, so that its lock and port are free.
+-- process wait for it to exit, so that its directory lock and port are free.
 
 local user_line = require "raft.support.user_line"
 local chaos_member = require "raft.chaos.member"
@@ -93,8 +93,8 @@ local function write_options(self)
   end
 end
 
---- Starts a Lua process that calls the module's run(argument). Its output goes
---- to this member's log file.
+--- Starts a Lua process that calls require(module).run(argument). The output of
+--- that process goes to this member's log file.
 ---@param module string
 ---@param argument string
 ---@return any?
@@ -140,8 +140,9 @@ end
 
 --- Starts or ends a fault that persists across restarts.
 ---@param name string name of the fault
----@param line string|false|nil the command that sets it; false: ends it
----@param undo string the command that ends it
+---@param line string|false|nil the command that starts the fault; false or nil:
+--- send 'undo' instead
+---@param undo string the command that ends the fault
 function Process:set_fault(name, line, undo)
   self:store_fault(name, line)
   self:send(line or undo)
@@ -178,7 +179,8 @@ function Process:kill()
 end
 
 --- Simulates a power failure: unsynced writes reach the disk only in part.
----@param bits integer decides which sectors were written; -1: all
+---@param bits integer a random number that decides which unsynced sectors reach
+--- the disk; -1: all of them
 ---@return boolean is_done false: the process was not running
 function Process:crash(bits)
   if not self.process then

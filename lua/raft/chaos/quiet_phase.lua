@@ -32,8 +32,8 @@ local function compare(self, status)
   end
 end
 
--- Returns why a member has not converged yet, or nil if it agrees with the
--- other members.
+-- Returns why a member has not converged yet, or nil if it has. 'first' is the
+-- status of a member that was checked earlier, with which this one must agree.
 local function disagreement_of(member, status, first)
   if not status then
     return ("member %d does not answer: it is %s%s"):format(member.id,

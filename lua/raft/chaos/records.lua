@@ -2,11 +2,11 @@
 --
 -- records.lua - collects the trace logs of all member processes into one list.
 --
--- The logs are read while they grow. The list also has records of the faults,
--- as in the simulator. The records are numbered from 1, and only the newest
--- stay in memory. Older records are read from the logs again if a report needs
--- them. While reading, this module checks that no two members lead in one term
--- (Paper 5.2).
+-- This module reads the logs while the members write them. The list also has a
+-- record for each injected fault, as a simulated trace does. The records are
+-- numbered from 1, and only the newest stay in memory. Older records are read
+-- from the logs again if a report needs them. While reading, this module checks
+-- that no two members lead in one term (Paper 5.2).
 
 local json = require "raft.support.json"
 

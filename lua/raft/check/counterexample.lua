@@ -2,11 +2,14 @@
 --
 -- counterexample.lua - finds the reason why a history is not linearizable.
 --
--- It finds the shortest prefix of the history that is not linearizable, and
--- then removes irrelevant operations. To test whether a read is relevant, it is
--- dropped. To test a write, it is "freed": allowed to take effect at any time
--- or never. If the prefix is still not linearizable, the operation is
--- irrelevant.
+-- This module finds the shortest prefix of the history that is not
+-- linearizable, and then removes irrelevant operations. To test whether an
+-- operation is relevant, it "frees" the operation: a read is dropped, and a
+-- write may take effect at any time or never. If the prefix is still not
+-- linearizable, the operation is irrelevant.
+--
+-- An "event" is the call or the return of an operation. In lists of events, i
+-- stands for the call of operation i, and -i for its return.
 
 local parts = require "raft.check.parts"
 local search = require "raft.check.search"
@@ -50,11 +53,12 @@ local function before(part, first, order)
   return count, taken, waiting
 end
 
--- Copies the operations of one key into Lua tables (a Slice). If there are
--- many, only those around the event 'stuck' are copied, which is the return
--- that the search could not linearize. Earlier operations are replaced by the
--- state that they produce in the longest linearization found. Returns the
--- slice, its initial state, and the number of operations replaced.
+-- Copies the operations of one key ('part', with 'count' events) into Lua
+-- tables (a Slice). If there are many, only those around the event 'stuck' are
+-- copied, which is the return that the search could not linearize. Earlier
+-- operations are replaced by the state that they produce in the longest
+-- linearization found ('furthest'). Returns the slice, its initial state, and
+-- the number of operations replaced.
 local function slice_of(part, setting, furthest, count, stuck)
   local first, last, initial = 1, count, setting.initial
   local earlier, taken, waiting = 0, {}, {}
@@ -87,8 +91,9 @@ end
 
 -- ---- removing operations ---------------------------------------------------
 
--- Converts an operation for the search as if it had never been answered.
--- Returns false for a read, because an unanswered read constrains nothing.
+-- Returns the entry of a Slice that stands for 'operation' as if it had never
+-- been answered. Returns false for a read, because an unanswered read
+-- constrains nothing.
 local function as_unknown(self, operation)
   local known = self.weak[operation]
   if known == nil then
@@ -154,11 +159,11 @@ local function fails(self, last, freed)
   return one.verdict == "not"
 end
 
--- Finds the shortest non-linearizable prefix with at least 'low' events. The
--- prefix may have to extend past the event where the search got stuck, because
--- the contradiction may depend on the result of an operation that returns
--- later. Returns the length of the prefix, and whether a search proved that it
--- fails.
+-- Finds the shortest non-linearizable prefix with at least 'low' events. 'low'
+-- is the return that the first search could not linearize. The prefix may have
+-- to be longer, because the contradiction may depend on the result of an
+-- operation that returns later. Returns the length of the prefix, and whether a
+-- search proved that it is not linearizable.
 local function shortest(self, low)
   local high, step = #self.part.events, 8
   if fails(self, low, {}) then
@@ -306,7 +311,7 @@ end
 --- not linearizable.
 ---@param part Part see check/parts.lua
 ---@param model table
----@param setting table see check_search.solve
+---@param setting table see solve in check/search.lua
 ---@param furthest Furthest how far the search got
 ---@return Counterexample?
 function check_counterexample.make(part, model, setting, furthest)

@@ -33,8 +33,9 @@ local function transfer_of(value)
   return name_of(from), name_of(to), amount
 end
 
--- Reads the balances that an operation saw: a map, or a list that begins with
--- account 'first'.
+-- Returns the balances that a read saw, by account name, or nil if they are
+-- malformed. The read's output is a map, or a list that begins with the account
+-- numbered 'first'.
 local function balances_of(operation, first)
   local value = operation.output
   if type(value) ~= "table" then
@@ -52,9 +53,10 @@ local function balances_of(operation, first)
   return balances
 end
 
--- Applies the first read of a bank, which reveals the initially unknown
--- balances. Until then the state tracks only each account's net change and the
--- lowest value of that change, which is enough to detect an earlier overdraft.
+-- The model's step for the first read of a bank, which reveals the initially
+-- unknown balances. Before that read, the state tracks only each account's net
+-- change ('sums') and the lowest value of that change ('lowest'). This is
+-- enough to reject the read if its balances imply an earlier overdraft.
 local function read_first(state, balances)
   for account, sum in pairs(state.sums) do
     local balance = balances[account] or 0
@@ -119,9 +121,10 @@ local function check_bank(operation)
 end
 
 -- Scans the whole history. The first result maps each key (one bank) to the
--- index of the event with which its earliest read returned. The second is the
--- number of the first account, 0 or 1. If the longest list has N balances and a
--- transfer names account N, the accounts must be numbered from 1.
+-- index of the event with which its earliest read returned. The second result
+-- is the number of the first account, 0 or 1: if the longest list that a read
+-- returned has N balances and a transfer names account N, the accounts must be
+-- numbered from 1.
 local function survey(iterator, list, start)
   local ends, longest, accounts = {}, 0, {}
   for _, operation in iterator, list, start do
@@ -184,8 +187,9 @@ end
 
 -- ---- models ----------------------------------------------------------------
 
--- Makes a model that accepts only the operations in 'words', and validates
--- their values with 'check'.
+-- Makes a model from 'given', a table as in check/user.lua. The model accepts
+-- only operations whose names are in the set 'words', and validates their
+-- values with 'check'.
 local function model(name, words, check, given)
   given.name = name
   given.key = function (input)
@@ -238,8 +242,9 @@ function jepsen.bank(...)
   return made
 end
 
---- Creates the model of a versioned register. Values are { version, value },
---- and the input of an operation has no version.
+--- Creates the model of a register that counts its writes (its version). An
+--- operation's input and output are { version, value }; the version in an input
+--- is ignored.
 ---@return table
 function jepsen.versioned_register()
   return model("versioned-register",

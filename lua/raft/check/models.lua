@@ -6,11 +6,12 @@
 -- arguments are byte strings.
 --
 -- A model is a table. 'keyed' says whether operations on different keys are
--- independent. initial(value, ids) returns the first state as bytes.
--- words[f](operation, ids) returns an action and its one or two arguments; nil
--- and a message if a value is invalid for the model; or nothing if the
--- operation can be ignored. Failed operations, and reads without an answer, can
--- be ignored.
+-- independent. initial(value, ids) returns the first state as bytes; 'ids'
+-- comes from models.new_ids. 'words' maps each operation name, such as "write",
+-- to a function(operation, ids). That function returns an action and its one or
+-- two arguments; nil and a message if a value is invalid for the model; or
+-- nothing if the operation can be ignored. Failed operations, and reads without
+-- an answer, can be ignored.
 
 local core = require "raft.core"
 local messages = require "raft.support.messages"
@@ -29,8 +30,8 @@ local function bytes_of(value)
   return bytes
 end
 
---- Creates a table that assigns ids to elements, so that lists and sets can
---- store each element as a 4-byte id.
+--- Creates a table that assigns an id to each distinct element of a list or
+--- set, so that a model's state can store each element in 4 bytes.
 ---@return table ids
 function models.new_ids()
   return { of = {}, values = {}, count = 0 }

@@ -76,8 +76,9 @@ function check_parts.entry(model, operation, ids)
     operation = operation } or nil
 end
 
--- Orders the events for the search. A stale read may see old data, so its call
--- is moved back in time by the maximum age that the read accepts.
+-- Returns the history's calls and returns in the order that the search must
+-- respect. A stale read may see old data, so its call is moved back in time by
+-- the maximum age that the read accepts.
 local function in_order(history)
   local list = history:events()
   if not history.has_ages then
@@ -161,7 +162,7 @@ end
 --- returns false to abort
 ---@return Parts? parts nil without a message: 'watch' returned false
 ---@return string? message
----@return table? operation that does not fit the model
+---@return table? operation the operation that does not fit the model
 function check_parts.divide(history, model, unite, watch)
   local set, ids = core.parts(), models.new_ids()
   if history.has_ages then
@@ -224,7 +225,7 @@ function Part:open(options)
 end
 
 --- Returns an operation of the history.
----@param position integer in the part, from 1
+---@param position integer the operation's index within this part, from 1
 ---@return table
 function Part:operation(position)
   return self.parts.history:operation(

@@ -47,8 +47,8 @@ local function describe(operation)
   return text
 end
 
--- Assigns a timeline column to each event. Events are evenly spaced, regardless
--- of the time between them.
+-- Assigns a timeline column to each call and return. They are evenly spaced,
+-- regardless of the time between them.
 local function columns(operations)
   local events, column = {}, {}
   for _, operation in ipairs(operations) do
@@ -71,7 +71,7 @@ local function bar(operation, column, last, blocked)
 end
 
 -- Selects the operations to show: the last ROWS operations, and always the
--- operation that could not be linearized.
+-- operation that could not be linearized. Also returns how many are left out.
 local function latest(counterexample)
   local operations, kept = counterexample.operations, {}
   for i, operation in ipairs(operations) do

@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- search.lua - searches one part of a history for a valid linearization. The
--- search itself is in C (core/check); models written in Lua are called from
--- here.
+-- search.lua - searches one part of a history (normally the operations on one
+-- key) for a valid linearization. The search itself is in C (core/check). If
+-- the model is written in Lua, the search asks this module for each next state,
+-- and this module calls model.ask.
 
 local run_limits = require "raft.support.limits"
 
@@ -54,19 +55,19 @@ end
 function check_search.state(furthest, model, at)
   local state = furthest.states[at]
   -- The search identifies states by number. For a built-in model, the C code
-  -- maps the number to the state's bytes. A Lua model keeps that mapping
-  -- itself, so it gets the number.
+  -- maps the number to the state's bytes. A Lua model (one with 'ask') keeps
+  -- that mapping itself, so the number is returned as it is.
   return model.ask and state or furthest.search:state(state)
 end
 
 --- Searches for a linearization of one part of a history (normally one key).
 ---@param part Part|Slice see check/parts.lua
 ---@param model table see check/models.lua
----@param setting { initial: any, limits: table } 'limits' has the fields
---- states, bytes, clock (the os.clock() value at which to stop), exact
---- (disables pruning, so that the longest partial linearization is not missed)
---- and progress (a function that is called periodically with the number of
---- states)
+---@param setting { initial: any, limits: table } 'initial' is the model's first
+--- state. 'limits' has the fields states and bytes (the most to visit and to
+--- use), clock (the os.clock() value at which to stop), exact (disables
+--- pruning, so that the longest partial linearization is not missed) and
+--- progress (a function that is called periodically with the number of states)
 ---@param wants_order boolean? if no linearization exists, also return how far
 --- the search got, as 'furthest'
 ---@return { verdict: string, reason: string?, states: integer,

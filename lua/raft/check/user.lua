@@ -75,7 +75,8 @@ local function or_null(value)
 end
 
 -- Gives each different byte string a number, from 0, so that equal states have
--- the same number.
+-- the same number. 'list' holds the strings seen so far, and 'of' maps each to
+-- its number.
 local function numbered(list, of, bytes)
   local number = of[bytes]
   if not number then

@@ -56,8 +56,8 @@ end
 
 --- Reads a history; see history.read.
 ---@param path string "-": the standard input
----@param given { bytes: integer?, progress: function? }? bytes: limit of
----  memory; progress(done): is called with the number of bytes read
+---@param given { bytes: integer?, progress: function? }? 'bytes' limits the
+--- memory used; 'progress' is called with the number of bytes read so far
 ---@return History?
 ---@return string? message
 ---@return string? code
@@ -128,7 +128,7 @@ end
 
 local FORMS = { jsonl = json_line, edn = edn_line }
 
--- Merges the start and end of each fault into the client events.
+-- Merges the start and end of each fault in 'bands' into the client events.
 local function with_bands(events, bands)
   local list = {}
   local function put(event, time)
@@ -160,7 +160,7 @@ end
 ---@param self History
 ---@param path string
 ---@param form string
----@param bands table[]?
+---@param bands table[]? the faults to include, each with its time span
 ---@return true? ok
 ---@return string? message
 ---@return string? code

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- guess.lua - chooses the model of a history that was read from a file, from
--- the names of its operations and from sample values for each name.
+-- guess.lua - chooses the model (register, queue, …) against which a history
+-- file is checked. It goes by the names of the operations and by sample values
+-- for each name.
 
 local kinds = require "raft.workload.kinds"
 local NIL = require("raft.core").null

@@ -4,7 +4,8 @@
 --
 -- The operations are stored compactly in C (bindings/history.c). Lua tables
 -- need ten times as much memory, so they are built only when a program accesses
--- them. From then on the history behaves like any other.
+-- one of the fields in LAZY. Once they are built, the history is an ordinary
+-- History (raft/history.lua).
 
 local history = require "raft.history"
 

@@ -58,9 +58,10 @@ local function key_of(what, id)
 end
 
 --- Returns whether a member's resource, such as its disk, currently has a
--- fault.
+--- fault.
 ---@param what string "process", "disk", "clock", "link", "vote" or "network"
----@param id integer|string the member; for "network": the name of the option
+---@param id integer|string the member; for "network": the name of the affected
+--- fault rate or delay, such as "loss"
 ---@return boolean
 function ActiveFaults:is_held(what, id)
   return self.held[key_of(what, id)] == true
@@ -147,7 +148,7 @@ end
 --- Increments the counter named by 'what', and returns whether the count is
 --- still at most 'most'. This limits how often a fault occurs in a run.
 ---@param what any
----@param most integer how many uses a run may have
+---@param most integer how many times the fault may occur in a run
 ---@return boolean is_allowed
 function ActiveFaults:take(what, most)
   local taken = self.taken[what] or 0

@@ -10,8 +10,8 @@ local quantity = require "raft.support.quantity"
 ---@field act fun(cluster: Cluster) causes the fault and ends it
 ---@field pause integer[] the minimum and maximum time between the starts of two
 --- actions, in microseconds
----@field lack fun(cluster: Cluster): string? says what is missing if the
---- nemesis can never act in this cluster
+---@field lack fun(cluster: Cluster): string? returns why the nemesis can never
+--- act in this cluster, or nil if it can
 
 ---@class Nemesis: NemesisParts
 local Nemesis = {}
@@ -20,8 +20,9 @@ Nemesis.__index = Nemesis
 local cycle = { Nemesis = Nemesis }
 
 local PAUSE_MIN_US = 1000 -- so that time passes between two faults
--- cluster:random accepts bounds only up to about 2^31, so cycle.draw picks
--- whole milliseconds from time ranges that are at least this long.
+-- cluster:random accepts bounds only up to about 2^31. So if a time range is at
+-- least this long, cycle.draw picks from it in steps of a millisecond instead
+-- of a microsecond.
 local FINE_US = 2 ^ 30
 
 -- ---- times ----------------------------------------------------------------
@@ -102,8 +103,8 @@ function Nemesis:rounds(cluster, ends, count)
   end
 end
 
---- Runs the nemesis of a scenario. If it could never act in this cluster, the
---- run ends as not applicable.
+--- Runs this nemesis for a scenario; see Nemesis:rounds for the parameters. If
+--- the nemesis could never act in this cluster, the run ends as not applicable.
 ---@param cluster Cluster
 ---@param ends integer?
 ---@param count integer?

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- faults.lua - the functions of raft.nemesis for single faults.
+-- faults.lua - the functions of raft.nemesis that each inject one kind of
+-- fault.
 --
 -- Each takes a table of options and returns a nemesis. Two options are common:
 -- 'every', the time between the starts of two faults ("1s"), and 'lasts', how

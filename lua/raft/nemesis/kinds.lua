@@ -6,8 +6,9 @@
 -- only the methods of a cluster, so it is the same in the simulator and on
 -- real processes.
 --
--- Each fault has a function begin(cluster, active, options). It returns nil if
--- there is no target for the fault now; otherwise it returns a Fault.
+-- Each kind has a function begin(cluster, active, options), where 'active' is
+-- the cluster's registry of faults (nemesis/active.lua). The function returns
+-- nil if there is no target for the fault now; otherwise it returns a Fault.
 
 local members = require "raft.nemesis.members"
 local partition = require "raft.nemesis.partition"
@@ -289,10 +290,11 @@ function disks.fail_sync(cluster, id, _, active)
   end
 end
 
--- Wipes, damages or rolls back the disk of a member, or returns nil if the
--- cluster might not survive that. Members detect a wiped peer by the changed id
--- of its directory. Two wiped members would both have forgotten the other's old
--- id, so at most one disk is wiped in a run.
+-- Wipes, damages or rolls back the disk of a member, with the cluster method
+-- 'verb'. Returns the affected resource and a function that ends the fault, or
+-- nil if the cluster might not survive the loss. Members detect a wiped peer by
+-- the changed id of its directory. Two wiped members would both have forgotten
+-- the other's old id, so at most one disk is wiped in a run.
 local function lose(cluster, active, id, verb)
   if not active:may_lose(cluster, id) or active:is_held("process", id)
      or verb == "wipe" and not active:take("wipe", 1) then

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- members.lua - the fault "membership": members lose their vote and regain it,
--- or spares replace members.
+-- or are replaced by spares (processes that are not in the configuration yet).
 --
 -- The fault registry (nemesis/active.lua) holds the intended membership, called
 -- the plan. A request to change the membership may be refused or lost, so each
@@ -13,7 +13,8 @@ local members = {}
 
 members.KINDS = { "vote", "replace" }
 
--- How many times a member's promotion is attempted while there is no leader.
+-- How many times to try to give a member its vote back while there is no leader
+-- to ask.
 local REQUESTS_MAX = 20
 local PAUSE = "100ms" -- pause between two requests
 

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- needs.lua - how many members or spares a cluster must have for each fault.
+-- needs.lua - how many members or spares (processes that can be added later) a
+-- cluster must have for each fault.
 --
 -- These requirements are checked before a run. In contrast, a fault that
 -- temporarily finds no target is simply skipped (nemesis/kinds.lua).

@@ -31,8 +31,8 @@ local function shuffled(members, draw, first)
   return list
 end
 
--- Separates the first 'count' members from the others. The member 'both' stays
--- connected to all.
+-- Separates the first 'count' members from the others. If 'both' is given, that
+-- member stays connected to all.
 local function split(list, count, both)
   local cuts = {}
   for i = 1, count do

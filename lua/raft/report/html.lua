@@ -4,7 +4,7 @@
 --
 -- The page has the data of the run as JSON, and the scripts of
 -- lua/raft/report, which draw it. All text of a run is escaped, so that it
--- cannot become markup or code.
+-- cannot become markup or code. The scripts read the JSON in report/data.lua.
 
 local json = require "raft.support.json"
 local trace = require "raft.trace"
@@ -34,8 +34,9 @@ end
 
 -- ---- the run's data as JSON -----------------------------------------------
 
--- Assigns a number to each kind of trace record. To save space, records store
--- that number instead of the kind's name, level and field names.
+-- Returns the description of a trace record's kind (name, level, field names),
+-- and adds it to 'kinds' under a new number if it is new. To save space, each
+-- record in the page stores only that number.
 local function kind_of(kinds, record)
   local kind = kinds[record.kind]
   if not kind then
@@ -79,9 +80,10 @@ local function kinds_json(kinds, encode)
   return "[" .. table.concat(parts, ",") .. "]"
 end
 
--- Encodes each result of trace.messages as a JSON array. Its arrivals become
--- one flat list in which times and trace records alternate. A record is
--- referred to by its zero-based index, and -1 means no record.
+-- Encodes each message between members (see trace.messages) as a JSON array. A
+-- duplicated message arrives more than once, so its arrivals are a flat list:
+-- time, trace record, time, trace record, … A record is referred to by its
+-- zero-based index, and -1 means no record.
 local function messages_json(run, encode)
   local parts, place = {}, {}
   for i, record in ipairs(run.records) do

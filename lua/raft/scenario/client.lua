@@ -9,8 +9,9 @@
 --   cluster:crash(1)
 --   print(call:wait())                                  -- or call:try()
 --
--- A call suspends the calling coroutine while simulated time advances. A failed
--- call raises an error at the user's line.
+-- A call suspends the calling coroutine while simulated time advances. If the
+-- call fails, propose, query and wait raise an error at the user's line,
+-- whereas try returns nil and the error.
 
 local arguments = require "raft.scenario.arguments"
 local core = require "raft.core"
@@ -20,7 +21,8 @@ local user_line = require "raft.support.user_line"
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 ---@class ClientOptions
----@field session boolean? default: true; its commands are applied exactly once
+---@field session boolean? true (the default): the client has a session, so its
+--- commands are applied exactly once
 ---@field only boolean? if true, the client contacts only the member that was
 --- passed to cluster:client
 ---@field timeout string? timeout of each call, such as "3s"

@@ -3,10 +3,10 @@
 -- cluster.lua - the cluster that a scenario's functions receive.
 --
 -- Its methods start and stop members, cause faults (faults.lua, devices.lua),
--- create clients and processes, and wait. A scenario sees only what clients,
+-- create clients and coroutines, and wait. A scenario sees only what clients,
 -- status and logs show, never the internal state of a member. The members are
--- simulated, or real processes (lua/raft/chaos/cluster.lua); both are used
--- through the same methods of 'handle'.
+-- simulated, or real processes (lua/raft/chaos/cluster.lua); in both cases the
+-- object in the field 'handle' controls them, with the same methods.
 --
 -- An invalid argument raises a one-line error that points to the user's code.
 
@@ -158,7 +158,7 @@ function Cluster:sleep(duration)
     "cluster:sleep")
 end
 
---- Waits until a function returns true. It is called once per millisecond.
+--- Waits until 'condition' returns true, calling it once per millisecond.
 ---@param condition fun(): boolean
 ---@param timeout string? longest time to wait; default: "60s"
 ---@return boolean holds false: the timeout expired
@@ -226,7 +226,7 @@ function Cluster:history()
 end
 
 --- Returns whether the clients of a workload should continue.
----@return boolean is_running false: the duration is over
+---@return boolean is_running false: the scenario's duration is over
 function Cluster:is_running()
   return not self.is_stopping
 end
@@ -352,7 +352,7 @@ local scenario_cluster = {}
 ---@field ties Ties? maps client calls to the operations of the history
 ---@field versions ScenarioVersions
 ---@field takes_snapshots fun(): boolean?, string?
----@field keep_traces integer how many events are kept
+---@field keep_traces integer how many trace events are kept
 
 --- Creates the cluster of one run.
 ---@param given ClusterParts

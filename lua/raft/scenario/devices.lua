@@ -179,8 +179,9 @@ function Cluster:set_back(id)
   return true
 end
 
---- Restores the original directory of a member that has stopped with the error
--- rolled_back.
+--- Undoes cluster:set_back: gives the member its original directory back, once
+--- the member has noticed the older copy and stopped with the error
+--- rolled_back.
 ---@param id integer
 ---@return boolean is_done false if the member has not stopped with that error;
 --- always false in the simulator, which does not keep the original directory

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- events.lua - the methods of a scenario's cluster that read its events or add
--- notes, such as cluster:await "^raft%.role to=leader".
+-- events.lua - the methods of a scenario's cluster that read the events in the
+-- run's trace or add notes to it, such as
+-- cluster:await "^raft%.role to=leader".
 
 local reasons = require "raft.compat.reasons"
 local arguments = require "raft.scenario.arguments"

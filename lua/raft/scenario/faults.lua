@@ -140,8 +140,8 @@ local function restore(self, name)
   end
 end
 
----@class NetworkFaults shares are "2%" or a number of permille; false restores
---- the value that the run began with
+---@class NetworkFaults a share is given as "2%" or as a number in permille;
+--- false restores the value that the run began with
 ---@field loss string|integer|false? share of messages that are lost
 ---@field duplicate string|integer|false? share of messages that arrive twice
 ---@field reorder string|integer|false? share of messages that are held back, so
@@ -247,8 +247,8 @@ function Cluster:transfer(id)
     id ~= nil and check_id(self, "cluster:transfer", id) or nil)
 end
 
---- Asks the leader to change the membership. Members that are not in the
---- initial configuration must be declared as spares:
+--- Asks the leader to change the membership. To add members that are not in the
+--- initial configuration, the scenario must declare how many there are:
 --- sim_options = { spares = 2 }.
 ---@param voters integer|integer[]
 ---@param learners integer|integer[]|nil members that do not vote

@@ -7,8 +7,9 @@
 -- tostring shows no address. Calling a function such as os.time raises an error
 -- that names its replacement.
 --
--- Modules that a scenario requires are searched beside its file first, and see
--- the same globals. Modules of this library are loaded as usual.
+-- When a scenario requires a module, the scenario file's directory is searched
+-- first, and the module sees the same globals as the scenario. The modules of
+-- luaraft itself (raft.*) are loaded as usual.
 
 local user_line = require "raft.support.user_line"
 local core = require "raft.core"
@@ -42,7 +43,8 @@ local INSTEAD = {
   ["io.write"] = "print",
 }
 
--- Replacements for the modules of this library that need a real cluster.
+-- What a scenario must use instead of the functions of luaraft that need a real
+-- cluster.
 local INSTEAD_OF_REAL = {
   ["raft.client"] = "cluster:client()",
   ["raft.node"] = "the members of the cluster",

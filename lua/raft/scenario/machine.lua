@@ -29,12 +29,13 @@ end
 
 scenario_machine.find = find
 
---- Describes the machine of a scenario for raft.core. Raises an error that
---- begins with 'place' if there is no machine of this name.
+--- Returns the table with which raft.core opens the scenario's machine. Raises
+--- an error that begins with 'place' if the machine that the scenario names
+--- cannot be found.
 ---@param read table the options of the scenario
 ---@param folder string? directory of the scenario's file, with a slash at the
 ---  end
----@param place string "file.lua:1: "
+---@param place string "file.lua:1: ", where the scenario is defined
 ---@return table? machine nil if the scenario has no Lua machine, because it
 --- uses the simulator's built-in register or tests an external service
 function scenario_machine.of(read, folder, place)

@@ -36,8 +36,9 @@ scenario_options.NO_PLACE = 1000000
 ---@field starts boolean? with 'schedule': if false, members do not start
 --- automatically
 ---@field of string? with 'schedule': the file of the scenario that was recorded
----@field live boolean? with 'schedule': runs the scenario in 'of' again, and
---- takes only the random decisions from the schedule
+---@field live boolean? with 'schedule': true runs the code of the recorded
+--- scenario (see 'of') again, and takes only the random decisions from the
+--- schedule
 ---@field seed integer? the seed, unless the caller names one
 ---@field driver any runs a service other than luaraft, see
 --- lua/raft/chaos/driver.lua
@@ -63,7 +64,8 @@ local SCHEMA = {
   concurrency = { "whole", min = 1, max = 60, default = 5 },
   schedule = { "table" },
   starts = { "boolean" },
-  -- A recorded schedule has fault rates. An exact replay does not use them.
+  -- The fault rates with which a schedule was recorded. An exact replay does
+  -- not use them; see schedule/chances.lua.
   fault_rates = { "table", inner = true },
   weather = { alias = "fault_rates" },
   of = { "string" },
@@ -126,8 +128,8 @@ local function check_kinds(read)
   end
 end
 
--- Validates the model up front, so that an error does not surface only after
--- the whole run.
+-- Validates the model against which the workload's history will be checked, so
+-- that an error in the model does not surface only after the whole run.
 local function check_model(workload)
   if not workload or workload.model == nil then
     return
@@ -153,9 +155,10 @@ function scenario_options.check_members(flat)
   end
 end
 
--- Validates the recorded schedule before the run. If the option 'of' names an
--- original scenario, the check waits until that is loaded, because the original
--- may set the number of members.
+-- Validates the recorded schedule before the run. Does nothing if the option
+-- 'of' names the scenario that was recorded: that scenario may set the number
+-- of members, so the schedule can be checked only after that scenario is
+-- loaded.
 local function check_schedule(read, flat)
   local ok, message = true, nil ---@type any, string?
   if read.schedule and not read.of then

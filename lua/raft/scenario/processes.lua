@@ -9,8 +9,9 @@
 -- depends only on the seed and the scenario's code.
 --
 -- A run always ends: support/limits.lua limits the instructions between two
--- waits, and 'bound' limits the time of the run. The clock itself is passed in
--- as 'driver', so this module works with simulated and with real time.
+-- waits, and the option 'bound' of processes.new limits the time of the run.
+-- The caller passes in the clock as 'driver', so this module works with
+-- simulated and with real time.
 
 local core = require "raft.core"
 local messages = require "raft.support.messages"
@@ -66,8 +67,8 @@ end
 -- ---- inside a process ------------------------------------------------------
 
 -- The values that a scenario coroutine yields to the scheduler. Any other value
--- means that the user's code called coroutine.yield, and would never be
--- resumed.
+-- means that the user's code called coroutine.yield. That fails the run,
+-- because nothing would ever resume the coroutine.
 local WAITS, STOPS = {}, {}
 
 --- Returns the scenario coroutine that is running. Raises an error inside a
@@ -274,7 +275,7 @@ local function run_out(self)
 end
 
 --- Runs until all coroutines of the scenario have ended.
----@param is_over (fun(): boolean)? ends the loop earlier
+---@param is_over (fun(): boolean)? if it returns true, the loop ends early
 ---@return boolean ok false if the run was aborted. If the cause was an error in
 --- a process or the time limit, self.failure describes it.
 function Processes:run(is_over)

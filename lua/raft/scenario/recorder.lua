@@ -10,12 +10,14 @@
 --   { at = "1.6s", "invoke", 1, "write", { "set", "register/3", 8 },
 --     op = { f = "write", key = 3, value = 8, saw = "nothing" } }
 --
--- 'op' has the fields f, key and value of the history's operation, and
--- 'process' if the process has a name instead of a number. 'saw' selects the
--- output to record in the history. It is "nothing" for nil, "value" for the
--- operation's input, and absent for the machine's result. If the workload has a
--- method observe(self, f, result), that method computes the output instead.
--- A stale read also has 'age', in microseconds (see history:allow_age).
+-- 'op' has the fields f (the operation's name), key and value of the history's
+-- operation. A history calls each client a "process", as Jepsen does; if the
+-- client has a name such as "final" instead of a number, op.process holds it.
+-- op.saw selects the output to record in the history. It is "nothing" for nil,
+-- "value" for the operation's input, and absent for the machine's result. If
+-- the workload has a method observe(self, f, result), that method computes the
+-- output instead. For a stale read, op.age is the maximum age of the data that
+-- the read may see, in microseconds (see history:allow_age).
 --
 -- The Nth call of a client corresponds to its Nth "invoke" row in the schedule,
 -- even if the call was refused. A failed call whose effect is uncertain has the
@@ -144,8 +146,8 @@ end
 
 --- When a replay is itself recorded, copies each call's history operation (the
 --- field 'op') from the replayed schedule to the new one.
----@param rows table[]
----@param recorded table[]
+---@param rows table[] the rows of the replayed schedule
+---@param recorded table[] the rows of the new schedule
 function recorder.carry(rows, recorded)
   local ops = {}
   each_invoke(rows, function(row, client, at)
@@ -172,8 +174,9 @@ end
 -- ---- the history of a replay -----------------------------------------------
 
 -- Lists the invocations and completions of all operations in the order in which
--- they happened. A completion is sorted after operation.youngest, the latest
--- operation that had been invoked by then.
+-- they happened. operation.youngest is the number of the last operation that
+-- was invoked before this one completed, so the completion is sorted after that
+-- invocation.
 local function moments(rows, operations)
   local ops, counts, list = {}, {}, {}
   each_invoke(rows, function(row, client, at)
@@ -236,7 +239,8 @@ local GENERATION = 100
 ---@param rows table[] rows of the schedule, with 'op' in them
 ---@param operations table[] the simulator's client operations, see
 --- simulation:operations
----@param workload Workload its model, initial and observe are used
+---@param workload Workload only its fields 'model', 'initial' and 'observe' are
+--- used
 ---@return History
 function recorder.of(rows, operations, workload)
   local record = history.new { model = workload.model,

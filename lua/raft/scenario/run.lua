@@ -59,8 +59,9 @@ end
 ---  searched
 ---@param read table the options of the scenario
 ---@param flat table options of the simulator
----@param make function? creates real processes; nil: simulates
----@return table runtime handle, flat, initial, machine, versions
+---@param make function? creates real processes; nil: the cluster is simulated
+---@return table runtime the cluster ('handle'), the options ('flat'), the
+--- initial network options ('initial'), and the 'machine' with its 'versions'
 function run.new_runtime(source, read, flat, make)
   local runtime = { flat = flat,
     machine = scenario_machine.of(read, source.folder, source.place) }
@@ -163,9 +164,9 @@ local function has_open(handle)
 end
 
 -- Replays a schedule. The simulator executes the recorded faults and requests
--- itself, without running the scenario's Lua code. If the operations are to be
--- checked, the run continues until the last call has ended, for at most
--- LAST_CALLS_US.
+-- itself, without running the scenario's Lua code. If the schedule has the data
+-- to rebuild a history of the clients' operations, the run continues until the
+-- last call has ended, for at most LAST_CALLS_US.
 local function replay(self, read, handle)
   handle:run()
   if recorder.has_operations(read.schedule) then
@@ -189,10 +190,10 @@ function run.play(self, read, runtime)
   return verdict.of_cluster(cluster, read), cluster
 end
 
---- The simulator compares large machine states only at random log indexes. If
---- such a comparison found a divergence, this function repeats the run and
---- compares after every command since the last matching comparison, to find the
---- exact entry.
+--- Finds the exact log entry at which the members' machine states diverged. The
+--- simulator compares large states only at random log indexes. If such a
+--- comparison failed, this function repeats the run and compares after every
+--- command since the last matching comparison.
 ---@param self Scenario
 ---@param source Scenario as for run.new_runtime
 ---@param read table the options of the scenario
@@ -228,9 +229,9 @@ function run.schedule_of(self, read, runtime, cluster)
   return made
 end
 
---- Returns a copy of the scenario's options with the duration replaced, and the
---- run's timeout extended by that duration.
----@param duration integer? nil: keeps the scenario's duration
+--- Returns a copy of the scenario's options ('read') in which 'duration'
+--- replaces the scenario's duration, and is added to the run's timeout.
+---@param duration integer? microseconds; nil: returns 'read' unchanged
 ---@return table read
 function run.lasting(read, duration)
   if not duration then

@@ -4,8 +4,9 @@
 --
 -- Fault rates are the options that affect only the simulator's random
 -- decisions, such as the loss rate or the maximum delay. An exact replay does
--- not need them. With redraw = true, only the actions are replayed and fresh
--- random decisions are made, using the rates stored in the schedule.
+-- not need them. If a schedule has the field redraw = true, the simulator
+-- replays only its actions and makes fresh random decisions, using the rates
+-- stored in the schedule.
 --
 -- A caller gives the rates in the schedule's field 'fault_rates'. Recorded
 -- schedules have them under the earlier name 'weather', which existing programs
@@ -15,9 +16,10 @@ local core = require "raft.core"
 
 local chances = {}
 
--- Maps each maximum-delay option to the value that disables its random delay: a
--- number, or the name of the matching minimum-delay option. false means that
--- the delay is disabled by setting the probability of its fault to 0 instead.
+-- Maps each maximum-delay option to the value that removes the randomness from
+-- that delay: a number, or the name of the minimum-delay option whose value to
+-- use. false marks a delay that occurs only with a fault, such as reordering;
+-- setting that fault's probability to 0 disables the delay.
 local LONGEST = {
   delay_max_us = "delay_min_us", sync_max_us = "sync_min_us", write_us = 1,
   apply_us = 1, skew_us = 0, reorder_us = false, slow_sync_us = false,

@@ -38,8 +38,9 @@ local function is_set(value, least, most)
   return true
 end
 
--- The argument types. Each is a pair of a validator, function(value, member
--- count), and a description in which "%d" stands for the member count.
+-- The types that the arguments and fields of a row can have. Each is a pair of
+-- a validator, function(value, member count), and a description in which "%d"
+-- stands for the member count.
 local KINDS = {
   member = { function(value, members)
     return is_whole(value, 1, members)
@@ -171,9 +172,10 @@ subjects(SUBJECTS, shape "client=client member=?other", [[connect connected
 subjects(SUBJECTS, shape "member=other", [[sync write change apply claim process
   run]])
 
--- TIMED lists the fields of every action row ("crash"), and COUNTED those of
--- every random-decision row ("drop"). OWN lists the fields that only the Lua
--- code uses.
+-- TIMED lists the fields that every action row ("crash") can have, and COUNTED
+-- those of every random-decision row ("drop"). OWN lists the fields that are
+-- accepted without a check: the operation in the history ('op', see
+-- scenario/recorder.lua) and the encoded command ('bytes').
 local TIMED = shape("at=number after=?number").fields
 local COUNTED = shape("nth=number").fields
 local OWN = { op = true, bytes = true }
@@ -268,8 +270,8 @@ local function check_decision(row, members)
     { COUNTED, about.fields, DECISIONS[name].fields }, members)
 end
 
---- Checks that rows are a list without holes, since rows after a hole would be
---- ignored.
+--- Checks that 'rows' is a list without holes, since a replay would ignore the
+--- rows after a hole.
 ---@param rows table
 ---@return true? ok
 ---@return string? message

@@ -48,8 +48,9 @@ end
 
 local number_type = rawget(math, "type") or function () return "float" end
 
--- Below 2^53, equal integers and floats have the same encoding in a command.
--- From there on the encodings differ, so the text must keep the type.
+-- Formats a number so that Lua reads back a value with the same MessagePack
+-- encoding. Below 2^53, equal integers and floats are encoded alike. From 2^53
+-- on they are not, so the text must show whether the number is a float.
 local function text_of_number(value)
   if value ~= value then
     return "0 / 0"

@@ -1,14 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- chance.lua - steps of the shrinker that deal with random decisions.
+-- chance.lua - steps of the shrinker that deal with random decisions. The
+-- shrinker searches for a smaller schedule that fails in the same way;
+-- self.best is the smallest one so far.
 --
 -- In a run with thousands of random decisions (lost messages, delays), removing
 -- one of them changes everything that follows. So these steps discard the
 -- recorded decisions and replay only the actions, either without random faults
 -- and delays or with newly generated ones. To keep such runs similar to each
--- other, the option bits_by_time derives the members' random numbers from the
--- simulated time, so that they do not depend on how many numbers were generated
--- before.
+-- other, the steps set the simulator option bits_by_time. It derives the
+-- members' random numbers from the simulated time, so that they do not depend
+-- on how many numbers were generated before.
 
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
@@ -21,7 +23,7 @@ local count_of, is_action, is_decision = rows.count_of, rows.is_action,
 local Shrinker = {}
 
 --- Returns a copy of a schedule that keeps its actions (crashes, requests), but
--- chooses message losses and delays anew when it runs.
+--- chooses message losses and delays anew when it runs.
 ---@param candidate Schedule
 ---@return Schedule
 function Shrinker.drawn(candidate)
@@ -90,9 +92,10 @@ local function is_shorter(made, best)
     and #made.schedule <= #best.schedule
 end
 
--- Gives even-numbered attempts new random losses and delays, if the recording
--- has fault rates. All other attempts get fixed latencies, because many
--- failures are just as likely when all messages take the same time.
+-- Chooses the losses and delays for attempt 'number' of Shrinker:try_windows.
+-- Even-numbered attempts get new random ones, if the schedule has fault rates.
+-- All other attempts get fixed latencies, because many failures are just as
+-- likely when all messages take the same time.
 local function set_chance(candidate, number)
   candidate.options.bits_by_time = 1
   candidate.redraw = chances.rates(candidate) and number % 2 == 0 or nil
@@ -106,7 +109,7 @@ end
 --- usually contains the cause. Some attempts lower the snapshot threshold, so
 --- that the shorter run still writes enough data to trigger a snapshot.
 ---@param part integer each window covers 1/part of the run's duration
----@param events integer how many events the attempts may take
+---@param events integer how many simulator events all attempts together may use
 ---@return boolean has_found
 function Shrinker:try_windows(part, events)
   local whole = self.best.options.duration_us
@@ -137,8 +140,9 @@ function Shrinker:try_windows(part, events)
   return false
 end
 
---- Narrows the run to a shorter time window that still fails. Repeats this
---- while it succeeds and the schedule has more than MANY random decisions.
+--- Narrows the run to a shorter time window that still fails. Repeats the
+--- narrowing until no such window is found, or the schedule has at most MANY
+--- random decisions.
 ---@param events integer the budget of simulator events for each window length
 function Shrinker:narrow(events)
   local is_narrower

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- cut.lua - the individual reductions of a schedule: fewer rows, default
--- options, shorter times, smaller values. The reductions that remove members
--- and clients are in members.lua.
+-- cut.lua - the reductions that the shrinker tries on a failing schedule: fewer
+-- rows, default options, shorter times, smaller values. The reductions that
+-- remove members and clients are in members.lua.
 --
--- A reduction is a function that returns a smaller copy of a schedule.
+-- A reduction is a function that takes a schedule and returns a smaller copy.
 -- Functions such as plainer_options return a list of reductions. The schedule
--- may shrink further before a reduction is applied, so a reduction returns nil
--- if it no longer applies.
+-- may shrink further after the list was made, so a reduction returns nil if it
+-- no longer applies.
 
 local rows = require "raft.shrink.rows"
 
@@ -75,9 +75,9 @@ function shrink_cut.without(schedule, is_dropped)
   end)
 end
 
---- Copies a schedule with only the actions of a time window, moved to the
---- beginning. Random decisions, such as lost messages, have no time and are all
---- kept.
+--- Copies a schedule with only the actions of a time window, and shifts their
+--- times so that the window begins at time 0. Random decisions, such as lost
+--- messages, have no time and are all kept.
 ---@param schedule Schedule
 ---@param from integer microseconds
 ---@param length integer microseconds
@@ -112,8 +112,8 @@ local function sorted_names(options)
 end
 
 --- Returns functions that each simplify a schedule in one way: they set the
--- seed to 1, remove unused spare members, or reset one option or limit to its
--- default.
+--- seed to 1, remove unused spare members, or reset one option or limit to its
+--- default.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.plainer_options(schedule)

@@ -40,7 +40,8 @@ local FEW = 6
 -- …). That fraction is at least 1 / 2^PARTS.
 local PARTS = 5
 
--- Ways to choose the schedule rows to keep. Each returns a set of row numbers.
+-- Ways to choose the schedule rows to keep. Each takes the rows and a random
+-- number generator, and returns a set of row numbers.
 local KEEP = {
   -- Keeps a few rows. Each kind of action is equally likely, because otherwise
   -- client requests would dominate, and most failures do not need them.
@@ -93,8 +94,9 @@ end
 local FIRST_US = 1000000 -- latest time of the first action
 local HALVINGS = 8
 
--- Shortens the pauses between actions by halving each a random number of times,
--- possibly zero.
+-- Copies the rows whose numbers are in the set 'kept', and shortens each pause
+-- between them by halving it a random number of times, possibly zero. Returns
+-- the copies and the time of the last one.
 local function hurry(list, kept, drawn)
   local made, time, before = {}, 0, nil
   local halvings = drawn:number(HALVINGS)
@@ -144,8 +146,8 @@ end
 -- smallest failing schedule, but at most EVENTS.
 local EVENTS, RUNS = 2000000, 400
 
---- Tries random subsets of the schedule's actions until few actions are left or
--- no smaller failure is found.
+--- Tries random subsets of the schedule's actions until at most FEW actions are
+--- left, or the budget is spent without finding a smaller failing schedule.
 ---@return boolean has_found
 function Shrinker:pick_some()
   local number, ends = 0, 0

@@ -96,7 +96,8 @@ function Client:take()
 end
 
 --- Runs the simulation until a call of this client has finished.
----@param number integer? the call that must be the next to finish
+---@param number integer? if given, an error is raised unless the call with this
+--- number is the next to finish
 ---@return table? done as Client:take returns it; nil: the run has ended, or a
 --- minute of simulated time has passed
 ---@return string? message

@@ -121,8 +121,8 @@ profiles.contested_five = contested {
 }
 
 --- Disks fill up while snapshots and large entries are written, and power
--- fails. As a result, terms, snapshots and log segments become durable at
--- different times.
+--- fails. As a result, terms, snapshots and log segments become durable at
+--- different times.
 profiles.full_disks = contested {
   members = 5, disk_full = 12, padding_bytes = 1024, burst = 6,
   slow_sync = 100, slow_sync_us = 30 * MS, crash = 10, crash_all = 1,
@@ -195,7 +195,7 @@ profiles.small = {
 }
 
 --- Old log segments are damaged on as many disks as a cluster can survive,
---- while the other members go on.
+--- while the undamaged members keep working.
 profiles.rots = {
   members = 5, clients = 4, burst = 3, sessionless = 100, loss = 10,
   reorder = 30, tail = 3, fault_us = 200 * MS, fault_length_us = 600 * MS,
@@ -311,8 +311,9 @@ profiles.idle = changing {
   crash = 10, pause = 4, read_ahead_bytes = 1024,
 }
 
---- Snapshots pause the machines, so leaders skip them and transfer leadership,
---- while faults of all kinds and upgrades occur.
+--- Taking a snapshot pauses a member's machine (copy_us), so a leader skips the
+--- snapshot and transfers its leadership. Faults of all kinds and upgrades
+--- occur meanwhile.
 profiles.copies = changing(profiles.upgrades)
 for name, value in pairs {
   copy_us = 40 * MS, duration_us = 6000 * MS, fault_us = 200 * MS, upgrade = 2,

@@ -150,9 +150,9 @@ function swarm.add_uses(given, seed)
   draw_uses(random.new(seed), drawn)
   local mixed = laid_over(drawn, given)
   mixed.limits = laid_over(drawn.limits, given.limits)
-  -- With priorities, the preferred member takes the leadership back after a
-  -- transfer, so the option obey, which ends the run by testing a transfer,
-  -- must be off.
+  -- The option obey makes a run end with a test that a leadership transfer
+  -- succeeds. It must be off with priorities, because the preferred member
+  -- would take the leadership back.
   if mixed.priorities == 1 then
     mixed.heal, mixed.obey = drawn.heal, drawn.obey
   end

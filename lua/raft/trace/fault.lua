@@ -3,9 +3,10 @@
 -- fault.lua - derives the faults of a run, with their start and end times, from
 -- its trace records.
 --
--- There is one entry for each time that a member was down or paused, or had a
--- bad disk. Blocked links that begin and end together are one fault, such as a
--- partition. A fault that has not ended lasts to the end of the run.
+-- The resulting list has one entry for each time that a member was down or
+-- paused, or had a bad disk. Blocked links that begin and end together are one
+-- fault, such as a partition. A fault that has not ended lasts to the end of
+-- the run.
 
 local trace_fault = {}
 
@@ -174,7 +175,8 @@ Bands["sim.heal"] = function(self, record)
   end
 end
 
--- Divides the members into the connected components of the network.
+-- Divides the members into groups that are connected by uncut links. Returns
+-- each group as a text such as "1 2".
 local function sides(nodes, cut)
   local side, groups = {}, {}
   for id = 1, nodes do

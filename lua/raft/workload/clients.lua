@@ -6,9 +6,10 @@
 -- them and writes them to the history of the cluster. After all faults have
 -- ended, one more client, named "final" in the history, reads all keys.
 --
--- As in Jepsen, an operation with an unknown outcome stays open forever, so its
--- client continues under a new process number. A workload keeps no per-run
--- state, so it can be reused for many runs.
+-- As in Jepsen, the history identifies a client by a "process" number, and an
+-- operation with an unknown outcome stays open forever, so its client continues
+-- under a new process number. A workload object keeps no per-run state, so it
+-- can be reused for many runs.
 
 local cycle = require "raft.nemesis.cycle"
 local history = require "raft.history"
@@ -48,7 +49,8 @@ local runs = setmetatable({}, { __mode = "k" })
 ---@class WorkloadPart a workload that shares its cluster with others
 ---@field name string its name in that cluster, such as "set"; a repeated kind
 --- gets its position in the list appended, as in "set2"
----@field sub_machine string the name of its machine in raft.machines.rooms
+---@field sub_machine string the name of its machine within raft.machines.rooms,
+--- which combines several machines into one
 
 -- Returns the state of a workload in a cluster and creates it if necessary.
 -- 'as' is the WorkloadPart, or nil if the cluster has only this workload.
@@ -79,8 +81,9 @@ end
 
 -- ---- operations ------------------------------------------------------------
 
--- Members measure staleness with their own clocks, which may drift from the
--- clock of the history. The check therefore allows slightly older data.
+-- Members measure the age of their data with their own clocks, which may drift
+-- from the clock of the history. So the history's check lets a stale read see
+-- data that is slightly older than the option max_age allows.
 local CLOCK_FACTOR, CLOCK_MARGIN_US = 17 / 16, 1000
 
 -- Returns the maximum age of the data that a read may see, or nil if no such
@@ -90,8 +93,9 @@ local function max_age_of(self, process, operation)
     and self.options.max_age or nil
 end
 
--- Returns the options for a query. With max_age, the final reads are made
--- linearizable, so that they see all acknowledged writes.
+-- Returns the options for a query. If the workload makes stale reads with a
+-- max_age, the reads of the client "final" are linearizable instead, so that
+-- they see all acknowledged writes.
 local function read_options(self, process)
   local o = self.options
   if o.max_age and process == judges.FINAL then

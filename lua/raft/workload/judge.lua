@@ -60,7 +60,8 @@ local function additions(operations, word)
   return tried, acknowledged
 end
 
--- The final reads must contain each acknowledged element exactly once, and no
+-- Returns the check for a workload whose operation 'word' adds an element. The
+-- final reads must contain each acknowledged element exactly once, and no
 -- element that cannot have been added.
 local function collection(word)
   return function (operations)

@@ -9,13 +9,13 @@
 --     refused = 75,
 --   }
 --
--- There is one shell command for each operation of the workload: get, set, cas,
--- add. {id}, {host}, {port}, {dir}, {key}, {value} and {new} (of cas) are
--- replaced by values that are quoted for the shell. {value} and {new} are
--- encoded by chaos/driver/values.lua, so the string "7" keeps its quotes. With
--- exit code 0 the output is the answer. The exit code 'refused' says that
--- nothing was done; the client then tries another member. After any other exit
--- code the outcome is unknown.
+-- The user gives one shell command for each operation of the workload: get,
+-- set, cas, add. In these commands, {id}, {host}, {port}, {dir}, {key}, {value}
+-- and {new} (of cas) are replaced by values that are quoted for the shell.
+-- {value} and {new} are encoded by chaos/driver/values.lua, so the string "7"
+-- keeps its quotes. If a command exits with 0, its output is the answer. The
+-- exit code in the option 'refused' says that nothing was done; the client then
+-- tries another member. After any other exit code the outcome is unknown.
 
 local core = require "raft.core"
 local options = require "raft.support.options"

@@ -68,7 +68,7 @@ function values.decode(text)
 end
 
 --- Returns the text of a key. A string stays as it is, so "7" and 7 are the
--- same key.
+--- same key.
 ---@param key string|number
 ---@return string
 function values.key(key)

@@ -57,7 +57,7 @@ function ServiceCluster:host_of(id)
 end
 
 --- Returns the description of a member that is passed to the driver's functions
--- (see chaos/driver.lua).
+--- (see chaos/driver.lua).
 ---@param id integer
 ---@return table
 function ServiceCluster:place_of(id)
@@ -209,8 +209,8 @@ end
 -- Exit codes of a shell if a program does not exist or cannot be executed.
 local NO_PROGRAM = { [126] = true, [127] = true }
 
---- Detects processes that have exited, and sends the queued requests that tell
---- members who the primary is.
+--- Detects processes that have exited. If the test appoints the service's
+--- leader (operators.lua), also sends the queued requests that announce it.
 function ServiceCluster:check_members()
   self:send_pending()
   for id, member in ipairs(self.members) do
@@ -286,8 +286,8 @@ local function refuse(self, name)
   not_applicable(("%s has no %s"):format(self.driver.name, name))
 end
 
--- Refuses to switch on an unsupported fault. Switching it off is harmless and
--- therefore allowed.
+-- Ends the run as "not applicable" if 'value' switches on the unsupported fault
+-- 'name'. Switching the fault off is harmless and therefore allowed.
 local function refuse_unless_off(self, name, value)
   if value and value ~= 0 and value ~= "off" then
     refuse(self, name)

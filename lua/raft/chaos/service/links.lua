@@ -24,7 +24,7 @@ local function link_key(from, to)
 end
 
 --- Returns whether a link is cut in one direction. The id 0 stands for all
--- clients.
+--- clients.
 ---@param from integer
 ---@param to integer
 ---@return boolean

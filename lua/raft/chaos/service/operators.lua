@@ -3,9 +3,10 @@
 -- operators.lua - appoints the leader of a service that does not elect one
 -- itself.
 --
--- The test chooses the leader, as an operator would. The driver's function
--- 'promote' returns the requests that announce the new leader. Each member is
--- sent its requests as soon as it is running and reachable.
+-- The test chooses the leader (the "primary"), as an operator would. The
+-- driver's function 'promote' returns the requests that announce the new
+-- leader. Each member is sent its requests as soon as it is running and
+-- reachable.
 
 local not_applicable = require("raft.chaos.process").not_applicable
 local wire = require "raft.chaos.service.wire"

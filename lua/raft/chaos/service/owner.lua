@@ -4,7 +4,7 @@
 --
 -- If all peers reach a member through the same proxy port, the proxy uses this
 -- module to learn which peer has connected. The information comes from /proc,
--- so this works only on Linux. Without that information the result is nil.
+-- so this works only on Linux; elsewhere no process is found.
 
 local shell = require "raft.support.shell"
 

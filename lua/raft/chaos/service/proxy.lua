@@ -66,7 +66,7 @@ function service_proxy.new(given)
 end
 
 --- Returns the proxy port at which member 'from' reaches member 'to'. If ports
--- are shared, 'from' may be nil.
+--- are shared, 'from' may be nil.
 ---@param from integer?
 ---@param to integer
 ---@return integer
