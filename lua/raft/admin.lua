@@ -26,7 +26,7 @@ Admin.__index = Admin
 local ANSWER_TIMEOUT_US = 10 * 1000 * 1000
 local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 -- How long to wait for a membership change. If a change makes no progress, the
--- leader abandons it before this timeout expires.
+-- leader abandons the change before this timeout expires.
 local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 
 ---@class raft.admin.Change
@@ -153,9 +153,10 @@ local function removed_by(now, wanted)
 end
 
 -- Refuses a change that would remove several members, because the operator may
--- have left some out of the list by mistake. The check is skipped if the
--- request will be refused anyway, as on a follower. It is also skipped while a
--- change is in progress, because the request may be a retry of that change.
+-- have left some out of the list by mistake. The check is skipped if the member
+-- will refuse the change anyway, as a follower does. The check is also skipped
+-- while a change is in progress, because the request may be a retry of that
+-- change.
 ---@return true?
 ---@return string? message
 ---@return string? code
@@ -228,12 +229,13 @@ end
 
 ---@class raft.admin.StepDown
 ---@field with_leader boolean? the result is a table, as for admin:transfer.
---- This costs one more request.
+--- Asking who leads after the step-down costs one more request.
 
 local STEP_DOWN = { with_leader = { "boolean" } }
 
--- Returns the id of the leader after a step-down, or nil if none is known. A
--- target with a directory is the old leader, which does not count.
+-- Returns the id of the leader after a step-down, or nil if none is known. If
+-- 'self' was opened with a directory, that member is the one that stepped down,
+-- so its own id is never returned.
 local function next_leader(self)
   local ok, now = self:members()
   return ok and now.leader ~= 0 and (self.to or now.leader ~= now.id)
@@ -326,9 +328,9 @@ function Admin:upgrade(given)
   return require("raft.upgrade.version").upgrade(request, o)
 end
 
--- Checks that no member has ever had this id. A follower that lacks the latest
--- configuration may wrongly accept a used id, but the leader will then refuse
--- to add the member.
+-- Asks the member at the address 'at' to confirm that no member has ever had
+-- this id. A follower that lacks the latest configuration may wrongly accept a
+-- used id, but the leader will then refuse to add the member.
 ---@return true?
 ---@return string? message
 ---@return string? code
@@ -346,7 +348,7 @@ end
 
 --- raft.join: makes the directory of a new member, with the first log entry of
 -- the cluster. Afterwards start the member with raft.node, and add it to the
--- cluster with admin:set; then it receives the rest of the log.
+-- cluster with admin:set; the leader then sends it the rest of the log.
 ---@param given raft.join.Options
 ---@return true?
 ---@return string? message

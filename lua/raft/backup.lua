@@ -40,8 +40,8 @@ local PASSING = { busy = true, not_leader = true, overloaded = true }
 ---@field dir string? the restored directory; after a restore, name, cluster and
 --- member describe the new cluster
 
--- Verifies a backup file. If 'init' is given, also restores the backup into a
--- new member directory.
+-- Verifies a backup file. If 'init' is given, also restores the backup into the
+-- new member directory that 'init' describes.
 ---@param file string
 ---@param init table? as for core.node_init
 ---@return true?

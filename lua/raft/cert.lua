@@ -130,7 +130,7 @@ end
 ---@field hosts string|string[]? the member's host names and IP addresses;
 --- default: loopback
 ---@field valid string? default "365d"
----@field renew boolean? replaces the certificate; the key stays
+---@field renew boolean? replaces the certificate but keeps the private key
 
 local MEMBER = { tls = TLS, id = { "id", required = true }, hosts = { "list" },
   valid = YEAR, renew = { "boolean" } }
@@ -156,7 +156,8 @@ end
 ---@field name string the client's name, which machines see as entry.client
 ---@field role string? "read", "write", "backup" or "admin"; not with 'renew'
 ---@field valid string? default "365d"
----@field renew boolean? replaces the certificate; key and role stay
+---@field renew boolean? replaces the certificate but keeps the private key and
+--- the role
 
 local CLIENT = { tls = TLS, name = { "string", required = true },
   role = { "one_of", words = names.ROLES }, valid = YEAR,
@@ -180,8 +181,8 @@ end
 
 local REVOKE = { tls = TLS, name = { "any", required = true } }
 
---- Adds all certificates that were issued so far for a client or member to
--- revoked.crl.
+--- Revokes all certificates issued so far for a client or member, by adding
+-- them to the revocation list revoked.crl.
 ---@param given { tls: string, name: string|integer } 'name' is a client's name
 --- or a member's id
 ---@return true?

@@ -37,7 +37,8 @@ local SEGMENT_BYTES = 512 * 1024
 ---@field tls boolean? members and clients use TLS, and their certificates are
 --- renewed during the run
 ---@field modules string? the package.cpath for members, to run another build
----@field watch function? see RunOptions of lua/raft/scenario.lua
+---@field watch function? called at the end of the run to inspect the cluster,
+--- see RunOptions in lua/raft/scenario.lua
 ---@field progress fun(result: SimResult)? called five times a second with what
 --- has happened so far
 
@@ -198,7 +199,9 @@ local function new_service(asked, given, hosts)
   }
 end
 
--- Returns the function with which a scenario creates its cluster.
+-- Returns the function with which a scenario creates its cluster of real
+-- processes. 'asked' holds the options of chaos.run. The function stores any
+-- network namespaces in own.hosts, so that chaos.run can remove them.
 local function maker(asked, own)
   return function(given)
     local flat, machine = given.flat, given.machine

@@ -41,13 +41,13 @@ local SCHEMA = {
 
 ---@class CheckResult
 ---@field linearizable boolean? nil: unknown
----@field verdict "linearizable"|"not"|"unknown" the field 'linearizable' as a
---- string
+---@field verdict "linearizable"|"not"|"unknown" the result as a word; "not"
+--- means not linearizable
 ---@field reason "states"|"memory"|"time"|nil the limit that was reached, if the
 --- verdict is "unknown"
 ---@field states integer states visited by all searches
 ---@field peak_bytes integer
----@field key any the key to which the verdict "not" or "unknown" belongs
+---@field key any the key whose operations caused the verdict "not" or "unknown"
 ---@field counterexample table? see check/counterexample.lua
 
 -- ---- models ---------------------------------------------------------------
@@ -63,7 +63,8 @@ local function each(history)
   end
 end
 
--- Models written in Lua; each history gets a new instance.
+-- Constructors of the models that are written in Lua. Each is called with the
+-- operations of one history, and returns a model for that history.
 local MADE = { bank = check_jepsen.bank,
   ["versioned-register"] = check_jepsen.versioned_register }
 
@@ -213,7 +214,8 @@ end
 ---  called often, with "operations", "objects" or "states"
 ---@return CheckResult?
 ---@return string? message
----@return table? operation that does not fit the model
+---@return table? operation the one that caused the error, if an operation does
+--- not fit the model
 function check.try(history, o)
   local chosen = o.model or history.model
   if chosen == nil and history.no_model then

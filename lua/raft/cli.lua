@@ -10,7 +10,8 @@
 --   4    internal error of luaraft
 --   5    serve: the member was removed from its cluster
 --   6    serve: the member's directory is an older copy
---   7    serve: the member diverged at its last run
+--   7    serve: not started, because at its last run the member's state
+--        differed from that of the others
 --   130  interrupted by Ctrl-C; serve, sim and chaos end normally on Ctrl-C
 
 local arguments = require("raft.cli.arguments")
@@ -296,8 +297,8 @@ end
 
 local CLEAR = "\27[K" -- terminal code: clears the rest of the line
 
--- Returns whether stderr is a terminal. It avoids shell.run, which could lose a
--- Ctrl-C because system(3) ignores SIGINT.
+-- Returns whether stderr is a terminal. This function avoids shell.run, which
+-- could lose a Ctrl-C because system(3) ignores SIGINT.
 local function is_terminal()
   local pipe = shell.open "test -t 2 && echo yes"
   local answer = pipe:read "*l"
@@ -341,7 +342,7 @@ local INTERRUPT = {}
 
 --- Runs one command line.
 ---@param words string[] its arguments, without the name of the command
----@param raft table? for specs; default: require "raft"
+---@param raft table? replaces the module in tests; default: require "raft"
 ---@param given_console raft.cli.Console? default: stdout and stderr
 ---@return integer exit_code
 function cli.run(words, raft, given_console)

@@ -10,8 +10,9 @@
 -- Each request can be used in three ways: blocking; inside a coroutine that
 -- client:go started, where other coroutines continue meanwhile; and with a
 -- callback. Success is `true, result`; an expected failure is `nil, message,
--- code, detail`; misuse raises an error. Each accepted request ends exactly
--- once, at its deadline at the latest.
+-- code, detail`; misuse raises an error. Unless it raised an error, each
+-- request delivers its result exactly once, at the latest when its timeout
+-- expires.
 --
 -- A client has no thread. It sends and receives only inside client:step,
 -- client:run and blocking calls. PUC Lua 5.1 cannot yield across pcall: there,
@@ -35,17 +36,21 @@ local await, track, type = calls.await, calls.track, type
 ---@field handle raft.core.Client
 ---@field addresses string[] addresses of the members
 ---@field deadline integer default timeout of requests, in microseconds
----@field calls (raft.Call|false)[] calls that are pending, by number
----@field callbacks (function|false)[] the callbacks of 'calls', by number
----@field numbers integer[] ids of the successful calls whose results the C
+---@field calls (raft.Call|false)[] pending requests, by the number that the C
+--- client (core/client) gave them
+---@field callbacks (function|false)[] the callbacks of 'calls', under the same
+--- numbers
+---@field numbers integer[] numbers of the successful calls whose results the C
 --- client returned in its latest batch
 ---@field results any[] the results of the calls in 'numbers'
 ---@field batch_size integer
 ---@field finished integer how many of 'results' have been delivered
 ---@field count integer how many calls have not ended
 ---@field refused table[] calls that the C client refused, with their callbacks
----@field spare_calls raft.Call[] calls that calls.await can reuse
----@field spare_queue table|false an empty list to replace 'ready' or 'refused'
+---@field spare_calls raft.Call[] finished Call objects, which await() in
+--- client/calls.lua reuses to save allocations
+---@field spare_queue table|false an empty list that takes the place of 'ready'
+--- or 'refused' while that queue is processed
 ---@field ready thread[] coroutines that can continue
 ---@field tasks table<thread, string> coroutines of client:go: "running" or
 --- "waiting"
@@ -157,8 +162,8 @@ end
 -- ---- requests -------------------------------------------------------------
 
 -- Checks 'self' and the last two arguments of a request, and returns the
--- options and the callback. The options may be left out:
--- client:propose(command, callback).
+-- options and the callback. A user may put the callback in the place of the
+-- options: client:propose(command, callback).
 ---@param self raft.Client
 ---@param method raft.client.Method
 ---@param given any

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- history.lua - a record of what clients did and saw, which can be checked.
+-- history.lua - a record of what clients did and saw, which can be checked for
+-- linearizability. As in Jepsen, a client is called a process, and 'f' is the
+-- name of an operation.
 --
 --   local h = history.new { model = "kv" }
 --   local op = h:invoke(1, "put", "x", "a", 1000)      -- process 1, at 1 ms
@@ -106,12 +108,13 @@ local function conclude(self, operation, event)
   self.running[operation.process] = nil
 end
 
--- Exported for history/file.lua, which validates the events itself.
+-- Exported for history/file.lua. Unlike the methods below, these two functions
+-- do not validate an event, so that module must.
 history.begin, history.conclude = begin, conclude
 
 --- Records the invocation of an operation.
 ---@param process integer|string the client, which runs one operation at a time
----@param f string the operation, as the model names it
+---@param f string the name of the operation in the model, such as "put"
 ---@param key any the key that the operation accesses; nil if the model has no
 --- keys
 ---@param value any its argument
@@ -269,8 +272,8 @@ end
 --- Writes the history to a file.
 ---@param path string
 ---@param form string? "jsonl" (the default) or "edn"
----@param bands table[]? faults as nemesis.bands lists them; they are written as
---- events of Jepsen's process "nemesis"
+---@param bands table[]? the faults of the run, from nemesis.bands; as in
+--- Jepsen, they are written as events of a process named "nemesis"
 ---@return true? ok
 ---@return string? message
 ---@return string? code "io"

@@ -11,8 +11,10 @@ local core = require "raft.core"
 ---@class raft
 ---@field _VERSION string "luaraft " and the version
 ---@field version string
----@field core table the C module: functions for the modules of the toolkit
----@field errors table<string, raft.ErrorCode> by code: errors.not_leader
+---@field core table the C module: low-level functions that luaraft's Lua
+--- modules call
+---@field errors table<string, raft.ErrorCode> describes each error code, such
+--- as errors.not_leader
 ---@field null userdata a nil that tables can hold: { 1, raft.null, 3 }
 ---@field map fun(t: table): table marks a table as a map, so that an empty one
 --- is not sent as an empty array: raft.map {}
@@ -26,7 +28,7 @@ local core = require "raft.core"
 ---@field init fun(given: raft.init.Options): true?, string?, string?
 ---@field inspect fun(dir: string, given: table?): true?, any, string?
 ---@field join fun(given: raft.join.Options): true?, string?, string?
----@field kv table a key-value store, to replicate or to build on
+---@field kv table a ready-made machine: a key-value store
 ---@field move fun(given: raft.move.Options): true?, string?, string?
 ---@field nemesis table faults for scenarios
 ---@field node fun(given: raft.node.Options): raft.Node?, string?, string?

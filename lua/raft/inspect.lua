@@ -128,7 +128,8 @@ local function keep_contents(self)
 end
 
 -- Reads and checks all segments. After a damaged or missing segment the checks
--- continue as if the log began with the next segment.
+-- continue as if the log began with the next segment. 'numbers' are the numbers
+-- of the segment files, and 'covered' is the index of the newest snapshot.
 local function read_segments(self, numbers, covered)
   local survey = self.survey
   survey:begin(numbers[1] or 1, covered)
@@ -218,8 +219,8 @@ end
 --   print(found.log.term, #found.segments, #found.problems)
 --
 ---@param dir string the directory that raft.init made
----@param given { blocks: boolean? }? true: also verifies the content of each
---- snapshot, not only its header
+---@param given { blocks: boolean? }? with blocks = true, the content of each
+--- snapshot is verified too, not only its header
 ---@return true?
 ---@return raft.inspect.Directory|string found on failure: the error message
 ---@return string? code
@@ -287,8 +288,8 @@ local function each_record(self, segment, fn)
   end
 end
 
--- Reads all segments again, so that the log reader (self.survey) learns which
--- entries were later overwritten.
+-- Reads the first 'last' segments again, so that the log reader (self.survey)
+-- learns which entries were later overwritten.
 ---@return boolean is_unchanged false if a segment is no longer readable, which
 --- happens when a running member deletes its oldest segments
 local function reads_as_before(self, last)
@@ -302,7 +303,8 @@ local function reads_as_before(self, last)
   return is_as_before
 end
 
--- Reads the directory again if a running member has changed it.
+-- Returns 'self', or a newly read Directory if a running member has deleted
+-- segments that 'self' lists.
 ---@return raft.inspect.Directory?
 ---@return integer|string last index in self.segments of the last readable
 --- segment; or the error message

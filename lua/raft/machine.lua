@@ -30,7 +30,7 @@ local table_concat, table_sort = table.concat, table.sort
 ---@field templates string the member's original package.path
 ---@field sources table<string, string> loaded source code, by module name
 ---@field loaded table<string, any>? results of require in the sandbox
----@field frozen boolean? loading is over; the sandbox refuses new modules
+---@field frozen boolean? the machine is loaded; require refuses new modules
 ---@field compile (fun(source: string, name: string): function?, string)?
 ---@field tostring (fun(value: any): string)?
 
@@ -164,7 +164,7 @@ local function prepare_plain(loader, options)
     source = loader.sources[name] or source
     if source then
       return load_source(loader, name, source, path), path
-    -- After an upgrade, a module must be one whose hash is in the log.
+    -- After an upgrade, refuse a module that the version in the log lacks.
     elseif (options.number or 1) > 1 and files.search(name, origin.beside) then
       refuse("require: ", path, "; require it at the top of the file")
     end
@@ -259,7 +259,7 @@ end
 ---@field sandbox boolean false: this member may run code without the sandbox
 ---@field semantics integer? sandbox revision for 'machine' (semantics.lua)
 ---@field unversioned boolean? use the oldest raft.kv and sandbox revision
----@field counted boolean? instructions are counted
+---@field counted boolean? a hook counts the machine's Lua instructions
 ---@field unsteady integer? seed for machine/nondeterminism.lua, in simulations
 ---@field commands boolean? opens the machine's command generator, for lint
 ---@field describes boolean? only Opened.code is needed, so new() is not called
@@ -268,12 +268,12 @@ end
 ---@field instance table
 ---@field new fun(): table makes another instance
 ---@field error_text fun(value: any): string converts a raised value to text
----@field sources string the sources as one string
+---@field sources string the source files as one string, which members hash
 ---@field code string? the loaded files as an encoded raft.machine.Code
 ---@field renewed string? 'code' with the newest raft.kv and sandbox revision
 ---@field sandbox boolean
 ---@field label string the field 'version' of the machine's table, encoded
----@field has_files boolean the machine stores its state itself
+---@field has_files boolean the machine keeps its state in files of its own
 ---@field has_migrate boolean
 
 -- Runs the machine's main file and returns the table that the file returns.

@@ -128,7 +128,8 @@ local function lack_of_all(list)
   end
 end
 
---- Runs one of several nemeses each time, chosen at random.
+--- Makes a nemesis that picks one of the given nemeses at random for each
+--- fault.
 ---@param given table a list of nemeses. Its option 'weights' lists how often
 --- each is chosen relative to the others, and 'every' is the time between two
 --- faults.
@@ -150,8 +151,8 @@ function nemesis.mix(given)
   end }
 end
 
---- Runs several nemeses one after the other, each after its own pause, and then
---- repeats the list.
+--- Runs several nemeses in turn, and then repeats the list. In its turn, each
+--- nemesis waits for its usual pause and then injects one fault.
 ---@param given table a list of nemeses. Its option 'every' is the pause between
 --- two passes through the list.
 ---@return Nemesis
@@ -194,7 +195,8 @@ function nemesis.all(given)
   return made
 end
 
---- Runs a nemesis after random pauses.
+--- Runs a nemesis with random pauses between its faults, in place of its usual
+--- pauses.
 ---@param mean string the average pause
 ---@param one Nemesis
 ---@return Nemesis
@@ -253,7 +255,7 @@ function nemesis.during(from, to, one)
   return made
 end
 
---- Limits how often a nemesis acts in a run.
+--- Lets the nemesis 'one' act at most 'count' times in a run.
 ---@param count integer
 ---@param one Nemesis
 ---@return Nemesis
@@ -308,9 +310,11 @@ local function set_of(names)
   return set
 end
 
---- Mixes the faults listed in EVERYTHING, with up to three active at a time.
+--- Makes a nemesis that injects random faults from the list EVERYTHING, up to
+--- three at a time.
 ---@param given { every: string|string[]?, lasts: string|string[]?,
----  without: string[]? }? without: names of faults to leave out
+---  without: string[]? }? 'every' is the pause between faults, 'lasts' is their
+---  duration, and 'without' lists names of faults to leave out
 ---@return Nemesis
 function nemesis.everything(given)
   local where = "nemesis.everything"

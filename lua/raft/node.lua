@@ -2,8 +2,8 @@
 --
 -- node.lua - raft.init and raft.node: make and run a member of a cluster.
 --
--- The member runs on threads of its own (core/uv). It puts its log records into
--- a queue; node:step and node:run pass them to on_log, so that the callback
+-- The member runs on threads of its own (core/uv). It queues diagnostic log
+-- records; node:step and node:run pass them to on_log, so that the callback
 -- runs on the thread of the host program.
 
 local bounds = require "raft.node.limits"
@@ -87,7 +87,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state
 ---@field mixed_vm boolean? for tests: accepts members on other Lua versions
----@field hold_unsynced boolean? for tests: a kill loses unsynced data
+---@field hold_unsynced boolean? for tests: a kill loses unsynced writes
 ---@field bug string? a deliberate bug to switch on, see support/bug.lua
 ---@field is_controlled boolean? raft.chaos controls the member through stdin
 ---@field addresses string|table? where members are now, if the addresses in
@@ -334,7 +334,7 @@ end
 --- The member's status: { id = 1, role = "leader", term = 7, leader = 1,
 -- commit = 12, applied = 12, members = { … }, … }; all fields are listed in
 -- docs/reference/status.md.
----@param given { state_hash: boolean? }? true: adds a hash of the state
+---@param given { state_hash: boolean? }? true: also hashes the machine's state
 ---@return true?
 ---@return any status on failure: the error message
 ---@return string? code

@@ -6,8 +6,8 @@
 -- Raft cannot continue without a majority. This module reads the directories of
 -- the remaining members, finds the one with the latest entries, and copies its
 -- log into a new directory, for a new cluster with one member. The given
--- directories are never changed. recover/checks.lua decides when the operation
--- is refused, core/recover/recover.h makes the directory.
+-- directories are never changed. recover/checks.lua decides whether to refuse
+-- the recovery, and core/recover/recover.h makes the new directory.
 
 local bounds = require "raft.node.limits"
 local checks = require "raft.recover.checks"
@@ -66,7 +66,8 @@ local RECOVER = {
 ---@field best raft.recover.Survivor the member with the most up-to-date log
 ---@field survivors raft.recover.Survivor[] one for each given directory
 ---@field missing integer[] voters whose directories were not given
----@field majority boolean the given members are a majority: no recovery needed
+---@field majority boolean the members whose directories were given are a
+--- majority, so no recovery is needed
 ---@field made raft.recover.Survivor? describes the new directory, if the option
 --- 'into' was given
 
@@ -123,8 +124,8 @@ local function read_survivor(dir, found)
 end
 
 -- Returns the member with the most up-to-date log, as in an election (Paper
--- 5.4.1). The first member wins a tie. Members that lost their state are
--- skipped.
+-- 5.4.1). In a tie, the member that comes first in 'survivors' wins. Members
+-- whose machine state is lost ('damage') are skipped.
 ---@return raft.recover.Survivor?
 local function latest(survivors)
   local best

@@ -230,12 +230,14 @@ local function record_lines(lines, records)
   end
 end
 
---- Writes a run as JSON lines: a header, then records, operations, faults and
---- the violation, each with its type. See docs/reference/traces.md.
+--- Writes a run as JSON lines: a header, then trace records, client operations,
+--- faults, notes and the failed check, if any. The field 'type' says which of
+--- these a line holds. See docs/reference/traces.md.
 ---@param run Run see lua/raft/trace.lua
 ---@param path string? the file; nil: the text is returned
 ---@return boolean ok
----@return string path or text; if not ok, a message
+---@return string result 'path', or the text if 'path' is nil; on failure, the
+--- error message
 function report.jsonl(run, path)
   local lines = { line_of("run", { title = run.title, nodes = run.nodes,
     members = run.nodes, seed = run.seed, now = run.now }) }
@@ -255,12 +257,13 @@ function report.jsonl(run, path)
   return write(path, "records", lines)
 end
 
---- Writes a run as one HTML file with a diagram of the messages. It works
---- without a network.
+--- Writes a run as one HTML file with a diagram of the messages. The page can
+--- be viewed offline.
 ---@param run Run see lua/raft/trace.lua
 ---@param path string? the file; nil: the page is returned
 ---@return boolean ok
----@return string path or page; if not ok, a message
+---@return string result 'path', or the HTML if 'path' is nil; on failure, the
+--- error message
 function report.html(run, path)
   local page = report_html.page(run)
   if path == nil then

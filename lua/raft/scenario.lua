@@ -9,10 +9,11 @@
 --
 -- Instead of 'run', a scenario may have a workload, with or without a nemesis
 -- (fault injector), or a recorded schedule (schedule.lua). With a schedule, the
--- option 'of' names the file of the original scenario. The replay uses the
--- machine of the original, and the original's workload checks the recorded
--- operations. With live = true the original scenario's code runs again, and
--- only the simulator's random decisions come from the schedule.
+-- option 'of' names the file of the original: the scenario from which the
+-- schedule was recorded. The replay uses the machine of the original, and the
+-- original's workload checks the recorded operations. With live = true the
+-- original scenario's code runs again, and only the simulator's random
+-- decisions come from the schedule.
 --
 -- A run depends only on the scenario, its machine and the seed.
 
@@ -27,8 +28,9 @@ local user_line = require "raft.support.user_line"
 
 ---@class Workload an object whose methods act as the clients of a cluster
 ---@field client fun(self, cluster: Cluster, process: integer) runs once per
---- client, as a coroutine. It should perform operations while
---- cluster:is_running() is true, and record them in cluster:history().
+--- client, as a coroutine; 'process' is the client's number. It should perform
+--- operations while cluster:is_running() is true, and record them in
+--- cluster:history().
 ---@field setup fun(self, cluster: Cluster)? runs before the clients
 ---@field finish fun(self, cluster: Cluster)? performs the final reads, after
 --- all faults have ended and the cluster has recovered
@@ -42,8 +44,9 @@ local user_line = require "raft.support.user_line"
 ---@field initial any the initial state of the model
 
 ---@class ScenarioNemesis an object that causes faults
----@field run fun(self, cluster: Cluster) runs as a coroutine until the duration
---- is over; then cluster:heal_all() ends all faults
+---@field run fun(self, cluster: Cluster) runs as a coroutine until the
+--- scenario's duration is over; luaraft then ends all faults with
+--- cluster:heal_all()
 
 ---@class Scenario
 ---@field options table the validated options
@@ -63,8 +66,9 @@ Scenario.__index = Scenario
 ---@field record boolean? true: the result has the schedule of the run
 ---@field keep_traces integer? how many trace records are kept; default: 20000
 ---@field bug string? a known bug to switch on
----@field watch function? is called with the cluster's handle, the result and
---- the cluster before the run is freed
+---@field watch function? lets the caller inspect the finished run, for example
+--- to read its trace. It is called as watch(handle, result, cluster) before the
+--- runtime's handle is closed.
 ---@field new_runtime function? used by raft.chaos to create real members
 --- instead of simulated ones
 ---@field world function? the earlier name of new_runtime
@@ -117,8 +121,9 @@ local function base_of(self)
   return self.base
 end
 
--- Options that a schedule file may override. If the file omits one of them, the
--- original scenario's value applies.
+-- Options in which a recording may differ from its original scenario (the
+-- option 'of'). If the recording omits one of them, the original's value
+-- applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
               "concurrency", "bug" }
 

@@ -76,7 +76,8 @@
 --   upgrade M, CODE [, "beside" | "close_first" [, US]]  asks M to upgrade the
 --                                         machine; US is the timeout
 --   short_memory M, "off" | "copy" | "any"  which state conversions of an
---                                         upgrade run out of memory
+--                                         upgrade run out of memory; "copy":
+--                                         those that keep the old state too
 --   lie M, "on" | "off"                   the disk acknowledges syncs without
 --                                         performing them
 --   invoke CLIENT, "write" | "read" | "stale" | "lease" | "follower"
@@ -85,9 +86,10 @@
 --   set OPTION, VALUE
 --   settle                                faults end, the cluster must settle
 --
--- A random decision has a kind ("drop"), a subject ("append"), its members or
--- client, and a number: nth = 17 is the 17th message with that subject between
--- them. core/sim/schedule/decision.h lists kinds and subjects.
+-- The row of a random decision has a kind ("drop"), a subject ("append"), the
+-- members or the client involved, and a number. In the example above, nth = 17
+-- selects the 17th append message from member 1 to member 2.
+-- core/sim/schedule/decision.h lists kinds and subjects.
 
 local chances = require "raft.schedule.chances"
 local core = require "raft.core"
@@ -105,9 +107,10 @@ local source = require "raft.schedule.source"
 ---@field schedule table[]
 ---@field redraw boolean? true replays only the actions, and makes fresh random
 --- decisions using the schedule's fault rates
----@field fault_rates table<string, number>? options such as 'loss', for redraw
----@field weather table<string, number>? the earlier name of fault_rates, which
---- recorded schedules have; fault_rates overrides it
+---@field fault_rates table<string, number>? simulator options such as 'loss',
+--- used if 'redraw' is set
+---@field weather table<string, number>? the earlier name of fault_rates, still
+--- found in recorded schedules; if both are set, fault_rates wins
 ---@field name string? for this and the following fields, see ScenarioOptions
 ---@field machine string?
 ---@field of string?
@@ -121,8 +124,9 @@ local schedule = {}
 local ALIASES = { members = { alias = "nodes" },
                   sim_options = { alias = "options" } }
 
---- Renames the fields members and sim_options, as raft.scenario calls them, to
---- nodes and options. Raises an error if a field is given under both names.
+--- Renames the fields 'members' and 'sim_options', which are the names that
+--- raft.scenario uses, to 'nodes' and 'options'. Raises an error if a field is
+--- given under both names.
 ---@param given Schedule
 ---@return Schedule
 function schedule.renamed(given)
@@ -168,7 +172,8 @@ end
 --- Converts human-readable rows to the format of core/sim: times become
 --- microseconds, commands become bytes.
 ---@param rows table[]
----@param members integer how many members there are, spares included
+---@param members integer how many members there are, including those outside
+--- the initial configuration
 ---@return table[]? rows
 ---@return string? message
 function schedule.read(rows, members)

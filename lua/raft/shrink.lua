@@ -3,12 +3,12 @@
 -- shrink.lua - minimizes a failing schedule, so that the cause of the failure
 -- is easy to see.
 --
--- The shrinker repeats the run with fewer rows, members, clients and options,
--- and keeps a smaller schedule if it fails the same check. It removes rows in
--- chunks of decreasing size, as in delta debugging (ddmin, Zeller & Hildebrandt
--- 2002). Its budget counts runs and simulator events rather than time, and its
--- random choices use fixed seeds, so the same schedule always gives the same
--- result.
+-- The shrinker repeats the run with fewer rows, members, clients and options.
+-- It keeps such a candidate schedule if the run fails the same check as the
+-- original. The shrinker removes rows in chunks of decreasing size, as in delta
+-- debugging (ddmin, Zeller & Hildebrandt 2002). Its budget counts runs and
+-- simulator events rather than time, and its random choices use fixed seeds, so
+-- the same schedule always gives the same result.
 --
 -- A recorded random decision refers to the Nth message of some kind, so
 -- removing one decision changes which messages the later decisions hit. If a
@@ -167,8 +167,8 @@ function Shrinker:drop_classes(key_of)
   end
 end
 
---- Tries to remove the selected schedule rows in chunks, from halves down to
---- single rows.
+--- Tries to remove the schedule rows for which is_meant(row) is true, in
+--- chunks, from halves down to single rows.
 ---@param is_meant fun(row: table): boolean
 function Shrinker:drop_chunks(is_meant)
   local size = math.ceil(count_of(self.best, is_meant) / 2)
@@ -232,9 +232,9 @@ end
 -- cut it down to a shorter time window and then shrinks it again.
 local LONG = 25
 
--- The first call of Shrinker:calm_down retries each candidate schedule with up
--- to three other seeds. It uses fewer seeds if the retries would take more than
--- this many simulator events.
+-- Shrinking begins with Shrinker:calm_down, which tries the schedule without
+-- its random decisions, under up to three other seeds. It gets fewer seeds if
+-- the retries would take more than this many simulator events.
 local CALM_EVENTS = 50000
 
 function Shrinker:all()

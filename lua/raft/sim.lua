@@ -33,11 +33,12 @@ local user_line = require "raft.support.user_line"
 ---@field unknown string? why the run has no verdict
 ---@field traceback string? traceback of an error in the scenario
 ---@field check CheckResult? result of the check of the history
----@field detail table? from the workload's judge()
----@field verbs table<string, integer>? how often each fault method of the
---- cluster was called
+---@field detail table? details from the workload's judge(), which checks the
+--- history
+---@field verbs table<string, integer>? how often the scenario called each
+--- method that injects a fault, such as cluster:partition
 ---@field nemeses { name: string, count: integer }[]?
----@field notes table[]? from cluster:note
+---@field notes table[]? the notes that the scenario made with cluster:note
 ---@field history History? what the clients recorded
 
 local sim = { profiles = require "raft.sim.profiles" }
@@ -65,7 +66,8 @@ function sim.read_options(given, level)
   return sim_options.read("options", given, level)
 end
 
---- Counts the members of a simulated cluster, spares included.
+--- Counts the members of a simulated cluster, including the spares, which are
+--- outside the initial configuration.
 ---@param read table options as sim.read_options returns them
 ---@return integer
 function sim.members_of(read)
@@ -142,7 +144,8 @@ function sim.replay(given, more)
     sim_options.of_schedule(given, more), 1))
 end
 
---- Creates a cluster to be run step by step. Its members are stopped.
+--- Creates a cluster to be run step by step. Its members have not been started
+--- yet.
 ---@param given table? options, see sim.options()
 ---@return Simulation
 function sim.new(given)

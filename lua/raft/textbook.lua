@@ -6,8 +6,9 @@
 -- It is for readers who learn Raft, or who bring their own disk, network and
 -- state machine. The result of ready() must be processed in this order: write
 -- hard_state and entries durably, send the messages, apply the committed
--- entries, then call advance(). Messages that depend on data that is not
--- durable yet come with the next ready().
+-- entries, then call advance(). A message that must wait until this data is
+-- durable, such as a vote, is held back and appears in the ready() after
+-- advance().
 --
 --   node:propose("x=1")
 --   while node:has_ready() do
@@ -42,7 +43,7 @@ function textbook.storage(members)
   }, Storage)
 end
 
---- Writes hard state and entries.
+--- Stores the term and vote (ready.hard_state) and the new log entries.
 ---@param ready table as node:ready() returns it
 function Storage:write(ready)
   if ready.hard_state then
@@ -241,7 +242,8 @@ function Node:propose(data)
     { data })
 end
 
---- Starts a linearizable read. Its answer comes in ready().reads.
+--- Starts a linearizable read. A later ready() lists it in 'reads', with its
+--- 'id', its 'status' and its read 'index'.
 ---@param id integer chosen by the caller
 function Node:read(id)
   return self:event { kind = "read", ids = { id } }

@@ -18,11 +18,12 @@
 --
 -- An outcome is "ok", "fail" (the operation had no effect) or "unknown". An
 -- operation without 'to' never had an answer. An operation with marked = true
--- belongs to the counterexample of its history. An operation's 'member' is the
--- member that answered, if known. 'service' is present only for a service other
--- than luaraft, and lists the leader changes that the test made. 'logs' are the
--- logs of the members at that time, see trace.logs. 'dropped' says how many
--- older records were not kept.
+-- is one of those that show why the history is not linearizable. An operation's
+-- 'member' is the member that answered, if known. 'service' is present only if
+-- the run tested another system than luaraft; it lists the leader changes that
+-- the test made. 'logs' shows the members' Raft logs at the time of the note or
+-- violation, see trace.logs. The run's field 'dropped' counts the oldest trace
+-- records, which were not kept.
 
 local refusal = require "raft.support.refusal"
 local trace_fault = require "raft.trace.fault"
@@ -115,7 +116,8 @@ local function with_logs(violation, handle)
 end
 
 --- Collects what a simulated cluster has recorded so far.
----@param simulation Simulation made by sim.new, with keep_traces
+---@param simulation Simulation made by sim.new; it must keep trace records (the
+--- option keep_traces)
 ---@param given { title: string?, operations: table[]?, faults: table[]?,
 --- notes: table[]?, violation: table? }? overrides the values that the
 --- simulation recorded

@@ -19,8 +19,8 @@ local workload = {}
 -- ---- options ---------------------------------------------------------------
 
 ---@class WorkloadOptions
----@field concurrency integer? 1 to 50; default: 5. Only stored in the workload;
---- the scenario's own option 'concurrency' sets how many clients run.
+---@field concurrency integer? 1 to 50; default: 5. This value does not set how
+--- many clients run; the scenario's own option 'concurrency' does.
 ---@field keys integer? how many keys are in use at a time; default: 3
 ---@field max_age string? maximum age of the data that stale reads see; default:
 --- any
@@ -47,7 +47,9 @@ local SCHEMA = {
   timeout = { "duration", min = 1, default = "1s" },
 }
 
--- Reads the option mix. { read = 3 } alone makes a workload that only reads.
+-- Validates the option mix. Returns the weight of each operation and the sum of
+-- the weights. An omitted operation has weight 0, so { read = 3 } makes a
+-- workload that only reads.
 local function read_mix(where, kind, given, level)
   local schema, total = {}, 0
   for _, word in ipairs(kind.words) do
@@ -139,11 +141,11 @@ end
 
 -- ---- histories -------------------------------------------------------------
 
---- Splits a history that several workloads of this module have written
---- together.
+--- Splits the history of a combined workload (workload.all) into one history
+--- per workload.
 ---@param whole History
----@return { name: string, history: History }[]? parts nil: the history has
----  operations of other workloads
+---@return { name: string, history: History }[]? parts nil: the name of some
+---  operation does not begin with that of a built-in workload
 function workload.parts(whole)
   local parts, is_known = {}, {}
   for _, operation in ipairs(whole.operations) do
@@ -163,8 +165,9 @@ end
 -- ---- combining workloads ---------------------------------------------------
 
 --- Runs several workloads on one cluster, whose machine must be
---- "raft.machines.rooms". In the history, each operation name is prefixed with
---- the name of its workload: "bank.transfer".
+--- "raft.machines.rooms", which contains the machines of all workloads. In the
+--- history, each operation name is prefixed with the name of its workload:
+--- "bank.transfer".
 ---@param given BuiltInWorkload[]
 ---@return CombinedWorkload
 function workload.all(given)

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- remote_log.lua - copies what the dry run of an upgrade needs from a member on
--- another computer: its newest snapshot and the entries after it. If these
--- contain fewer commands than the dry run is to replay, the copy begins at the
--- previous snapshot.
+-- another computer: the member's newest snapshot and the entries after that
+-- snapshot. If those entries contain fewer commands than the dry run is to
+-- replay, the copy begins at the previous snapshot.
 --
 -- The copy can be used in place of a raft.inspect.Directory, but has only the
 -- fields that are needed to replay the log. Errors are raised as a

@@ -109,7 +109,7 @@ local function not_found(target, result)
 end
 
 --- Returns the address of the leader, or of target.member if that is set. Use
---- it when several requests must all go to the same member.
+--- this function when several requests must all go to the same member.
 ---@param target raft.admin.Target
 ---@return string? address
 ---@return string? message
@@ -122,8 +122,9 @@ function request.find(target)
   return not_found(target, result)
 end
 
---- Sends a request to the target. If the target is the leader but none is
--- found, the requests 'members' and 'status' go to any member.
+--- Sends a request to the target. A target with only 'to' stands for the
+-- leader. If no leader is found, the requests 'members' and 'status' go to any
+-- member that answers.
 ---@param target raft.admin.Target
 ---@param method string
 ---@param params table

@@ -6,8 +6,8 @@
 -- and issued/. issued/ keeps a copy of each certificate, so that revoking a
 -- name can also revoke the earlier certificates with that name.
 --
--- These functions report failures through folder.check, which raises, so they
--- must run inside folder.try.
+-- The functions of this file report failures through folder.check, which
+-- raises, so the caller must run them inside folder.try.
 
 local core = require "raft.core"
 

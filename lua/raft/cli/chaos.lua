@@ -2,14 +2,15 @@
 --
 -- chaos.lua - the command luaraft chaos: runs scenarios on real processes.
 --
--- The scenario files run one after the other. After a failure the first line of
--- output says what failed. The directory of the members is removed at the end
--- of each run, whatever the outcome. Any files that are to be kept are copied
--- first.
+-- The scenario files run one after the other; in this file each is called a
+-- 'subject'. After a failure the first line of output says what failed. The
+-- directory of the members is removed at the end of each run, whatever the
+-- outcome. If the run failed or --keep is given, its files are first copied to
+-- another directory.
 --
--- Exit codes: 0: all hold; 1: one does not hold or could not run; 2: wrong
---             usage, or a file cannot be read; 3: unknown, not applicable or
---             interrupted.
+-- Exit codes: 0: all runs pass; 1: a run fails or could not start; 2: wrong
+--             usage, or a file cannot be read; 3: a run is inconclusive or not
+--             applicable, or the command was interrupted.
 
 local chaos = require "raft.chaos"
 local core = require "raft.core"
@@ -143,8 +144,9 @@ local function choose_directory()
     or fail(name == "" and "mktemp printed nothing" or name)
 end
 
--- Creates the temporary directory for the members. A cleanup shell (new_guard)
--- was started earlier, and removes it even if a signal kills this process.
+-- Creates the temporary directory for the members. The caller has already
+-- started a shell (new_guard) that removes the directory even if a signal kills
+-- this process.
 local function make_directory(name)
   local ok, text = shell.finish("mkdir -m 700 -- %s", name)
   if not ok then
@@ -158,9 +160,10 @@ local GUARD = 'trap "" INT TERM HUP; exec 2> /dev/null; '
   .. 'do ip netns del "$name"; done; '
   .. 'rm -rf "$0" || { sleep 1; rm -rf "$0"; }'
 
--- Starts a shell that removes the temporary files and namespaces of a run, on
--- request or when this process is killed. The shell ignores signals. If this
--- process is killed, the shell also releases the lock on the --keep directory.
+-- Starts a shell that removes the temporary directory 'dir' and the network
+-- namespaces of a run. It does so when this process writes a line to it, or is
+-- killed. The shell ignores signals. If this process is killed, the shell also
+-- removes 'claim', the lock on the --keep directory.
 local function new_guard(dir, claim)
   local guard, message = core.process_start { "/bin/sh", "-c", GUARD, dir,
     hosts.tag(), claim or dir, outlives = true }

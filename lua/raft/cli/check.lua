@@ -4,7 +4,8 @@
 -- are linearizable.
 --
 -- Exit codes: 0: all are linearizable; 1: one is not; 2: a file could not be
---             read or does not fit its model; 3: unknown within the limits.
+--             read or does not fit its model; 3: a check reached a limit
+--             of states, memory or time before it had a verdict.
 
 local check = require("raft.check")
 local check_report = require("raft.check.report")
@@ -101,7 +102,9 @@ local function try(h, options)
   return result, message, culprit
 end
 
--- Checks a history. Returns nil and a message if that is impossible.
+-- Checks a history for linearizability. Returns the result with statistics, or
+-- nil and a message if the check cannot run, for example because an operation
+-- does not fit the model.
 local function check_history(h, path, given, progress)
   local started = os.clock()
   local result, message, culprit
@@ -119,9 +122,9 @@ local function check_history(h, path, given, progress)
            ms = (os.clock() - started) * 1000 }
 end
 
--- Reads the histories of a file. If several workloads have written it, each has
--- its own history. Returns nil, a message and a code if the file cannot be
--- read.
+-- Reads a file and returns a list of histories: one for each workload that has
+-- recorded operations in the file. Returns nil, a message and a code if the
+-- file cannot be read.
 local function histories_of(io, path, given)
   local show = progress_of(io, path)
   local h, message, code = history.read(path, {

@@ -3,11 +3,13 @@
 -- diverged.lua - keeps a diverged member from serving again.
 --
 -- After a restart, for example by a service manager, a member whose state
--- differs from the others would answer from that state until the members next
--- compare their hashes. To prevent this, `luaraft serve` writes the file
--- "diverged" to the member's directory. The file contains a line with the
--- reason, followed by the machine's source. The member may start again once the
--- source has changed, since the change may fix the bug.
+-- differs from that of the others would answer from that state until the
+-- members next compare their hashes. To prevent this, `luaraft serve` writes
+-- the file "diverged" to the directory of a member that stops because it
+-- diverged. The file contains a line with the reason, followed by the machine's
+-- source. While the file exists, `luaraft serve` refuses to start the member,
+-- unless --replace-state is given or the machine's source has changed, which
+-- may have fixed the bug.
 
 local output = require("raft.support.output")
 local shell = require("raft.support.shell")

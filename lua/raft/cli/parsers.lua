@@ -13,8 +13,9 @@ local quantity = require("raft.support.quantity")
 
 local parsers = {}
 
--- argparse mistakes a negative number such as -5 for an option. Such arguments
--- are prefixed with this byte, which is removed again after parsing.
+-- argparse mistakes a negative number such as -5 for an option. To prevent
+-- that, parsers.mark_numbers prefixes such arguments with this byte, which is
+-- removed again after parsing.
 local MARK = "\1"
 
 local function plain(value)

@@ -3,8 +3,8 @@
 -- recover.lua - the subcommand luaraft recover: its options and output.
 -- raft/recover.lua does the work.
 --
--- Without --into nothing is changed. With it, the new directory is printed to
--- stdout as JSON, and an explanation of what may be lost to stderr.
+-- Without --into nothing is changed. With --into, the command describes the new
+-- directory on stdout as JSON, and explains on stderr which writes may be lost.
 --
 -- Ctrl-C lets the current step of the recovery finish. The command then exits
 -- with 130 and leaves no new directory. After the last step, Ctrl-C is ignored.

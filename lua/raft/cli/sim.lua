@@ -2,12 +2,15 @@
 --
 -- sim.lua - the command luaraft sim: runs scenarios in the simulator.
 --
--- Files and seeds run one after the other, or in several processes
--- (cli/sim/jobs.lua). After a failure, the first line of output says what
--- failed and with which seed, and the second is the command that repeats it.
+-- In this file, a 'subject' is one scenario or profile to run
+-- (cli/sim/subjects.lua). Subjects run one after the other; the seeds of one
+-- subject may be shared among several processes (cli/sim/jobs.lua). After a
+-- failure, the first line of output says what failed and with which seed, and
+-- the second is the command that repeats it.
 --
--- Exit codes: 0: all hold; 1: one does not hold; 2: wrong usage, or a file
---             cannot be read; 3: unknown, not applicable or interrupted.
+-- Exit codes: 0: all runs pass; 1: a run fails; 2: wrong usage, or a file
+--             cannot be read; 3: a run is inconclusive or not applicable, or
+--             the command was interrupted.
 
 local core = require "raft.core"
 local jobs = require "raft.cli.sim.jobs"
@@ -29,8 +32,8 @@ local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
 -- ---- failures -------------------------------------------------------------
 
--- Describes why a run failed or was inconclusive, with the exit code in 'code'.
--- Returns nil if the run succeeded.
+-- Returns a table that describes why a run failed or was inconclusive; its
+-- field 'code' is the exit code. Returns nil if the run succeeded.
 local function failure_of(result, seed)
   if result.violation then
     return { code = FAILED, seed = seed, name = result.violation.name,

@@ -186,8 +186,8 @@ local function trouble_text(row)
   return #words > 0 and table.concat(words, "; ") or "none"
 end
 
--- For a peer that has not answered this leader yet, heard_ms_ago is the time
--- since the election.
+-- Describes when a peer last answered the leader. If it has not answered this
+-- leader yet, peer.heard_ms_ago is the time since the election.
 ---@param peer table an element of 'members' in the leader's status
 ---@return string
 local function heard_text(peer)

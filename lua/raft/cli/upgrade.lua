@@ -22,8 +22,8 @@ function cli_upgrade.add_shared(command)
     :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
 end
 
---- Adds the subcommand upgrade. The caller adds --dir, --to and --tls
---- (cli/target.lua).
+--- Adds the subcommand upgrade. The caller must add the options --dir, --to and
+--- --tls (cli/target.lua).
 ---@param parser table from argparse
 ---@param read table argument parsers, see raft/cli/arguments.lua
 ---@return table command

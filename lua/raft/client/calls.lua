@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua - a client's pending calls and its event loop.
+-- calls.lua - a client's pending calls and its event loop. "The C client" is
+-- client.handle (core/client), which does the network I/O.
 --
 -- When a call completes, its callback runs, the coroutines that wait for it
 -- continue, and call:wait() returns. All of this happens in calls.dispatch, so
@@ -16,7 +17,8 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 --- One command, query or status request that the client has accepted.
 ---@class raft.Call
 ---@field client raft.Client
----@field number integer? identifies the call for cancel; nil: it was refused
+---@field number integer? the C client's number for the request; nil: the C
+--- client refused it
 ---@field result any result of a call that succeeded; PENDING until the call
 --- ends
 ---@field failure table? the results of a call that failed, with their count 'n'
@@ -69,7 +71,7 @@ local function wake_tasks(client, tasks)
 end
 
 -- Stores the result of one call and wakes the coroutines that wait for it. The
--- callback runs last because it may raise an error.
+-- call's callback runs last, so that an error in it cannot skip these steps.
 ---@param client raft.Client
 ---@param call raft.Call
 ---@param callback function|false|nil
@@ -242,8 +244,8 @@ local function take_batch(client)
   return client.batch_size > 0
 end
 
--- Fetches and completes one call that take_batch did not return, such as a
--- failed call.
+-- Fetches one finished call from the C client and completes it. This handles
+-- the calls that take_batch leaves out, such as failed ones.
 ---@return boolean false when the C client had no further results
 local function finish_next(client)
   local number, ok, result, code, leader, retry_ms = client.handle:take()

@@ -67,8 +67,8 @@ for name, schema in pairs { propose = PROPOSE, query = QUERY,
   methods.by_name["send_" .. name] = describe("send_" .. name, schema)
 end
 
--- Returns whether the options are the same as in the previous call of this
--- method. Validated options are cached because validation takes longer than
+-- Returns whether 'given' equals the options of the previous request made with
+-- 'method'. Validated options are cached because validation takes longer than
 -- sending a request, and options seldom change.
 ---@param method raft.client.Method
 ---@param given any
@@ -91,7 +91,8 @@ end
 -- up, at the user's call of the client method.
 ---@param method raft.client.Method
 ---@param given any
----@return table checked must not be changed
+---@return table checked the validated options; they are cached, so the caller
+--- must not change them
 function methods.check_options(method, given)
   if is_repeated(method, given) then
     return method.checked

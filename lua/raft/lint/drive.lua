@@ -19,8 +19,8 @@ local shorten = require "raft.support.shorten"
 ---@field handles raft.core.Machine[] instances that are open
 ---@field entries table[] the log; each entry has a 'command', and the 'index',
 --- 'time' and 'random' value with which the command is applied
----@field results table[] results of the first (reference) instance, by log
---- index
+---@field results table[] results of the first instance, with which all others
+--- are compared, by log index
 ---@field answers string[] 'results' encoded as strings, for comparison
 ---@field states (string|false)[] state hashes of the first instance, by log
 --- index

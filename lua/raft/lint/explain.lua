@@ -17,12 +17,13 @@ local function difference(handle, original, view)
 end
 
 --- Returns a text to append to the lint's error message, such as '; dead[3].why
--- is nil, not "no"; see snapshot() at jobs.lua:112'. The fields of an instance
--- may contain caches, so they are compared only if digest() or snapshot() shows
--- no difference.
+-- is nil, not "no"; see snapshot() at jobs.lua:112'. The function first
+-- compares what digest() or snapshot() returns for the two instances. Only if
+-- that is equal does it compare their own fields, which may contain caches.
 ---@param handle raft.core.Machine
 ---@param original raft.core.Machine has applied the same commands
----@param method "apply"|"snapshot" the method that is suspected
+---@param method "apply"|"snapshot" the machine's method that probably caused
+--- the difference
 ---@return string
 function explain.states(handle, original, method)
   local place = difference(handle, original, "state")

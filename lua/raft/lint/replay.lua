@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- replay.lua - applies the commands of a test again, to new instances of the
--- machine and after snapshots.
+-- replay.lua - applies the commands that lint/drive.lua ran (the "first run")
+-- again, to new instances of the machine and to instances restored from a
+-- snapshot.
 --
 -- The results and states must match those that lint/drive.lua recorded. Each
 -- test returns true, or nil after it has set drive.finding.
@@ -13,7 +14,8 @@ local replay = {}
 
 local QUESTIONS = 100 -- random queries to run on a restored machine
 local REPEATS = 40 -- how often the test for growth repeats one command
--- Commands applied between taking and reading a snapshot.
+-- How many commands are applied between taking a snapshot and reading its
+-- bytes, to test that they do not change the snapshot.
 local SNAPSHOT_LATE = 5
 
 -- ---- replays ----------------------------------------------------------------
@@ -51,7 +53,8 @@ local function original_at(drive, last)
 end
 
 -- Compares a machine's state hash with the hash that the first run recorded
--- after the same entry.
+-- after the entry 'index'. If they differ, the report points to the method
+-- 'suspect': "apply" or "snapshot".
 local function compare_state(drive, handle, index, instance_name, suspect)
   local state = drive:state_of(handle, index)
   if state == nil then
@@ -155,7 +158,8 @@ end
 
 -- ---- checking queries -------------------------------------------------------
 
--- Generates queries for each word in the machine's source, plus random queries.
+-- Returns queries made from each string and function name in the machine's
+-- source, plus random queries.
 local function questions_of(commands)
   local questions = {}
   for _, word in ipairs(commands.vocabulary.words) do
@@ -174,10 +178,11 @@ local function answer_to(handle, question)
   return status == "ok" and select(2, core.encode(value))
 end
 
--- Returns whether new instances that replay the log all give 'answer'. Without
--- a sandbox, an answer may legitimately vary between members, for example with
--- the iteration order of pairs. So a different answer after a restore counts as
--- a problem only if instances that were not restored all agree.
+-- Returns whether new instances that replay the log up to 'index' all give
+-- 'answer' to the query 'question'. Without a sandbox, an answer may
+-- legitimately vary between members, for example with the iteration order of
+-- pairs. So a different answer after a restore counts as a problem only if
+-- instances that were not restored all agree.
 local function is_steady(drive, index, question, answer)
   for _ = 1, drive.options.sandbox and 0 or 12 do
     local other = original_at(drive, index)
@@ -213,8 +218,9 @@ local function ask_restored(drive, questions, index)
   return true
 end
 
---- Runs the same queries on the original and on a restored machine. This finds
--- state that snapshot() omits but that no command result reveals.
+--- Runs the same queries on an instance that has applied the commands, and on
+-- an instance restored from a snapshot. This finds state that snapshot() omits
+-- but that no command result reveals.
 ---@param drive raft.lint.Drive
 ---@param commands raft.lint.Commands
 ---@return true? ok

@@ -136,7 +136,8 @@ local function add(list, seen, word)
   end
 end
 
---- Finds words for random commands, and how the method apply reads a command.
+--- Collects words from which the lint can build random commands, and finds out
+--- whether the machine's apply expects a list or a table with named fields.
 ---@param texts string[] sources of the machine and of the modules it requires
 ---@return { words: string[], fields: string[], is_list: boolean } vocabulary
 --- 'words' lists the strings and function names. 'fields' contains "op" if

@@ -39,10 +39,11 @@ end
 
 --- Raises unless heartbeat < election_timeout <= check_quorum. The error names
 -- an option that the caller set, not one that has its default value.
----@param o table options in microseconds; a missing check_quorum becomes twice
---- the election timeout, but at least 500 ms; a missing idle_after becomes 5 s
---- if no other timing is given
----@param level integer stack level at which to report an error, as for error()
+---@param o table the timings, in microseconds. This function fills in two
+--- defaults: check_quorum is twice the election timeout, but at least 500 ms;
+--- idle_after is 5 s, but only if 'o' has no timing at all.
+---@param level integer stack level at which to report an error; 1 blames the
+--- caller of the function that calls this one
 function bounds.check_timings(o, level)
   level = level + 3
   local heartbeat = o.heartbeat or HEARTBEAT
@@ -87,7 +88,8 @@ function bounds.public_name(limit)
 end
 
 --- Checks limits and converts sizes and durations to numbers.
----@param where string function that an error names: "raft.node"
+---@param where string name of the public function, for error messages:
+--- "raft.node"
 ---@param given table? the user's limits, such as { close = "5s" }
 ---@param level integer stack level at which to report an error, as for error()
 ---@return table<string, integer>? limits under the names that core.limits uses,

@@ -4,9 +4,10 @@
 --
 -- Addresses are stored in the log, which only a leader may extend. If a tool
 -- appended entries to each directory, the logs could differ at the same index
--- and term. So raft.move writes the new addresses to a file beside the log.
--- After a restart, the members connect to these addresses and elect a leader,
--- which commits the addresses. Each member then removes its file.
+-- and term. So raft.move writes the new addresses to the file moved.json beside
+-- each member's log. After a restart, the members connect to these addresses
+-- and elect a leader, which commits the addresses. Each member then removes its
+-- file.
 
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
@@ -155,8 +156,9 @@ local function change_for(moves, status)
 end
 
 --- Creates the task that commits the new addresses if this member is the
---- leader, and removes moved.json once they are committed. If the request is
---- refused because another membership change is in progress, the task retries.
+--- leader, and removes moved.json once they are committed. If the member
+--- refuses the change because another membership change is in progress, the
+--- task retries.
 ---@param dir string
 ---@param moves raft.node.Move[]
 ---@return raft.node.Task

@@ -24,10 +24,11 @@ local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 
 ---@class raft.node.pages.Settings
 ---@field tls string? the folder of the member's certificates
----@field addresses { id: integer, address: string }[]? members that have moved
+---@field addresses { id: integer, address: string }[]? new addresses of
+--- members, which override those in the configuration
 
--- Caches the 'client' for the other members, and the 'list' of addresses that
--- it was made for.
+-- Caches the 'client' that requests the status of the other members, and the
+-- 'list' of addresses that the client was made for.
 local peers = {}
 local cached = { expires = 0 }
 

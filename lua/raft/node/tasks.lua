@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- tasks.lua - work that node:step does after a member has started. It first
--- commits the addresses set by raft.move, and then compares the state machine's
--- source file with the code stored in the log.
+-- tasks.lua - work that node:step does after a member has started. One task
+-- commits the new member addresses that raft.move stored. The next compares the
+-- state machine's source file with the code stored in the log.
 
 local moved = require "raft.node.moved"
 

@@ -89,10 +89,11 @@ local function is_recovered(address, certificate)
 end
 
 -- Probes the address of a member, and refuses the recovery if a member listed
--- as lost answers. Unless accept_second is set, it also refuses if a recovered
--- cluster with the same name answers, because the recovery may have been done
--- already. If the process at the address denies access, the check assumes the
--- worst case.
+-- as lost answers. Unless accept_second is set, the check also refuses if a
+-- cluster that raft.recover made answers under the old cluster's name, because
+-- the recovery may have been done already. If the process at the address denies
+-- access, it could be either of these, so the check refuses the recovery as if
+-- it were.
 local function check_address(found, member, lost, given)
   local best, accept_second = found.best, given.accept_second
   local certificate = tls.of_member(given.tls, best.member)

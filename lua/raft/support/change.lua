@@ -12,7 +12,7 @@ local change = {}
 --- Parses the new member list of a membership change.
 ---@param value any "1,2,4=host:port", "none", or a table { 1, 2, { 4,
 --- "host:port" } }, whose items the leader checks
----@return table? members as a table like the one above
+---@return table? members a list of ids, or pairs of id and address
 ---@return string? message
 function change.members(value)
   if value == "none" then
@@ -49,7 +49,7 @@ end
 --- Parses priorities of members.
 ---@param value any "1=200,3=0", or a table { { 1, 200 }, { 3, 0 } }, whose
 --- items the leader checks
----@return table? priorities as a table like the one above
+---@return table? priorities a list of pairs of member id and priority
 ---@return string? message
 function change.priorities(value)
   return list.read(value, PRIORITIES, one_priority)

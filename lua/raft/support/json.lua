@@ -122,7 +122,8 @@ end
 
 local NUMBERS = { nan = 0 / 0, inf = 1 / 0, ["-inf"] = -1 / 0 }
 
--- Returns the value of a special object, {"$number":…} or {"$bytes":…}; or nil.
+-- Returns the number or string that an object {"$number":…} or {"$bytes":…}
+-- stands for, or nil for any other object.
 local function special_value(object)
   local key, value = next(object)
   if next(object, key) ~= nil or type(value) ~= "string" then

@@ -23,7 +23,8 @@ local BYTES = 2 ^ 30
 ---@field bytes integer memory of the whole lua_State
 ---@field patience integer limit on processor time, as a multiple of
 --- limits.SECONDS
----@field has_steps boolean? the limits apply to each step, see limits.step
+---@field has_steps boolean? the instruction count and the timer restart at each
+--- call of limits.step
 
 --- The limits of each kind of user code.
 ---@type table<string, raft.support.Limit>
@@ -165,8 +166,8 @@ limits.NO_YIELD = "coroutine.yield works only inside a coroutine that you"
 
 local STDOUT, STDERR = 1, 2
 
---- Sets what the process prints if it exits because user code exceeds the time
--- limit.
+--- Sets the exit code and the message with which the process ends if user code
+-- exceeds the time limit.
 ---@param code integer exit code; with 2 the message goes to stderr, else stdout
 ---@param text string the message; limits.CALL in it stands for the source line
 --- of the call that hangs
@@ -176,7 +177,8 @@ function limits.last_words(code, text)
     text:sub(to + 1))
 end
 
---- Turns the time limit on or off for the following user code.
+--- Turns the time limit (limits.SECONDS) on or off for all user code that runs
+--- after this call.
 ---@param name string? the subcommand that runs it, "sim"; nil: no time limit
 function limits.set_time_limit(name)
   if name then

@@ -3,8 +3,8 @@
 -- list.lua - parses a list that a user wrote: the text of an option, or a Lua
 -- table.
 --
--- If one item is invalid, the whole list is refused. In a list of members,
--- skipping an item would remove a member.
+-- If one item is invalid, the whole list is refused. Skipping the item would be
+-- dangerous: in a membership change, it would remove a member from the cluster.
 
 local messages = require "raft.support.messages"
 

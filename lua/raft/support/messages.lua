@@ -67,8 +67,8 @@ local function distance(a, b, limit)
   return row[#b]
 end
 
---- Returns the highest index of a list. Unlike # and ipairs, this does not end
--- at a nil inside the list, so that the caller can report it.
+--- Returns the highest index of a list. Unlike # and ipairs, this does not stop
+-- at a nil inside the list, so the caller can find that nil and report it.
 ---@param list table
 ---@return integer
 function messages.length(list)

@@ -2,9 +2,10 @@
 --
 -- missing_dir.lua - reports a data directory that does not exist.
 --
--- Some functions return the code "not_found" for this mistake, and others
--- "not_initialised". Programs depend on these codes, so the functions share a
--- message and the field 'missing_dir' of the error's detail instead.
+-- For a missing directory, some luaraft functions return the code "not_found",
+-- and others "not_initialised". The codes cannot be unified, because programs
+-- depend on them. Instead all these functions return the same message, and set
+-- the field 'missing_dir' in the error's detail.
 
 local core = require "raft.core"
 

@@ -167,8 +167,9 @@ end
 ---@param given table the user's options; not changed
 ---@param schema table<string, table> rows without 'alias' are ignored
 ---@return table? renamed nil: an option was given twice, with two values
----@return string|table<string, string> written maps an option to the alias that
---- the user wrote, if any; on failure: the error message
+---@return string|table<string, string> written for each option that the user
+--- gave under an alias, maps its current name to that alias; on failure: the
+--- error message
 function options.rename(given, schema)
   local renamed, written = {}, {}
   for key, value in pairs(given) do
@@ -218,8 +219,8 @@ end
 ---@param where string name of the public function; each message begins with it
 ---@param given table? the user's options
 ---@param schema table<string, table>
----@param level integer? stack level at which to report an error, as for
---- error(); default 1: the caller of the function that calls this one
+---@param level integer? stack level at which to report an error; the default,
+--- 1, blames the caller of the function that calls options.check
 ---@return table options durations in microseconds, sizes in bytes
 function options.check(where, given, schema, level)
   level = (level or 1) + 2

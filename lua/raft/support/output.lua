@@ -56,11 +56,13 @@ local function read(path, bytes)
   return text or "", message
 end
 
---- Returns whether output of this kind may be written to a path. Commands also
--- check this before a long run, so that its result is not lost at the end.
+--- Returns whether output of this kind may be written to a path. Subcommands
+-- also call this before a long run, so that they do not learn only at the end
+-- that they cannot save the result.
 ---@param path string
 ---@param kind string a key of KINDS: "page", "schedule", "history", …
----@param inputs string[]? files that the same command reads
+---@param inputs string[]? files that the same command reads, and that it must
+--- not overwrite
 ---@return boolean? ok
 ---@return string? message
 function output.check(path, kind, inputs)

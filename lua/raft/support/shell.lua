@@ -25,8 +25,8 @@ function shell.quoted(word)
   return "'" .. word:gsub("'", "'\\''") .. "'"
 end
 
---- Quotes a word only if necessary. Use it for commands that the user is told
--- to type.
+--- Quotes a word only if necessary. Use this function for commands that the
+-- user is told to type.
 ---@param word string
 ---@return string
 function shell.typed(word)

@@ -6,9 +6,9 @@ local core = require "raft.core"
 
 local tls = {}
 
---- Returns the 'tls' option for a client that acts on behalf of a member. This
--- is the member's own certificate if the folder contains it, and otherwise
--- 'path'.
+--- Returns the 'tls' option for a client that acts on behalf of a member. If
+-- 'path' is a folder with that member's certificate, the result is the
+-- certificate's path. Otherwise it is 'path' itself.
 ---@param path string? a folder of certificates, or one certificate
 ---@param id integer
 ---@return string?

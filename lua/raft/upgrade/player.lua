@@ -121,11 +121,12 @@ function Player:convert(code, entry, is_trial)
   need(self.machine:switch())
 end
 
---- Tries an upgrade in a child process, as a leader does before it pauses
---- writes.
+--- Tries the upgrade to 'code' in a child process, as a leader does before it
+--- pauses writes for the real upgrade. Raises a failure if the new code fails.
 ---@param code string
 ---@param entry { index: integer, time: integer }
----@return boolean has_passed false: the machine cannot be tried in a child
+---@return boolean has_passed false: this machine cannot be tried in a child
+--- process, so nothing was tested
 function Player:preflight(code, entry)
   local ok, message, why = self.machine:preflight { code = code,
     number = self.stored.number + 1, index = entry.index, time = entry.time }
@@ -137,8 +138,8 @@ function Player:preflight(code, entry)
   return ok ~= nil
 end
 
---- Returns whether a log entry activates the machine version proposed by the
--- previous entry.
+--- Returns whether a log entry is a SWITCH entry that activates the machine
+-- version proposed by the VERSION entry before it.
 ---@param entry table
 ---@return boolean
 function player.is_switch(entry)

@@ -145,12 +145,14 @@ local function save(machine)
 end
 
 -- Converts the final state to the new code and measures the time. Then takes
--- and restores a snapshot, to check that a member could restart afterwards.
+-- and restores a snapshot of the converted state, to check that a member could
+-- restart afterwards.
 ---@param one raft.upgrade.Player
 ---@param code string
 ---@param report raft.upgrade.Report
----@param closes_first boolean? the option close_first; the measured time then
---- includes a snapshot of the old state
+---@param closes_first boolean? members will free the old machine before they
+--- build the new one, so the measured time includes taking a snapshot of the
+--- old state
 local function convert_last(one, code, report, closes_first)
   local entry = { index = one.index + 1, time = core.wall() }
   local has_passed = one:preflight(code, entry)
@@ -226,9 +228,9 @@ end
 --- Tests new machine code against the state and the latest commands in a
 -- directory.
 ---@param dir string directory of a member, which may be running
----@param given table machine, machine_options and sandbox as for admin:upgrade;
---- commands: how many are compared; may_leave_sandbox: the old code may run
---- without the sandbox
+---@param given table 'machine', 'machine_options' and 'sandbox' are as for
+--- admin:upgrade. 'commands' is how many of the latest commands to compare.
+--- 'may_leave_sandbox' allows the old code to run without the sandbox.
 ---@return true?
 ---@return raft.upgrade.Report|string report on failure: the error message
 ---@return string? code

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- version.lua - makes the next version of a machine from its files, and asks
--- the leader to activate it.
+-- the leader to activate that version. A version's "code" is its source files,
+-- options and sandbox setting, encoded as one string.
 
 local core = require "raft.core"
 
@@ -92,9 +93,10 @@ local function largest_files(code)
   return table.concat(words, ", ")
 end
 
--- Returns an error message if 'given' contains per-member options (the
--- machine's local_options). A version stores only the options that all members
--- share, so an upgrade would silently drop per-member options.
+-- Returns an error message if the machine options 'given' include any that the
+-- machine declares as per-member (in its local_options). A version stores only
+-- the options that all members share, so an upgrade would silently drop
+-- per-member options.
 ---@param given any
 ---@param code string
 ---@return string? message
@@ -133,9 +135,10 @@ end
 --- Asks the leader to upgrade the machine to 'code', and waits for the outcome.
 ---@param ask raft.upgrade.Ask
 ---@param code string
----@param replaces integer? default: the active version
----@param given table close_first, timeout, limits; forward: a follower sends
---- the request to the leader
+---@param replaces integer? number of the version to replace; default: the
+--- active version
+---@param given table close_first, timeout and limits as for admin:upgrade; with
+--- forward = true, a follower passes the request on to the leader
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? error_code

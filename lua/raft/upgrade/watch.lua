@@ -69,8 +69,9 @@ local function hashes_of(code)
 end
 
 -- Returns the number of an earlier machine version with the same code as the
--- member's file. A version's hash covers its options, so the file is hashed
--- with both the active version's options and the member's own.
+-- member's machine file, or nil if there is none. A version's hash covers its
+-- options, so the file is hashed twice: with the active version's options, and
+-- with the options that this member was started with.
 ---@param given table
 ---@param code string
 ---@param now raft.upgrade.InForce
@@ -145,7 +146,9 @@ local function compare(self, now)
   return text .. ": " .. command_for(given, code, now)
 end
 
---- Takes the next step of comparing or proposing the file.
+--- Compares the machine file with the active version once the member has
+--- applied its log. Later calls propose the file, if it is to become the new
+--- version.
 ---@param handle raft.core.Node
 ---@return boolean is_done no further step is needed
 function Watch:step(handle)

@@ -62,8 +62,9 @@ local function start(subject, seeds, given)
   return { pipe = pipe, number = number, line = line.text }
 end
 
--- Reads the output of a process. Returns the decoded last line, and the text
--- that the scenario printed before it.
+-- Reads the output of a worker process. Returns the worker's totals and
+-- failure, decoded from its last line, and the text that the scenario printed
+-- before that line.
 local function read(job)
   processes.check_interrupt() -- an earlier Ctrl-C would not end the read
   local text = job.pipe:read("*a") or ""

@@ -50,7 +50,8 @@ METHODS[2] = { name = "history", of = function(_, given)
 end }
 
 -- Runs the scenario's Lua code with the recorded message losses, delays and
--- other random decisions. That reproduces an error raised by this code.
+-- other random decisions. That reproduces an error which the scenario itself
+-- raises.
 METHODS[3] = { name = "story", of = function(subject, given)
   local made = copied(given, function(row)
     return row.at == nil and row or nil
@@ -131,7 +132,8 @@ local function find_method(subject, recorded, identity, watch)
   end
 end
 
---- Converts a recorded schedule to the form that --record writes.
+--- Converts a recorded schedule to the form that --record writes, in which only
+--- the faults and requests are replayed (METHODS[1]).
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param recorded Schedule
 ---@return Schedule

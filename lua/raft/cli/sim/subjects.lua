@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- subjects.lua - what luaraft sim can run: scenarios, tables of options, and
--- profiles.
+-- subjects.lua - what luaraft sim can run: scenarios, tables of simulator
+-- options, and profiles.
 --
 -- Each scenario, option table or profile is wrapped in a table of the same
 -- shape, called a subject. A subject's 'label' names it in messages, and

@@ -39,7 +39,7 @@ end
 --- Adds the result of a run.
 ---@param self table the total
 ---@param result SimResult
----@param start integer the clock at the beginning of the run
+---@param start integer the simulated time at which the run began
 function totals.add(self, result, start)
   self.seeds = self.seeds + 1
   self.events = self.events + result.events

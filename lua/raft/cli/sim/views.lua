@@ -18,7 +18,9 @@ local function base_name(subject, seed)
   return ("%s-%.0f"):format(name, seed)
 end
 
---- Returns the counterexample in a result, and the check that found it.
+--- Returns the counterexample in a run's result, that is, the operations that
+--- show why the history is not linearizable. Also returns the result of the
+--- check that found them.
 ---@param result SimResult
 ---@return table? counterexample
 ---@return table? check
@@ -213,8 +215,9 @@ end
 
 --- Produces all outputs that the command line asks for.
 ---@param output_to { io: table, print_text: function, progress: function,
---- files: table } print_text: prints lines for people; files: gets the names of
---- written files: history, page, schedule, small
+--- files: table } print_text prints human-readable lines. This function stores
+--- the path of each file that it writes in 'files', under the key history,
+--- page, schedule or small (the shrunk scenario).
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param seed integer
 ---@param given table the parsed command line
