@@ -139,8 +139,8 @@ describe("an earlier name means the same:", function ()
 
   it("--dir and --tls of luaraft cert", function ()
     for _, flag in ipairs { "--dir", "--tls" } do
-      local given = assert(arguments.read("1", { "cert", "authority", flag, "d" }))
-      assert.equal("d", given.tls)
+      local words = { "cert", "authority", flag, "d" }
+      assert.equal("d", assert(arguments.read("1", words)).tls)
     end
   end)
 
