@@ -26,6 +26,7 @@ local SOURCE = [[
   function M:litter(kib)
     for _ = 1, kib * 4 do self.last = { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11 } end
   end
+  function M:repeat_x(size) local _ = ("x"):rep(size) end
   function M:collect() collectgarbage() end
   function M:snapshot() return self.map end
   function M:digest() return self.map end
@@ -162,6 +163,22 @@ describe("the garbage collector of a forked machine", function()
     local machine, usual = settled { memory = 6 * MIB }
     fork(machine)
     assert.near(0.2, (cycle(machine) - usual) / (6 * MIB - usual), 0.15)
+  end)
+
+  it("raises the memory limit until the garbage is freed #once", function()
+    -- string.rep needs twice the size of its result. With the 1.3 MiB of the
+    -- state, this command exceeds the limit by half a MiB.
+    local function gets_memory(machine)
+      machine:apply { { command = { "repeat_x", 5.625 * MIB } } }
+      return machine:status().peak > 12 * MIB
+    end
+    local waiting = settled { memory = 12 * MIB }
+    local collected = settled { memory = 12 * MIB }
+    fork(waiting)
+    fork(collected)
+    cycle(collected)
+    assert.is_true(gets_memory(waiting))
+    assert.is_false(gets_memory(collected))
   end)
 
   it("does not wait if a third of the limit is in use #once", function()

@@ -79,32 +79,33 @@ static uint64_t with_garbage (const struct lua_machine *self, unsigned times) {
   return least + times * (least > maps ? least - maps : 0);
 }
 
-/* Returns the memory use up to which garbage collection may be postponed, or 0
-** if it must not be postponed. Uncollected garbage could make a command fail,
-** because Lua 5.1, LuaJIT and the string buffers of later versions do not
-** collect garbage when an allocation fails. So the extra garbage may fill only
-** a quarter of the memory that would otherwise be free at the peak of the next
-** cycle. That peak is estimated for Lua 5.3, where memory use grows by the size
+/* Returns how much garbage may pile up beyond 'start', the memory use at which
+** the next cycle would begin. The result is a quarter of the memory that would
+** be free at the peak of that cycle, so the machine normally stays within its
+** limit. That peak is estimated for Lua 5.3, where memory use grows by the size
 ** of the live data during a cycle. */
-static uint64_t ceiling_of (const struct lua_machine *self) {
-  uint64_t limit = self->options.memory_bytes;
-  uint64_t due = with_garbage (self, 1), most = with_garbage (self, 2);
-  uint64_t start = due > self->bytes ? due : self->bytes;
-  uint64_t peak = start + (most - due), ceiling;
+static uint64_t extra_garbage (const struct lua_machine *self, uint64_t start) {
+  uint64_t limit = self->options.memory_bytes, most = with_garbage (self, 2);
+  uint64_t peak = start + (most - with_garbage (self, 1));
   if (start >= most || peak >= limit) {
     return 0;
   }
-  ceiling = start + (limit - peak) / 4;
-  return ceiling < most ? ceiling : most;
+  return (limit - peak) / 4 < most - start ? (limit - peak) / 4 : most - start;
 }
 
+/* The extra garbage is exempt from the memory limit. It could otherwise make a
+** command fail, because Lua 5.1, LuaJIT and the string buffers of later
+** versions do not collect garbage when an allocation fails. */
 void machine_collector_hold (struct lua_machine *self) {
   struct machine_collector *collector = &self->collector;
-  uint64_t ceiling = is_observed (self) ? ceiling_of (self) : 0;
+  uint64_t due = with_garbage (self, 1);
+  uint64_t start = due > self->bytes ? due : self->bytes;
+  uint64_t extra = is_observed (self) ? extra_garbage (self, start) : 0;
   collector->shared_pages = machine_heap_share (&self->heap);
   collector->paced_bytes = self->bytes;
-  if (ceiling != 0) {
-    collector->restart_at = ceiling;
+  if (extra != 0) {
+    collector->restart_at = start + extra;
+    collector->exempt_bytes = collector->restart_at - due;
     (void)lua_gc (self->L, LUA_GCSTOP, 0);
   }
 }

@@ -34,6 +34,9 @@ struct machine_collector {
   uint64_t most;  /* highest memory use since 'least' was last set */
   /* The memory use at which the collector restarts; 0: it is not stopped. */
   uint64_t restart_at;
+  /* The most garbage that postponing can add. The memory limit is raised by
+  ** this many bytes until the restarted collector has freed that garbage. */
+  uint64_t exempt_bytes;
   /* While the collector is stopped, machine_collector_observe writes to shared
   ** pages, so that the kernel copies them. The function writes in proportion to
   ** the memory that commands allocate. */
@@ -76,8 +79,11 @@ void machine_collect (lua_State *L, struct lua_machine *self);
 static inline void machine_collector_on_resize (
   struct machine_collector *collector, lua_State *L, const void *block,
   uint64_t bytes) {
-  if (block == collector->sentinel) {
+  if (block == collector->sentinel && block != NULL) {
     collector->sentinel = NULL;
+    if (collector->restart_at == 0) {
+      collector->exempt_bytes = 0; /* Lua has swept all newer objects */
+    }
   }
   if (collector->restart_at != 0 && bytes >= collector->restart_at) {
     machine_collector_restart (collector, L);
