@@ -2,7 +2,8 @@
 --
 -- watch.lua - compares the machine file that a member was started with to the
 -- cluster's active version. If they differ, it logs a warning or, with the
--- option 'upgrade', proposes the file as a new version.
+-- option 'upgrade', proposes the file as a new version. It also warns if the
+-- cluster runs without any version.
 --
 -- A starting member passes through older machine versions while it replays its
 -- log. So the comparison waits until the member has applied its log and reports
@@ -17,6 +18,8 @@ local version = require "raft.upgrade.version"
 local watch = {}
 
 local FIRST_PAUSE_US, LONGEST_PAUSE_US = 50 * 1000, 1000 * 1000
+-- How long a member may lead without a version before it warns.
+local UNVERSIONED_US = 3 * 1000 * 1000
 local ANSWER_US = 5 * 1000 * 1000
 local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
   unknown = true, timeout = true, overloaded = true }
@@ -28,6 +31,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 ---@field seen table? the status at the previous step
 ---@field code string? the encoded code to propose
 ---@field replaces integer?
+---@field warn_at number? when to warn that the log has no version
 local Watch = {}
 Watch.__index = Watch
 
@@ -146,6 +150,25 @@ local function compare(self, now)
   return text .. ": " .. command_for(given, code, now)
 end
 
+-- Warns once if the log stays without a version. Only the leader knows that: a
+-- follower may just lack the entry. A member with format = 1 does not warn,
+-- because its operator has chosen that.
+---@param self raft.upgrade.Watch
+---@param status table
+local function check_unversioned(self, status)
+  if status.leader ~= status.id or self.given.format == 1 then
+    return
+  end
+  self.warn_at = self.warn_at or core.now() + UNVERSIONED_US
+  if core.now() >= self.warn_at then
+    self.warn_at = math.huge
+    report(self, status, ("the log has no version of %s yet (%s): keep the"
+      .. " file unchanged, or a restart applies earlier commands with the new"
+      .. " code"):format(self.given.machine,
+      status.machine_version_pending or "starting"))
+  end
+end
+
 --- Compares the machine file with the active version once the member has
 --- applied its log. Later calls propose the file, if it is to become the new
 --- version.
@@ -165,8 +188,11 @@ function Watch:step(handle)
   local before, status = self.seen, handle:status()
   self.seen = status
   if not before or not status or before.leader == 0 or status.upgrade
-     or status.applied < before.last or (status.machine_version or 0) == 0
+     or status.applied < before.last
      or status.machine_version ~= before.machine_version then
+    return false
+  elseif (status.machine_version or 0) == 0 then
+    check_unversioned(self, status)
     return false
   elseif not self.code then
     local ok, now = ask("version", {}, ANSWER_US)

@@ -9,6 +9,19 @@ local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 local workshop = require "spec.workshop"
 
+describe("a new cluster with an absent member", function ()
+  it("warns that its log has no version #once", function ()
+    local cluster = Cluster.new { count = 3, member = { machine = "raft.kv" } }
+    finally(function () cluster:close() end)
+    cluster:start(1)
+    cluster:start(2)
+    cluster:wait("the leader's warning", function ()
+      return (cluster:log_of(1) .. cluster:log_of(2)):find("no version of"
+        .. " raft.kv yet (member 3 has not been heard): keep the file", 1, true)
+    end)
+  end)
+end)
+
 describe("a real member", function ()
   local cluster, client, dir
 
