@@ -70,6 +70,7 @@ struct cluster_member {
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* error code with which commands fail; 0: none */
   char vm[16];
+  char source[16];        /* the text of the machine's file; empty: no file */
   /* The authenticated sender of the next request. Unused if its name is
   ** empty. */
   struct raft_client client;

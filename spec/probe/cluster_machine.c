@@ -4,6 +4,7 @@
 
 #include "spec/probe/cluster_machine.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,7 +18,7 @@
 void raft_probe_cluster_machine (lua_State *L);
 
 void raft_probe_cluster_machine (lua_State *L) {
-  (void)L; /* the cluster's Lua functions are in replica.c */
+  (void)L; /* replica.c calls cluster_machine_add_methods */
 }
 
 void cluster_machine_clear (struct cluster_member *member) {
@@ -214,6 +215,17 @@ int cluster_snapshot (struct cluster *cluster, raft_id id) {
   return status;
 }
 
+/* Answers MACHINE_OPEN with the hash of the source and with a code map
+** (wire/machine_version.h), in which the source serves as the file's name. */
+static void report_source (const struct cluster_member *member,
+                           struct machine_request *request) {
+  size_t size = strlen (member->source);
+  request->hash = raft_checksum (member->source, size, 0);
+  (void)wire_value_map (&request->bytes, 1);
+  (void)wire_value_string (&request->bytes, "name", 4);
+  (void)wire_value_string (&request->bytes, member->source, size);
+}
+
 void cluster_machine_perform (struct cluster_member *member,
                               struct machine_request *request) {
   request->status = RAFT_OK;
@@ -225,6 +237,9 @@ void cluster_machine_perform (struct cluster_member *member,
           = member->applied[member->applied_count - 1].index;
       }
       request->hash = 7;
+      if (member->source[0] != '\0') {
+        report_source (member, request);
+      }
       memcpy (request->vm, member->vm, sizeof request->vm);
       break;
     case MACHINE_APPLY:
@@ -278,4 +293,78 @@ int cluster_status_push (lua_State *L, const struct cluster_member *member) {
   field_push_hex (L, status.result_hash);
   lua_setfield (L, -2, "result_hash");
   return 1;
+}
+
+/* ---- methods with which specs configure the machine -------------------- */
+
+/* Sets whether a member's state machine lacks support for snapshots. */
+static int cluster_l_bare_machine (lua_State *L) {
+  cluster_member_at (L, 2)->machine_bare = lua_toboolean (L, 3);
+  return 0;
+}
+
+/* cluster:fail_pull (id, n): reading the nth piece of a snapshot fails. */
+static int cluster_l_fail_pull (lua_State *L) {
+  cluster_member_at (L, 2)->pull_fails_in = (size_t)luaL_checknumber (L, 3);
+  return 0;
+}
+
+static int cluster_l_keep_machine (lua_State *L) {
+  cluster_member_at (L, 2)->machine_keeps = lua_toboolean (L, 3);
+  return 0;
+}
+
+static int cluster_l_skew (lua_State *L) {
+  cluster_member_at (L, 2)->skew_from = (raft_index)luaL_checknumber (L, 3);
+  return 0;
+}
+
+static int cluster_l_set_image_hash (lua_State *L) {
+  cluster_member_at (L, 2)->image_hash = (uint64_t)luaL_checknumber (L, 3);
+  return 0;
+}
+
+static int cluster_l_set_copy_us (lua_State *L) {
+  cluster_member_at (L, 2)->copy_us = (raft_time)luaL_checknumber (L, 3);
+  return 0;
+}
+
+static int cluster_l_set_vm (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  (void)snprintf (member->vm, sizeof member->vm, "%s",
+                  luaL_checkstring (L, 3));
+  return 0;
+}
+
+/* cluster:set_source (id, text): from its next start the member's machine has a
+** source file, so that a leader can write version 1. The text only identifies
+** the code; it does not affect any result. */
+static int cluster_l_set_source (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  (void)snprintf (member->source, sizeof member->source, "%s",
+                  luaL_checkstring (L, 3));
+  return 0;
+}
+
+/* cluster:fail_machine (id): from now on, the member's state machine reports a
+** lack of memory when it applies commands. */
+static int cluster_l_fail_machine (lua_State *L) {
+  cluster_member_at (L, 2)->machine_fails = RAFT_ENOMEM;
+  return 0;
+}
+
+void cluster_machine_add_methods (lua_State *L) {
+  static const luaL_Reg methods[] = {
+    { "bare_machine", cluster_l_bare_machine },
+    { "fail_pull", cluster_l_fail_pull },
+    { "keep_machine", cluster_l_keep_machine },
+    { "skew", cluster_l_skew },
+    { "set_image_hash", cluster_l_set_image_hash },
+    { "set_copy_us", cluster_l_set_copy_us },
+    { "set_vm", cluster_l_set_vm },
+    { "set_source", cluster_l_set_source },
+    { "fail_machine", cluster_l_fail_machine },
+    { NULL, NULL }
+  };
+  luaL_setfuncs (L, methods, 0);
 }

@@ -23,7 +23,7 @@ static struct cluster *cluster_at (lua_State *L) {
   return handle->cluster;
 }
 
-static struct cluster_member *member_at (lua_State *L, int index) {
+struct cluster_member *cluster_member_at (lua_State *L, int index) {
   struct cluster *cluster = cluster_at (L);
   lua_Number id = luaL_checknumber (L, index);
   luaL_argcheck (L, id >= 1 && id <= (lua_Number)cluster->count, index,
@@ -110,7 +110,7 @@ static int cluster_l_init (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   raft_id id = 1, last = cluster->count;
   if (!lua_isnoneornil (L, 2)) {
-    id = last = member_at (L, 2)->id;
+    id = last = cluster_member_at (L, 2)->id;
   }
   for (; id <= last; id++) {
     int status = cluster_init (cluster, id);
@@ -125,7 +125,7 @@ static int cluster_l_init (lua_State *L) {
 
 /* cluster:wipe (id): replaces the disk by an empty one. */
 static int cluster_l_wipe (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_kill (member->cluster, member->id);
   sim_disk_free (member->disk);
   member->disk = sim_disk_new ();
@@ -135,7 +135,7 @@ static int cluster_l_wipe (lua_State *L) {
 /* ---- processes and disks ----------------------------------------------- */
 
 static int cluster_l_start (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_start (member->cluster, member->id);
   if (!lua_toboolean (L, 3)) {
     cluster_settle (member->cluster);
@@ -144,13 +144,13 @@ static int cluster_l_start (lua_State *L) {
 }
 
 static int cluster_l_kill (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_kill (member->cluster, member->id);
   return check_panic (L);
 }
 
 static int cluster_l_crash (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_crash (member->cluster, member->id,
                  (uint64_t)luaL_optnumber (L, 3, 0));
   return check_panic (L);
@@ -159,7 +159,7 @@ static int cluster_l_crash (lua_State *L) {
 /* cluster:free (id): frees the replica; cluster:memory (id) then shows
 ** leaks. */
 static int cluster_l_free (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   if (member->replica != NULL) {
     replica_free (member->replica);
     member->replica = NULL;
@@ -171,7 +171,7 @@ static int cluster_l_free (lua_State *L) {
 /* cluster:files (id) returns the member's file names in one string, each
 ** followed by a zero byte. */
 static int cluster_l_files (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   struct raft_buffer names;
   int status;
   raft_buffer_init (&names, &raft_memory_plain);
@@ -184,7 +184,7 @@ static int cluster_l_files (lua_State *L) {
 
 /* cluster:flip (id, name, offset): flips a bit of a file. */
 static int cluster_l_flip (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   return push_request (L, sim_disk_flip (
     member->disk, luaL_checkstring (L, 3),
     (uint64_t)luaL_checknumber (L, 4), 0));
@@ -192,8 +192,8 @@ static int cluster_l_flip (lua_State *L) {
 
 /* cluster:bring (id, other, name): copies a file from another member's disk. */
 static int cluster_l_bring (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
-  const struct cluster_member *other = member_at (L, 3);
+  struct cluster_member *member = cluster_member_at (L, 2);
+  const struct cluster_member *other = cluster_member_at (L, 3);
   const char *name = luaL_checkstring (L, 4);
   struct raft_buffer bytes;
   int status;
@@ -208,7 +208,7 @@ static int cluster_l_bring (lua_State *L) {
 
 /* cluster:rot (id, index): changes the last byte of a cached entry. */
 static int cluster_l_rot (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   struct raft_slice entry
     = replica_entry (member->replica, (raft_index)luaL_checknumber (L, 3));
   luaL_argcheck (L, entry.block != NULL, 3, "not in the cache");
@@ -218,7 +218,7 @@ static int cluster_l_rot (lua_State *L) {
 }
 
 static int cluster_l_close (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_close (member->cluster, member->id);
   cluster_settle (member->cluster);
   return check_panic (L);
@@ -239,7 +239,7 @@ static int cluster_l_settle (lua_State *L) {
 static int cluster_l_state (lua_State *L) {
   static const char *const names[] = { "down", "opening", "up", "stopped",
                                        "closed", "refused" };
-  const struct cluster_member *member = member_at (L, 2);
+  const struct cluster_member *member = cluster_member_at (L, 2);
   lua_pushstring (L, names[member->state]);
   lua_pushstring (L, raft_error_name (member->status));
   lua_pushstring (L, member->detail.text);
@@ -249,7 +249,7 @@ static int cluster_l_state (lua_State *L) {
 /* ---- clients ----------------------------------------------------------- */
 
 static int send_request (lua_State *L, bool is_admin) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
   struct wire_view bytes;
   bytes.data = (const uint8_t *)luaL_checklstring (L, 4, &bytes.size);
@@ -274,7 +274,7 @@ static int cluster_l_administer (lua_State *L) {
 /* cluster:propose (id, connection, request, command) proposes an encoded
 ** command. Optional last arguments: session, sequence, first_unacknowledged */
 static int cluster_l_propose (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
   uint32_t id = (uint32_t)luaL_checknumber (L, 4);
   struct wire_propose propose = { 0 };
@@ -308,7 +308,7 @@ static int cluster_l_propose (lua_State *L) {
 }
 
 static int cluster_l_hang_up (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_hang_up (member->cluster, member->id,
                    (uint64_t)luaL_checknumber (L, 3));
   return check_panic (L);
@@ -343,95 +343,49 @@ static int cluster_l_answers (lua_State *L) {
 /* ---- faults ------------------------------------------------------------ */
 
 static int cluster_l_hold_machine (lua_State *L) {
-  member_at (L, 2)->machine_held = lua_toboolean (L, 3);
+  cluster_member_at (L, 2)->machine_held = lua_toboolean (L, 3);
   return 0;
 }
 
 static int cluster_l_step_machine (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   lua_pushboolean (L, cluster_step_machine (member->cluster, member->id));
   return 1;
 }
 
 static int cluster_l_hold_disk (lua_State *L) {
-  member_at (L, 2)->disk_held = lua_toboolean (L, 3);
+  cluster_member_at (L, 2)->disk_held = lua_toboolean (L, 3);
   return 0;
 }
 
 static int cluster_l_finish_disk (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   cluster_finish_disk (member->cluster, member->id);
   return check_panic (L);
-}
-
-/* Sets whether a member's state machine lacks support for snapshots. */
-static int cluster_l_bare_machine (lua_State *L) {
-  member_at (L, 2)->machine_bare = lua_toboolean (L, 3);
-  return 0;
-}
-
-/* cluster:fail_pull (id, n): reading the nth piece of a snapshot fails. */
-static int cluster_l_fail_pull (lua_State *L) {
-  member_at (L, 2)->pull_fails_in = (size_t)luaL_checknumber (L, 3);
-  return 0;
 }
 
 /* cluster:snapshot (id) starts a snapshot, and runs all pending work of the
 ** cluster. Returns true, or nil, a message and an error code. */
 static int cluster_l_snapshot (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   int status = cluster_snapshot (member->cluster, member->id);
   return push_request (L, status);
 }
 
-static int cluster_l_keep_machine (lua_State *L) {
-  member_at (L, 2)->machine_keeps = lua_toboolean (L, 3);
-  return 0;
-}
-
-static int cluster_l_skew (lua_State *L) {
-  member_at (L, 2)->skew_from = (raft_index)luaL_checknumber (L, 3);
-  return 0;
-}
-
-static int cluster_l_set_image_hash (lua_State *L) {
-  member_at (L, 2)->image_hash = (uint64_t)luaL_checknumber (L, 3);
-  return 0;
-}
-
-static int cluster_l_set_copy_us (lua_State *L) {
-  member_at (L, 2)->copy_us = (raft_time)luaL_checknumber (L, 3);
-  return 0;
-}
-
 static int cluster_l_start_probes (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   luaL_argcheck (L, member->replica != NULL, 2, "the member is down");
   replica_on_round_trip (member->replica, (raft_id)luaL_checkinteger (L, 3), 1);
-  return 0;
-}
-
-static int cluster_l_set_vm (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
-  (void)snprintf (member->vm, sizeof member->vm, "%s",
-                  luaL_checkstring (L, 3));
   return 0;
 }
 
 /* cluster:set_version (id, protocol, oldest, features): from its next start the
 ** member simulates another version of luaraft. */
 static int cluster_l_set_version (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   member->version.protocol = (uint32_t)luaL_checkinteger (L, 3);
   member->version.oldest = (uint32_t)luaL_checkinteger (L, 4);
   member->version.features = (uint64_t)luaL_checkinteger (L, 5);
-  return 0;
-}
-
-/* cluster:fail_machine (id): from now on, the member's state machine reports a
-** lack of memory when it applies commands. */
-static int cluster_l_fail_machine (lua_State *L) {
-  member_at (L, 2)->machine_fails = RAFT_ENOMEM;
   return 0;
 }
 
@@ -440,14 +394,15 @@ static int cluster_l_fail_machine (lua_State *L) {
 static int cluster_l_link_down (lua_State *L) {
   static const char *const words[] = { "ended", "refused", "silent", NULL };
   int why = luaL_checkoption (L, 4, NULL, words);
-  cluster_link_down (member_at (L, 2)->cluster, member_at (L, 2)->id,
-                     member_at (L, 3)->id, (enum net_down)why);
+  struct cluster_member *at = cluster_member_at (L, 2);
+  cluster_link_down (at->cluster, at->id, cluster_member_at (L, 3)->id,
+                     (enum net_down)why);
   return 0;
 }
 
 static int cluster_l_cut (lua_State *L) {
-  struct cluster_member *a = member_at (L, 2);
-  struct cluster_member *b = member_at (L, 3);
+  struct cluster_member *a = cluster_member_at (L, 2);
+  struct cluster_member *b = cluster_member_at (L, 3);
   a->cluster->is_cut[a->id][b->id] = lua_toboolean (L, 4);
   a->cluster->is_cut[b->id][a->id] = lua_toboolean (L, 4);
   return 0;
@@ -456,7 +411,7 @@ static int cluster_l_cut (lua_State *L) {
 /* cluster:fail_disk (id, "write" | "sync", after): lets 'after' requests of
 ** this kind succeed, and fails the next one. */
 static int cluster_l_fail_disk (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   const char *kind = luaL_checkstring (L, 3);
   sim_disk_fail (member->disk,
                  strcmp (kind, "sync") == 0 ? SIM_DISK_SYNC : SIM_DISK_WRITE,
@@ -467,7 +422,7 @@ static int cluster_l_fail_disk (lua_State *L) {
 /* cluster:fail_memory (id, nth, count): makes 'count' allocations fail,
 ** starting with the nth from now. */
 static int cluster_l_fail_memory (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   uint64_t nth = (uint64_t)luaL_checknumber (L, 3);
   member->arena.fail_at = nth == 0 ? 0 : member->arena.calls + nth;
   member->arena.fail_count = (uint64_t)luaL_optnumber (L, 4, 1);
@@ -475,7 +430,7 @@ static int cluster_l_fail_memory (lua_State *L) {
 }
 
 static int cluster_l_set_capacity (lua_State *L) {
-  sim_disk_set_capacity (member_at (L, 2)->disk,
+  sim_disk_set_capacity (cluster_member_at (L, 2)->disk,
                          (uint64_t)luaL_checknumber (L, 3));
   return 0;
 }
@@ -485,7 +440,7 @@ static int cluster_l_set_capacity (lua_State *L) {
 /* cluster:memory (id) returns the number of allocations, the bytes in use,
 ** their peak, and the size of the state machine's latest result buffer. */
 static int cluster_l_memory (lua_State *L) {
-  const struct cluster_member *member = member_at (L, 2);
+  const struct cluster_member *member = cluster_member_at (L, 2);
   lua_pushnumber (L, (lua_Number)member->arena.calls);
   lua_pushnumber (L, (lua_Number)member->arena.bytes);
   lua_pushnumber (L, (lua_Number)member->arena.peak);
@@ -495,7 +450,7 @@ static int cluster_l_memory (lua_State *L) {
 
 /* cluster:applied (id) lists the applied commands with their log indexes. */
 static int cluster_l_applied (lua_State *L) {
-  const struct cluster_member *member = member_at (L, 2);
+  const struct cluster_member *member = cluster_member_at (L, 2);
   size_t i;
   lua_newtable (L);
   for (i = 0; i < member->applied_count; i++) {
@@ -510,7 +465,7 @@ static int cluster_l_applied (lua_State *L) {
 }
 
 static int cluster_l_status (lua_State *L) {
-  return cluster_status_push (L, member_at (L, 2));
+  return cluster_status_push (L, cluster_member_at (L, 2));
 }
 
 /* cluster:traces () returns the trace lines written since the last call. */
@@ -530,7 +485,7 @@ static int cluster_l_refused (lua_State *L) {
 ** 'id'. 'dialled' is the sender's id if member 'id' opened the connection; omit
 ** it for an incoming connection. */
 static int cluster_l_greet (lua_State *L) {
-  struct cluster_member *member = member_at (L, 2);
+  struct cluster_member *member = cluster_member_at (L, 2);
   size_t size;
   const char *bytes = luaL_checklstring (L, 3, &size);
   return push_request (L, cluster_greet (member->cluster, member->id,
@@ -563,17 +518,9 @@ static const luaL_Reg cluster_methods[] = {
   { "step_machine", cluster_l_step_machine },
   { "hold_disk", cluster_l_hold_disk },
   { "finish_disk", cluster_l_finish_disk },
-  { "keep_machine", cluster_l_keep_machine },
-  { "bare_machine", cluster_l_bare_machine },
-  { "fail_pull", cluster_l_fail_pull },
   { "snapshot", cluster_l_snapshot },
-  { "skew", cluster_l_skew },
-  { "set_copy_us", cluster_l_set_copy_us },
-  { "set_image_hash", cluster_l_set_image_hash },
   { "start_probes", cluster_l_start_probes },
-  { "set_vm", cluster_l_set_vm },
   { "set_version", cluster_l_set_version },
-  { "fail_machine", cluster_l_fail_machine },
   { "link_down", cluster_l_link_down },
   { "cut", cluster_l_cut },
   { "fail_disk", cluster_l_fail_disk },
@@ -590,6 +537,7 @@ static const luaL_Reg cluster_methods[] = {
 void raft_probe_replica (lua_State *L) {
   if (luaL_newmetatable (L, CLUSTER_NAME)) {
     luaL_newlib (L, cluster_methods);
+    cluster_machine_add_methods (L);
     lua_setfield (L, -2, "__index");
     lua_pushcfunction (L, cluster_collect);
     lua_setfield (L, -2, "__gc");
