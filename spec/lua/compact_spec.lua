@@ -127,6 +127,18 @@ describe("a compact map", function()
     assert.is_true(machine:status().peak < 3 * 2 ^ 20)
   end)
 
+  it("is collected in time even if it stays empty", function()
+    machine:close()
+    machine = assert(workshop.open(MACHINE, { memory = 64 * 2 ^ 20 }))
+    run "for n = 1, 10000 do self[n] = {} end"
+    local live = machine:status().bytes
+    for _ = 1, 300 do
+      assert.is_nil(run "for _ = 1, 1000 do ordered.compact() end")
+    end
+    local ratio = machine:status().peak / live
+    assert.is_true(ratio < 5, ratio)
+  end)
+
   it("is used by a store inside a machine only on request", function()
     assert.same({ "table", "userdata", 2 }, run [[
       local store = KV.new():compact()

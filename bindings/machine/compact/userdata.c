@@ -18,6 +18,13 @@ struct map_userdata {
   struct compact_map map;
 };
 
+/* Each new map is reported to the garbage collector as this much extra growth.
+** Lua 5.3 and 5.4 count garbage that awaits its finalizer as live data when
+** they schedule the next cycle. Without the extra growth, each cycle would
+** therefore leave more discarded maps than the one before. This amount does not
+** count towards the machine's memory limit. */
+#define FINALIZER_BYTES (4 * sizeof (struct map_userdata))
+
 /* ---- memory ------------------------------------------------------------ */
 
 static void *resize (struct raft_memory *memory, void *block, size_t old_size,
@@ -194,6 +201,8 @@ void machine_compact_push (lua_State *L, struct machine_compact *shared,
   luaL_getmetatable (L, BINDING_COMPACT);
   lua_setmetatable (L, -2);
   shared->has_maps = true;
+  shared->unreported += FINALIZER_BYTES;
+  collect_garbage (L, shared);
   (void)wire_cursor_next (&cursor, &head);
   for (int64_t index = 1; index <= head.count; index++) {
     struct wire_value name = { .integer = index };
