@@ -193,6 +193,24 @@ describe("a checkout #once", function ()
       .. " test\n" }, { sh "BUSTED=none/busted scripts/spec 5.4" })
   end)
 
+  it("starts scripts/seeds only with known options", function ()
+    -- A copy of the script, with a cmake that fails, cannot start a real run.
+    sh(("cp scripts/seeds %s/seeds"):format(bin))
+    program("cmake", "exit 9")
+    local function seeds(words)
+      return sh(("PATH=%s:$PATH seeds %s"):format(bin, words))
+    end
+    for words, expected in pairs { ["--help"] = 0, ["--to 5 -h"] = 0,
+      ["--job 2"] = 2, ["5"] = 2, ["--to"] = 2, ["--to --again"] = 2 } do
+      local code, text = seeds(words)
+      assert.equal(expected, code, words)
+      assert.matches("usage: scripts/seeds", text)
+    end
+    assert.equal("bin", line("ls " .. dir))
+    assert.equal(9, (seeds("--from 1 --to 2 --profile disks --seconds 2.5"
+      .. " --jobs 1 --again --coverage")))
+  end)
+
   it("that was not built says how to build it", function ()
     assert.same({ 1, ("luaraft: nothing is built in %s/none; run"
       .. " %s/scripts/build\n"):format(dir, HERE) },
