@@ -17,6 +17,7 @@ local lint_source = require "raft.lint.source"
 local machine = require "raft.machine"
 local options = require "raft.support.options"
 local replay = require "raft.lint.replay"
+local shell = require "raft.support.shell"
 
 local lint = {}
 
@@ -143,6 +144,19 @@ local function remarks_of(path, given, drive, commands)
   return remarks
 end
 
+-- Returns whether a file that does not load as a machine is a scenario.
+---@param text string? the file's source
+---@return boolean
+local function is_scenario(text)
+  local code, strings = lint_source.read(text or "")
+  for _, name in ipairs(strings) do
+    if name == "raft.scenario" then
+      return true
+    end
+  end
+  return code:find "%.scenario%s*[{(]" ~= nil
+end
+
 ---@class raft.lint.Report
 ---@field ok boolean no problem was found
 ---@field finding table? the problem, with its 'kind' (such as "diverges") and a
@@ -181,6 +195,10 @@ function lint.run(given)
   local finding = drive.finding
   if finding and finding.index then
     finding.shown = Drive.show(finding.command)
+  elseif finding and finding.kind == "unusable"
+     and is_scenario(commands.text) then
+    finding.text = ("%s is a scenario, not a machine; run it with: luaraft sim"
+      .. " %s"):format(path, shell.typed(path))
   end
   return {
     ok = finding == nil, machine = path, seed = given.seed,

@@ -236,6 +236,21 @@ describe("luaraft lint", function()
     assert.matches("^unusable: [^\n]+:1: [^\n]+\n  again: [^\n]+\n$", out)
   end)
 
+  it("names the command that runs a scenario", function()
+    local path = os.tmpname()
+    finally(function() os.remove(path) end)
+    for _, start in ipairs { 'local raft = require "raft" return raft.scenario',
+      'return require("raft").scenario', 'return require "raft.scenario"' } do
+      workshop.write(start .. " { nodes = 3, run = function() end }", path)
+      for _, flag in ipairs { "--json", "--no-sandbox" } do
+        local code, out = command(path, flag)
+        assert.equal(1, code)
+        assert.matches("is a scenario, not a machine; run it with: luaraft sim "
+          .. path, out, 1, true)
+      end
+    end
+  end)
+
   it("prints one line of JSON when asked", function()
     local code, out = command(FOLDER .. "nan.lua", "--json")
     assert.equal(1, code)
