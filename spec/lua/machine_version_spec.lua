@@ -266,10 +266,16 @@ describe("a version", function()
       local member = plain { machine = put("other.lua", "") }
       put("part.lua", "return 'new'")
       local _, message, why = open(member, code, 2)
-      assert.matches("^part.lua is missing: .* hash %x+ in ", message)
+      assert.matches("^part.lua differs from .* hash %x+ in ", message)
       assert.equal("not_found", why)
+      os.remove(folder .. "/part.lua")
+      assert.matches("^part.lua is missing: .* hash %x+ in ",
+        (select(2, open(member, code, 2))))
       put("part.old.lua", "return 'old'")
-      os.rename(folder .. "/new.lua", folder .. "/kept.lua")
+      os.rename(folder .. "/new.lua", folder .. "/kept")
+      put("new.lua", "")
+      assert.matches("^new.lua differs ", (select(2, open(member, code, 2))))
+      os.rename(folder .. "/kept", folder .. "/kept.lua")
       assert.equal("old", apply(assert(open(member, code, 2))))
     end)
 

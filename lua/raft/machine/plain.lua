@@ -62,6 +62,19 @@ local function find_module(host, name, hash, beside)
   end
 end
 
+-- Describes a file that was not found by its hash. The text is about this
+-- member's files, and is never the result of a command.
+---@param file_name string
+---@param hash string
+---@param folder string
+---@param is_there boolean whether a file of that name exists
+---@return string
+local function not_found_text(file_name, hash, folder, is_there)
+  return ("%s %s: expected a Lua file with the hash %s in %s"):format(file_name,
+    is_there and "differs from the file of this version" or "is missing", hash,
+    folder)
+end
+
 --- Reads the local files whose hashes the log lists. Halts if one is missing.
 ---@param host table functions from bindings/machine/host.c
 ---@param options raft.machine.Options
@@ -88,9 +101,15 @@ function plain.find_sources(host, options, templates)
       text = find_module(host, name, hash, beside)
     end
     texts[name] = text or find_kv(host, hash, templates)
-      or host.lacks(("%s is missing: expected a Lua file with the hash %s in"
-        .. " %s"):format(name == "" and stored.name
-          or name:gsub("%.", "/") .. ".lua", hash, files.folder(path)))
+    if not texts[name] then
+      local folder = files.folder(path)
+      local file_name = name == "" and stored.name
+        or name:gsub("%.", "/") .. ".lua"
+      local is_there = name == ""
+        and host.file_look(folder .. file_name) == "file"
+        or files.is_module(name) and files.search(name, beside) ~= nil
+      host.lacks(not_found_text(file_name, hash, folder, is_there))
+    end
   end
   return texts, path, beside
 end
