@@ -30,6 +30,7 @@ local RETRY_US = 50 * 1000
 ---@field semantics integer? the newest revision of the sandbox rules that all
 --- members support, see machine/semantics.lua
 ---@field code_max integer? maximum size of the code in an entry, in bytes
+---@field limits table? the session limits of the active version
 ---@field earlier table[]? the versions before the active version
 
 ---@param value any
@@ -111,6 +112,21 @@ local function check_shared(given, code)
   end
 end
 
+-- Returns whether an upgrade would create a version. If not, the leader accepts
+-- it whatever version it names, so that an upgrade can be repeated.
+---@param code string
+---@param limits table?
+---@param now raft.upgrade.InForce
+---@return boolean
+local function is_change(code, limits, now)
+  for name, value in pairs(now.limits or {}) do
+    if limits and (limits[name] or value) ~= value then
+      return true
+    end
+  end
+  return code ~= now.code
+end
+
 --- Returns the reason, if any, why the leader would refuse this upgrade
 -- outright. Dry runs use this check.
 ---@param given table the validated options of admin:upgrade
@@ -125,7 +141,8 @@ function version.refusal(given, now)
     return ("expected code of at most %.0f bytes (the limit entry_bytes), got"
       .. " %d; the largest files: %s"):format(now.code_max, #code,
       largest_files(code)), "too_large"
-  elseif code ~= now.code and (given.replaces or now.number) ~= now.number then
+  elseif (given.replaces or now.number) ~= now.number
+     and is_change(code, given.limits, now) then
     return ("expected to replace version %.0f, but version %.0f is in force")
       :format(given.replaces, now.number), "conflict"
   end

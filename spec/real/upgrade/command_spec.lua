@@ -90,6 +90,28 @@ describe("a real member", function ()
     assert.same({ 1, 2 }, { answer[2], answer[4] })
   end)
 
+  it("checks --replaces in a dry run as in the upgrade #once", function ()
+    start { machine = ledger.write(cluster, 1) }
+    propose "a"
+    local path = ledger.write(cluster, 2)
+    assert(ledger.upgrade(cluster, { machine = path,
+      limits = { sessions = 7 } }))
+    local function assert_both(expected, words)
+      for _, flag in ipairs { "", "--dry-run" } do
+        local code, _, err = cluster:luaraft(
+          "upgrade %s --dir %s --replaces 1 %s %s", path, dir, words, flag)
+        assert.equal(expected, code, words .. flag .. err)
+        assert.equal(expected == 1, err:find "%(conflict%)" ~= nil)
+      end
+    end
+    assert_both(0, "") -- repeats the upgrade, and changes nothing
+    assert_both(0, [[--limits '{"sessions":7}']])
+    assert_both(1, [[--limits '{"sessions":8}']])
+    assert_both(1, [[--limits '{"session_expire":"77s"}']])
+    ledger.write(cluster, 3)
+    assert_both(1, "")
+  end)
+
   it("tries new code before it pauses writes #once", function ()
     start { machine = ledger.write(cluster, 1) }
     propose "a"
