@@ -93,13 +93,22 @@ local function report_text(report)
       report.version, answer_text(one.old), report.machine,
       answer_text(one.new))
   end
+  local skipped = report.skipped
+  if skipped then
+    lines[#lines + 1] = ("remark: %s, because the past state at entry %.0f"
+      .. " cannot be converted (an upgrade converts only the present state):"
+      .. " %s\n"):format(report.first
+        and ("answers were compared only from entry %.0f"):format(report.first)
+        or "answers were not compared", skipped.index, skipped.message)
+  end
   if not report.takes_snapshots then
     lines[#lines + 1] = ("remark: %s lacks 'snapshot' or 'restore', so the log"
       .. " will never be compacted\n"):format(report.machine)
   end
   lines[#lines + 1] = ("%s: %s; converting the state at entry %.0f pauses"
     .. " writes for about %.0f ms and needs %.1f MiB\n"):format(report.machine,
-    report.commands == 0 and "no commands to compare"
+    report.commands == 0
+      and (skipped and "no answers compared" or "no commands to compare")
       or ("%d of %d answers differ from version %.0f"):format(report.differing,
         report.commands, report.version),
     report.last, math.ceil(report.pause_us / 1000), report.bytes / 2 ^ 20)

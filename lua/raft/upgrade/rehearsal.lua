@@ -6,6 +6,8 @@
 -- then measures how long the new code takes to convert the final state. The
 -- second replay switches to the new code at an earlier entry, the fork. The
 -- answers of the two replays to the commands after the fork are compared.
+-- A migration need not accept a past state, which may even be empty. If it
+-- fails at the fork, the second replay is repeated with half as many commands.
 --
 --   log     snapshot ───────────── fork ───────────── last
 --   old     ●──────────────────────────────────────────● converted, timed
@@ -35,6 +37,8 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field first integer? the first entry whose answers were compared
 ---@field last integer the last entry
 ---@field commands integer how many commands were compared
+---@field skipped raft.upgrade.Skipped? set if fewer commands were compared than
+--- requested, because the new code cannot convert the state before them
 ---@field differing integer? how many of their answers differ
 ---@field differences table[]? the first few commands whose answers differ, each
 --- with the log 'index', the 'command', and the answers of the 'old' and
@@ -45,6 +49,11 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field takes_snapshots boolean? whether the new code has snapshot and restore
 ---@field matches boolean? for a log that stores no machine code: whether the
 --- new code reproduces the stored results
+
+---@class raft.upgrade.Skipped
+---@field commands integer how many commands were not compared
+---@field index integer the latest entry whose state could not be converted
+---@field message string the error of that conversion
 
 ---@class raft.upgrade.Run
 ---@field directory raft.inspect.Directory
@@ -192,17 +201,76 @@ local function compare(report, entry, old, new)
   end
 end
 
+-- Starts a replay at the newest snapshot that is not after the entry 'index'.
+---@param run raft.upgrade.Run
+---@param index integer
+---@return raft.upgrade.Player
+local function start_before(run, index)
+  local from = 0
+  for _, one in ipairs(run.starts) do
+    from = one <= index and one or from
+  end
+  return start(run, from)
+end
+
+-- Replays the log up to the entry before 'first', and converts that state.
+---@param run raft.upgrade.Run
+---@param code string
+---@param first { index: integer, time: integer }
+---@return raft.upgrade.Player? converted
+---@return raft.upgrade.Failure? failure of the conversion
+local function convert_past(run, code, first)
+  local entry = { index = first.index - 1, time = first.time }
+  local new = start_before(run, entry.index)
+  each_entry(run, new.index, entry.index, function(earlier)
+    new:apply(earlier)
+  end)
+  local ok, failure = pcall(function()
+    new:convert(code, entry)
+  end)
+  if ok then
+    return new
+  elseif type(failure) ~= "table" then
+    error(failure, 0)
+  end
+  new.machine:close()
+  return nil, failure
+end
+
+-- Returns a replay with the new code that stands before as many of the commands
+-- as possible, or nil if no past state that was tried can be converted.
+---@param run raft.upgrade.Run
+---@param code string
+---@param commands { index: integer, time: integer }[]
+---@param report raft.upgrade.Report
+---@return raft.upgrade.Player?
+local function find_fork(run, code, commands, report)
+  local count = #commands
+  while count > 0 do
+    local first = commands[#commands - count + 1]
+    local new, failure = convert_past(run, code, first)
+    if not failure then
+      return new
+    end
+    -- Only an error in the code is worth another attempt, not a timeout.
+    count = failure.code == "apply_failed" and math.floor(count / 2) or 0
+    report.skipped = { commands = #commands - count, index = first.index - 1,
+      message = failure.message }
+  end
+  return nil
+end
+
 ---@param run raft.upgrade.Run
 ---@return raft.upgrade.Report
 local function compare_versions(run)
-  local from, last, answers = 0, run.directory.log.last, {}
-  for _, index in ipairs(run.starts) do
-    from = index <= run.fork and index or from
-  end
-  local old = start(run, from)
-  each_entry(run, from, last, function(entry)
+  local last, answers, commands = run.directory.log.last, {}, {}
+  local old = start_before(run, run.fork)
+  each_entry(run, old.index, last, function(entry)
     local result = old:apply(entry)
-    answers[entry.index] = entry.index > run.fork and result or nil
+    if result and entry.index > run.fork then
+      answers[entry.index] = result
+      commands[#commands + 1] = { index = entry.index, time = entry.time }
+    end
   end)
   local stored = assert(old.stored)
   local code = need(version.collect(run.given, stored))
@@ -210,12 +278,9 @@ local function compare_versions(run)
     last = old.index, commands = 0, differing = 0, differences = {} }
   convert_last(old, code, report, run.given.close_first)
   old.machine:close()
-  if next(answers) then
-    local new = start(run, from)
-    each_entry(run, from, last, function(entry)
-      if entry.index == run.fork + 1 then
-        new:convert(code, { index = run.fork, time = entry.time })
-      end
+  local new = find_fork(run, code, commands, report)
+  if new then
+    each_entry(run, new.index, last, function(entry)
       local result = new:apply(entry)
       if result and answers[entry.index] then
         compare(report, entry, answers[entry.index], result)

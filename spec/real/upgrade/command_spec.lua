@@ -112,6 +112,33 @@ describe("a real member", function ()
     assert_both(1, "")
   end)
 
+  it("passes a dry run if only past states fail to convert", function ()
+    start { machine = ledger.write(cluster, 1) }
+    local indexes = {}
+    for i = 1, 8 do
+      indexes[i] = propose(i)[3]
+    end
+    local function needing(count)
+      return ledger.write(cluster, 2,
+        ("if #image['answers 1'] < %d then error 'few' end"):format(count))
+    end
+    local _, report = assert(ledger.upgrade(cluster,
+      { machine = needing(5), dry_run = true }))
+    assert.same({ 2, indexes[7], { commands = 6, index = indexes[5] - 1,
+      message = "ledger.lua:17: few" } },
+      { report.commands, report.first, report.skipped })
+    for _, words in ipairs { "upgrade %s --dry-run --dir %s",
+      "lint %s --replay %s" } do
+      for count, text in pairs { [8] = "answers were not compared, .*: few\n",
+        [5] = ("compared only from entry %d, .*: few\n"):format(indexes[7]) } do
+        local code, out, err = cluster:luaraft(words, needing(count), dir)
+        assert.equal(0, code, err)
+        assert.matches(text, out)
+      end
+      assert.equal(1, (cluster:luaraft(words, needing(9), dir)))
+    end
+  end)
+
   it("tries new code before it pauses writes #once", function ()
     start { machine = ledger.write(cluster, 1) }
     propose "a"
@@ -230,6 +257,8 @@ describe("a real member", function ()
     propose "c"
     assert.equal(3, assert_compared(2))
     assert.equal(3, assert_compared(1, 1))
+    ledger.write(cluster, 2, "assert(image['answers 1'][2])")
+    assert.equal(3, assert_compared(1))
     for _, method in ipairs { "read_log", "open_snapshot" } do
       for code, index in pairs { not_found = 0, malformed = "x" } do
         assert.equal(code, (select(3, raft.core.ask(dir, method,
@@ -316,7 +345,7 @@ describe("a real member", function ()
     assert_refused("exists", "overwrite", { machine = path, dry_run = true,
       machine_options = member.machine_options })
     assert.equal(1, select(2, assert(ledger.upgrade(cluster,
-      { machine = path, dry_run = true, commands = 1 }))).differing)
+      { machine = path, dry_run = true }))).differing)
     assert(ledger.upgrade(cluster, { machine = path }))
     os.rename(path, path .. ".away")
     start(member)
