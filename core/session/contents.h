@@ -54,7 +54,7 @@ struct replica_meta {
   uint64_t hash;
   /* 'hash' lacks some results, so members do not compare it. */
   bool is_hash_partial;
-  /* Bit set of the features that the members agreed to use
+  /* Bit set of the protocol features that the members agreed to use
   ** (replica/members/features.c). */
   uint64_t agreed;
   /* The encoded versions of the machine's code; empty if there are none. */

@@ -57,8 +57,8 @@ function sim.mix(...)
   return sim_options.mix(...)
 end
 
---- Checks options and converts them to plain numbers. Raises an error for an
--- invalid option.
+--- Checks options, flattens their groups, and converts values such as "5s" and
+--- "8KiB" to numbers. Raises an error for an invalid option.
 ---@param given table?
 ---@param level integer stack level at which to report an error
 ---@return table flat

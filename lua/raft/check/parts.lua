@@ -247,7 +247,7 @@ function Part:events(event)
   return self.parts.set:place(self.index, event)
 end
 
---- Returns the calls and returns with the indexes 'first' to 'last'.
+--- Returns the call and return events with the indexes 'first' to 'last'.
 ---@param first integer
 ---@param last integer
 ---@return integer[] events see Slice

@@ -142,8 +142,8 @@ function sim_options.members_of(read)
     + (tonumber(read.spares) or 0)
 end
 
---- Checks options and converts them to plain numbers. Raises an error for an
--- invalid option.
+--- Checks options, flattens their groups, and converts values such as "5s" and
+--- "8KiB" to numbers. Raises an error for an invalid option.
 ---@param where string name of the called function, for messages
 ---@param given table? options as people write them
 ---@param level integer stack level at which to report an error; 1: the caller's
