@@ -12,6 +12,7 @@ local core = require "raft.core"
 local missing_dir = {}
 
 local CODES = { not_found = true, not_initialised = true }
+local REASON = ": expected a directory made by init, got none"
 
 --- Returns the results for a failed attempt to open a data directory. If the
 -- directory does not exist, the message and the detail say so; other failures
@@ -26,7 +27,9 @@ local CODES = { not_found = true, not_initialised = true }
 ---@return table? detail
 function missing_dir.failure(dir, message, code, detail)
   if CODES[code] and not core.file_look(dir) then
-    return nil, dir .. ": expected a directory made by init, got none", code,
+    -- A message of the C core may already say so, with a shortened path.
+    local is_kept = message and message:sub(-#REASON) == REASON
+    return nil, is_kept and message or dir .. REASON, code,
       { missing_dir = dir }
   end
   return nil, message --[[@as string]], code, detail
