@@ -6,10 +6,11 @@
 -- them and writes them to the history of the cluster. After all faults have
 -- ended, one more client, named "final" in the history, reads all keys.
 --
--- As in Jepsen, the history identifies a client by a "process" number, and an
--- operation with an unknown outcome stays open forever, so its client continues
--- under a new process number. A workload object keeps no per-run state, so it
--- can be reused for many runs.
+-- As in Jepsen, the history identifies a client by a "process" number. A
+-- process may have only one unfinished operation, and an operation with an
+-- unknown outcome never finishes. So its client continues under a new number.
+--
+-- A workload object keeps no per-run state, so it can be reused for many runs.
 
 local cycle = require "raft.nemesis.cycle"
 local history = require "raft.history"
