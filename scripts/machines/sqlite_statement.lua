@@ -147,9 +147,7 @@ local function problem_of_alter(row, steady)
     and problem(row, steady) or nil
 end
 
---- Inspects the bytecode that SQLite compiles for a statement. Refuses a
---- statement that could act differently on each member, or that both writes and
---- returns rows.
+--- Checks SQLite's program for a statement.
 ---@param sql string
 ---@param word string its first word, in capitals
 ---@param steady table<string, boolean> functions that SQLite lists as
