@@ -123,4 +123,25 @@ describe("a directory is synced #once", function ()
     end)
     assert.equal("fsync 1", calls[1]) -- "1" is the member's directory
   end)
+
+  it("before each of many removed segments is truncated", function ()
+    if cluster.pids[1] then
+      cluster:kill(1)
+    end
+    cluster:start(1, nil, { machine = "raft.kv",
+      limits = { segment_bytes = "2MiB", retained_entries = 1 } })
+    local client = cluster:client { timeout = "60s" }
+    finally(function () client:close() end)
+    for _ = 1, 110 do
+      assert(client:propose { "set", 1, ("x"):rep(500000) })
+    end
+    assert(raft.admin(cluster:dir_of(1)):snapshot())
+    assert(client:propose { "add", "n", 1 })
+    assert(raft.admin(cluster:dir_of(1)):snapshot())
+    cluster:wait("20 segments to be truncated", function ()
+      local calls = calls_of_thread "ftruncate .*/log%-%d+ %(deleted%)" or {}
+      return select(2, table.concat(calls, "\n"):gsub("fsync 1\nftruncate log",
+        "")) >= 20
+    end)
+  end)
 end)

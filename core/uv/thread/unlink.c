@@ -7,6 +7,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -20,11 +22,63 @@
 ** at once. */
 #define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024)
 /* How many removed files may wait for the background thread to free their
-** blocks. The number is limited because each file holds a descriptor. Beyond
-** the limit, a file's blocks are freed at once. Huge files have a higher limit,
-** because freeing them at once would delay log syncs the most. */
-#define WAITING_MAX 12u
-#define WAITING_HUGE_MAX 16u
+** blocks. Beyond the limit, a file's blocks are freed at once. Huge files have
+** a higher limit, because freeing them at once would delay log syncs the most.
+** A snapshot of a large state removes dozens of log segments at a time. Linux
+** limits the descriptors in the sockets of one user to RLIMIT_NOFILE (unix(7)),
+** and several members must fit into the usual 1024. */
+#define WAITING_MAX 96u
+#define WAITING_HUGE_MAX 100u
+
+/* ---- the queue ---------------------------------------------------------- */
+
+/* The queue is a pair of sockets, and each message carries one open file
+** (SCM_RIGHTS). A file in the queue stays open, but uses none of the process's
+** descriptors, which the log and the connections need. */
+struct queue_message {
+  struct msghdr head;
+  struct iovec data;
+  char byte; /* a message must not be empty */
+  _Alignas (struct cmsghdr) char control[CMSG_SPACE (sizeof (int))];
+};
+
+static struct cmsghdr *prepare_message (struct queue_message *message) {
+  memset (message, 0, sizeof *message);
+  message->data = (struct iovec){ &message->byte, 1 };
+  message->head.msg_iov = &message->data;
+  message->head.msg_iovlen = 1;
+  message->head.msg_control = message->control;
+  message->head.msg_controllen = sizeof message->control;
+  return CMSG_FIRSTHDR (&message->head);
+}
+
+static bool send_file (int socket, int file) {
+  struct queue_message message;
+  struct cmsghdr *rights = prepare_message (&message);
+  rights->cmsg_level = SOL_SOCKET;
+  rights->cmsg_type = SCM_RIGHTS;
+  rights->cmsg_len = CMSG_LEN (sizeof file);
+  memcpy (CMSG_DATA (rights), &file, sizeof file);
+  return sendmsg (socket, &message.head, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+}
+
+/* Waits for the next file. Returns false when the queue was shut down and is
+** empty. If the process has no free descriptor, the kernel closes the file, and
+** *file is -1. */
+static bool receive_file (int socket, int *file) {
+  struct queue_message message;
+  struct cmsghdr *rights;
+  ssize_t size;
+  do {
+    rights = prepare_message (&message);
+    size = recvmsg (socket, &message.head, MSG_CMSG_CLOEXEC);
+  } while (size < 0 && errno == EINTR);
+  *file = -1;
+  if (size == 1 && rights->cmsg_len == CMSG_LEN (sizeof *file)) {
+    memcpy (file, CMSG_DATA (rights), sizeof *file);
+  }
+  return size == 1;
+}
 
 /* ---- on the background thread ------------------------------------------- */
 
@@ -66,17 +120,16 @@ static void free_in_steps (const struct real_unlinker *unlinker, int file) {
   }
 }
 
-/* The background thread: reads descriptors of removed files from a pipe, and
-** frees their blocks. A negative descriptor ends the thread. Closing the pipe
-** would not be a reliable signal, because a forked child may keep the write end
-** open. */
+/* The background thread: takes removed files from the queue, and frees their
+** blocks. */
 static void free_files (void *argument) {
   struct real_unlinker *unlinker = argument;
   int file;
-  while (read (unlinker->queue[0], &file, sizeof file) == sizeof file
-         && file >= 0) {
-    free_in_steps (unlinker, file);
-    (void)close (file);
+  while (receive_file (unlinker->queue[0], &file)) {
+    if (file >= 0) {
+      free_in_steps (unlinker, file);
+      (void)close (file);
+    }
     unlinker->waiting--;
   }
 }
@@ -91,7 +144,9 @@ static void close_queue (const struct real_unlinker *unlinker) {
 /* Starts the thread at the first call. Returns false if the thread cannot be
 ** started, or in a forked child, which does not inherit the thread. */
 static bool ensure_thread (struct real_unlinker *unlinker, int directory) {
-  if (unlinker->started_by == 0 && uv_pipe (unlinker->queue, 0, 0) == 0) {
+  if (unlinker->started_by == 0
+      && socketpair (AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, unlinker->queue)
+           == 0) {
     unlinker->directory = directory;
     if (real_thread_start (&unlinker->thread, free_files, unlinker)
         == RAFT_OK) {
@@ -103,10 +158,14 @@ static bool ensure_thread (struct real_unlinker *unlinker, int directory) {
   return unlinker->started_by == getpid ();
 }
 
+/* Closes the descriptor. If the queue refuses the file, that frees its blocks
+** at once. */
 static void pass_to_thread (struct real_unlinker *unlinker, int file) {
   unlinker->waiting++;
-  while (write (unlinker->queue[1], &file, sizeof file) < 0 && errno == EINTR) {
+  if (!send_file (unlinker->queue[1], file)) {
+    unlinker->waiting--;
   }
+  (void)close (file);
 }
 
 static bool may_free_later (unsigned waiting, int directory, const char *name) {
@@ -137,7 +196,8 @@ int real_unlink (struct real_unlinker *unlinker, int directory,
 void real_unlinker_finish (struct real_unlinker *unlinker) {
   if (unlinker->started_by == getpid ()) {
     unlinker->is_finishing = true;
-    pass_to_thread (unlinker, -1);
+    /* Unlike close, this works even if a forked child has the socket too. */
+    (void)shutdown (unlinker->queue[1], SHUT_WR);
     (void)pthread_join (unlinker->thread, NULL);
     close_queue (unlinker);
     unlinker->started_by = 0;

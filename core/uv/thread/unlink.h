@@ -21,7 +21,7 @@ struct real_unlinker {
   pthread_t thread;
   pid_t started_by; /* the process that started 'thread'; 0: not started */
   int directory;
-  int queue[2];     /* a pipe that passes descriptors to the thread */
+  int queue[2];     /* sockets that pass open files to the thread */
   _Atomic unsigned waiting; /* number of files that are not freed yet */
   _Atomic bool is_finishing;
 };
