@@ -2,12 +2,17 @@
 **
 ** role.c - changes role, term and vote. No other file does.
 **
-**                       ┌──────────── higher term, leader found, lost ──────┐
-**                       ▼                                                   │
-**   start ──► FOLLOWER ──timeout──► PRE_CANDIDATE ──pre-votes──► CANDIDATE ─┤
-**                 ▲                      ▲   │ timeout                 │    │
-**                 │                      └───┴────────── timeout ──────┘    │
-**                 └── higher term, no quorum ── LEADER ◄────── votes ───────┘
+** A member starts as a follower. The usual transitions are:
+**
+**   from            when                                 to
+**   FOLLOWER        the election timeout passes          PRE_CANDIDATE
+**   FOLLOWER        the leader sends TIMEOUT_NOW         CANDIDATE
+**   PRE_CANDIDATE   a majority grants the pre-vote       CANDIDATE
+**   CANDIDATE       a majority grants the vote           LEADER
+**   CANDIDATE       the election times out               PRE_CANDIDATE
+**   any candidate   it loses, or hears from a leader     FOLLOWER
+**   LEADER          it loses its quorum, or is removed   FOLLOWER
+**   any role        a message has a higher term          FOLLOWER
 **
 ** Invariant: the term never decreases. Within a term, the vote changes at most
 ** once, from none to one member.

@@ -18,11 +18,11 @@
 ** array. A later SWITCH entry accepts or rejects the proposed version: its
 ** payload is true or false.
 **
-** A snapshot stores the first index and the VERSION payload of the active
-** version, and up to WIRE_EARLIER_MAX earlier versions (number, index and hash,
-** 8 bytes each). If the snapshot's last entry is a VERSION entry, the snapshot
-** uses the second form below, which adds that entry's payload, index, time and
-** random number:
+** For the active version, a snapshot stores the VERSION payload and the index
+** of the entry that activated the version. A snapshot also lists up to
+** WIRE_EARLIER_MAX earlier versions (number, index and hash, 8 bytes each). If
+** the snapshot's last entry is a VERSION entry, the snapshot uses the second
+** form below, which adds that entry's payload, index, time and random number:
 **
 **   [index, payload, earlier]
 **   [index, payload, earlier, payload, index, time, random] */

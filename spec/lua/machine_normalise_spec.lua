@@ -18,7 +18,7 @@ local SOURCE = [[
   function M:restore(s) self.state, restores = s, restores + 1 %s end
   return M]]
 
--- Lowers the limit on file descriptors until one is free: enough to load Lua
+-- Limits the file descriptors so that exactly one is free: enough to load Lua
 -- files, but not for the pipe to a child process. Returns the earlier limit.
 local function prevent_fork()
   collectgarbage() -- a file that is closed later would free another descriptor
