@@ -98,8 +98,9 @@ report("pull", "snapshot read")
 report("apply", "changed meanwhile")
 set_all()
 report("apply", "changed afterwards")
--- A second fork can take longer than the first, because writes after the first
--- fork have split the heap's huge pages into small ones.
+-- A second fork can take longer than the first: this script now holds the
+-- pieces, and kernels before 6.1 cannot rejoin the huge pages that the writes
+-- after the first fork have split.
 timed("snapshot", true)
 report("snapshot", "next snapshot begun")
 timed("restore", pieces)

@@ -212,7 +212,7 @@ describe("the garbage collector of a machine with many small tables", function()
       most, most_freed = math.max(most, bytes),
         math.max(most_freed, before - bytes)
     until bytes < most * 0.75 and bytes > before
-    assert.is_true(most_freed < MIB, most_freed)
+    assert.is_true(most_freed < MIB / 4, most_freed)
   end)
 
   it("keeps up with the commands", function()
@@ -250,6 +250,36 @@ describe("the pages that a child has shared #once", function()
       assert.is_true(faults < 300, faults)
     end)
   end
+
+  local function first_match(path, pattern)
+    local file = io.open(path)
+    local text = file and file:read "*a" or ""
+    if file then file:close() end
+    return text:match(pattern)
+  end
+
+  local function huge_bytes()
+    return first_match("/proc/self/smaps_rollup", "AnonHugePages: *(%d+)")
+      * 1024
+  end
+
+  it("are huge pages again for the next fork", function()
+    local major, minor = first_match("/proc/version", "(%d+)%.(%d+)")
+    local mode = first_match("/sys/kernel/mm/transparent_hugepage/enabled",
+      "%[(%a+)%]")
+    local defrag = first_match("/sys/kernel/mm/transparent_hugepage/defrag",
+      "%[(.-)%]") or ""
+    if major * 100 + minor < 601 or mode == "never"
+        or not (defrag == "always" or defrag:find "madvise") then
+      return pending "needs Linux 6.1, and huge pages on request"
+    end
+    local machine, before = open { memory = 512 * MIB }, huge_bytes()
+    apply(machine, "fill", 100000, 1000, "a")
+    assert.is_true(huge_bytes() - before > 40 * MIB)
+    fork(machine)
+    finish(machine)
+    assert.is_true(huge_bytes() - before > 40 * MIB)
+  end)
 
   it("are copied by commands before the collector restarts", function()
     local machine = open { memory = 32 * MIB }

@@ -13,9 +13,9 @@
 #define PART_PAGES 256 /* this many page faults take about a millisecond */
 /* Lua 5.4 marks or sweeps this many objects for every 16 bytes that it
 ** allocates (incstep in lgc.c). With the default of 100, one batch of commands
-** can sweep a million objects. With 16, a cycle still advances faster than in
-** the earlier versions of Lua. */
-#define STEP_MULTIPLIER 16
+** can sweep a million objects. With 4, a cycle advances about as fast as in
+** Lua 5.3. */
+#define STEP_MULTIPLIER 4
 
 void machine_collector_configure (lua_State *L) {
 #if LUA_VERSION_NUM == 504

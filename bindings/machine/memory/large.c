@@ -4,9 +4,15 @@
 
 #include "bindings/machine/memory/large.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25 /* missing in the headers of glibc before 2.37 */
+#endif
 
 struct large_head {
   _Alignas (max_align_t) struct large_head *next;
@@ -32,11 +38,45 @@ void *machine_prefer_huge_pages (void *block, size_t size) {
   return block;
 }
 
+#ifdef __linux__
+/* Returns whether the system's settings permit huge pages. MADV_COLLAPSE would
+** make them even if the administrator has turned them off. */
+static bool allows_huge_pages (void) {
+  char text[64] = "";
+  int file = open ("/sys/kernel/mm/transparent_hugepage/enabled",
+                   O_RDONLY | O_CLOEXEC);
+  if (file < 0) {
+    return false;
+  }
+  (void)!read (file, text, sizeof text - 1);
+  (void)close (file);
+  return strstr (text, "[never]") == NULL;
+}
+#endif
+
+/* A copy-on-write fault splits a huge page, which would make the next fork
+** slow. MADV_COLLAPSE copies the 512 pages into a new huge page, in a tenth of
+** the time that their faults would take. If the call fails, as it does before
+** Linux 6.1, the caller's writes to the following pages cause those faults. */
+static void rejoin_huge_page (void *start) {
+#ifdef __linux__
+  if (allows_huge_pages ()) {
+    (void)madvise (start, HUGE_PAGE_BYTES, MADV_COLLAPSE);
+  }
+#else
+  (void)start;
+#endif
+}
+
 /* The byte may lie in a free block, which AddressSanitizer would report. */
 __attribute__ ((no_sanitize_address))
-void machine_touch_page (void *address) {
+void machine_unshare_page (void *address, size_t rest) {
   volatile char *byte = address;
+  size_t offset = (uintptr_t)address % HUGE_PAGE_BYTES;
   *byte = *byte;
+  if (offset < SYSTEM_PAGE_BYTES && rest >= HUGE_PAGE_BYTES) {
+    rejoin_huge_page ((char *)address - offset);
+  }
 }
 
 static struct large_list *list_of (struct large_blocks *blocks,
@@ -133,7 +173,8 @@ bool machine_large_unshare (struct large_blocks *blocks) {
   if (head == NULL) {
     return false;
   }
-  machine_touch_page ((char *)(head + 1) + list->shared_at);
+  machine_unshare_page ((char *)(head + 1) + list->shared_at,
+                        head->size - list->shared_at);
   list->shared_at += SYSTEM_PAGE_BYTES;
   if (!is_giant || list->shared_at >= head->size) {
     unshare_next (list, head->next);

@@ -55,8 +55,10 @@ bool machine_large_unshare (struct large_blocks *blocks);
 ** enough. Accepts NULL, and returns 'block'. */
 void *machine_prefer_huge_pages (void *block, size_t size);
 /* Triggers a page's copy-on-write fault by writing to the byte at 'address'
-** without changing it. */
-void machine_touch_page (void *address);
+** without changing it. 'rest' is the size of the block from 'address' on. If
+** the page is the first of a huge page within the block, the whole huge page is
+** copied. */
+void machine_unshare_page (void *address, size_t rest);
 
 RAFT_HIDDEN_END
 
