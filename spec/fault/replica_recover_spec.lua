@@ -75,7 +75,9 @@ local function opened(made)
   return code, seen.text
 end
 
--- Injects the fault at operation 1, 2, … until the recovery succeeds.
+-- Repeats the recovery with the options given(nth), which make the nth
+-- operation fail, for nth = 1, 2, … until the recovery succeeds. 'status' is
+-- the error code expected from the failed attempts.
 local function enumerate(made, commands, given, status)
   local failures, nth = 0, 1
   local found = recover(made, given(nth))

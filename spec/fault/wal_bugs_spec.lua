@@ -1,13 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_bugs_spec - fault enumeration detects bugs known from other Raft logs.
+-- wal_bugs_spec - tests that injecting a fault at every point exposes bugs that
+-- are known from other Raft logs.
 --
 -- These specs need the build of scripts/bugs.
 
 local probe = require "raft.probe"
 local with_bug = require "spec.with_bug"
 
--- Each bug of spec/bugs, with the kinds of fault that must expose it.
+-- The log's bugs in spec/bugs, each with the kinds of fault that must expose
+-- it.
 local SEEN = {
   { bug = "skip_sync", by = { "power", "kill", "sync" } },
   { bug = "skip_directory_sync", by = { "power", "kill", "sync" } },
@@ -22,7 +24,7 @@ local SEEN = {
 local function failure(way, bug)
   local run = (way == "flip" or way == "truncate") and probe.crash_damage
     or probe.crash_run
-  -- The short run of wal_damage_spec.lua also flips only every seventh bit.
+  -- Flip only every seventh bit, as wal_damage_spec.lua does without --full.
   local stride = way == "flip" and 7 or nil
   return with_bug(bug, run, { way = way, stride = stride }).failure
 end

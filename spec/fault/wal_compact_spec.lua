@@ -178,7 +178,7 @@ describe("wal: compact", function()
             local other = harness.opened(image, { covered = covered })
             assert.is_true(other:told().base <= covered)
             harness.close(other, image)
-            if code == "disk_full" then -- the write is repeated
+            if code == "disk_full" then -- the log retries the write later
               log:pass(1000000)
               disk:drain()
               assert.same({ 21, 2 }, { log:events().durable, #segments(disk) })
@@ -267,8 +267,9 @@ describe("wal: reset", function()
   end)
 end)
 
--- Runs story.act and cuts the power after the Nth disk request, for every N.
--- story.judge checks each reopened log. Returns the number of crashes.
+-- Calls story.act(log) and cuts the power after the Nth disk request, for every
+-- N. Then reopens the log with a snapshot up to index story.covered, and calls
+-- story.judge to check it. Returns the number of crashes.
 local function crash_everywhere(story)
   local steps, kept = 0, 0
   while true do

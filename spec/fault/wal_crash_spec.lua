@@ -12,6 +12,7 @@
 
 local probe = require "raft.probe"
 
+-- Injects the kind of fault that 'way' names, and returns the totals. In these,
 -- 'moments' counts the crash points: one before and one after each disk
 -- request. 'images' counts the distinct disk contents that were checked.
 local function run(way)

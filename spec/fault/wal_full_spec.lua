@@ -77,7 +77,8 @@ describe("wal: a full disk", function ()
         assert.equal(stuck + vote, log:events().voted)
         assert.equal(stuck - 1, log:events().durable)
       end
-      -- The vote survives a power loss, but the pending entry does not.
+      -- If the process is killed now, the log has the vote, but not the pending
+      -- entry.
       local image = disk:copy()
       image:kill()
       local other = harness.opened(image, ROOM)

@@ -356,7 +356,8 @@ describe("Diss. §4.3 joint consensus", function()
     assert.equal(4, t:commit(1))
   end)
 
-  -- CCF#3837: a majority of both voter sets combined is not sufficient.
+  -- A majority of the union of both voter sets is not sufficient. This was the
+  -- bug CCF#3837 (docs/bugs.md).
   it("an election needs majorities of the old and the new voters", function()
     local t = changing()
     t:settle()

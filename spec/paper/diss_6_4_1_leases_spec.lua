@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Diss. §6.4.1: lease reads. The leader skips the heartbeat round while the
--- voters have promised not to elect another leader.
+-- Diss. §6.4.1: lease reads. The leader answers reads without a heartbeat round
+-- for as long as the voters have promised not to elect another leader.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -107,7 +107,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     t:settle()
     wait(t, began + math.floor(2000 * MS * 95 / 105) - 1 - t.now)
     assert.is_true(read(t, 7).leased)
-    wait(t, 2) -- allows for rounding
+    wait(t, 2) -- just past the lease's end, allowing for rounding
     assert.is_nil(read(t, 8))
   end)
 
@@ -278,7 +278,7 @@ describe("Diss. §6.4.1 a leader that hands over", function()
     assert.is_nil(read(t, 8))
     t:cut(1, 2)
     t:cut(2, 1)
-    t:run(1000 * MS) -- member 1 still leads, long enough to renew a lease
+    t:run(1000 * MS) -- long enough for member 1 to renew a lease
     assert.equal("leader", t:role(1))
     assert.is_false(t:status(1).has_lease)
   end)

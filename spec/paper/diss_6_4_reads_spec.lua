@@ -101,7 +101,7 @@ describe("Diss. §6.4 linear reads", function()
     t:read(1, 1)
     local round = t:waiting("append")[1].round
     for id = 2, 9 do t:read(1, id) end
-    assert.equal(2, #t:waiting("append")) -- no heartbeat per read
+    assert.equal(2, #t:waiting("append")) -- reads 2 to 9 add no heartbeat
     t:settle()
     for id = 1, 9 do assert.equal("ok", t.reads[id].status) end
     local rounds = {}

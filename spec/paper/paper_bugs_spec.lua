@@ -55,7 +55,7 @@ if probe.bugs and not os.getenv("RAFT_BUG") then
       local path = ("spec/paper/%s_spec.lua"):format(row.file)
       for _, bug in ipairs(row) do
         it("fails with " .. bug, function()
-          assert(io.open(path)):close() -- a missing file would also fail
+          assert(io.open(path)):close() -- a missing file also fails a run
           assert.is_true(failures(bug, path) > 0)
         end)
       end

@@ -265,8 +265,9 @@ describe("§5.2 leader election", function()
     assert.is_false(table.remove(t.wire).granted)
   end)
 
-  -- CCF#5891: a defeated candidate becomes a follower in the same term, in
-  -- which it has already voted for itself.
+  -- A defeated candidate becomes a follower in the same term, and must remember
+  -- that it has voted for itself. Forgetting that vote was the bug CCF#5891
+  -- (docs/bugs.md).
   it("a candidate that has lost votes for nobody else in that term",
     function()
       local t = round_table.new { members = 3 }

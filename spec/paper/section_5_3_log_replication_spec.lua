@@ -45,7 +45,8 @@ describe("§5.3 log replication", function()
     assert.equal(2, t:commit(1))
   end)
 
-  -- Figure 7: the followers that a new leader may find, (a) to (f).
+  -- The logs of Figure 7, as the term of each entry: a new leader, and the
+  -- followers (a) to (f).
   describe("Figure 7", function()
     local logs = {
       { 1, 1, 1, 4, 4, 5, 5, 6, 6, 6 },          -- the leader, of term 8
@@ -255,7 +256,7 @@ describe("§5.3 log replication", function()
           t:settle()
         end
       end
-      left = 2 -- the two initial entries of a new cluster
+      left = 2 -- the machine applies a new cluster's first two entries
       t:elect(1)
       -- The limit allows 10 waiting commands. One more is accepted because the
       -- first was already passed to the state machine.

@@ -100,7 +100,7 @@ describe("§5.4.2 entries of earlier terms", function()
       t:wait(1000 * MS)
       assert.same({ 1, 2 }, t:terms(2))
       assert.same({ 1, 2 }, t:terms(3))
-      for _ = 1, 2 do -- the first attempt may only teach member 5 of term 4
+      for _ = 1, 2 do -- member 5 may first have to learn of term 4
         t:timeout(5)
         t:settle()
       end

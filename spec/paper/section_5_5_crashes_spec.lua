@@ -137,8 +137,8 @@ describe("Diss. §10.2.1 writing in parallel", function()
         entries = { { term = entry_term, kind = "command", size = 100 } },
       } })
     end
-    append(2, 1, 1, 2) -- index 2 of term 2; its write is under way
-    append(3, 1, 1, 3) -- index 2 of term 3 replaces it
+    append(2, 1, 1, 2) -- writes an entry of term 2 at index 2
+    append(3, 1, 1, 3) -- replaces it with an entry of term 3
     t:sync(3, 1)       -- the first write is done
     assert.equal(1, t:status(3).stable)
     t:sync(3)

@@ -309,8 +309,8 @@ describe("§7 InstallSnapshot", function()
     assert.same(t:terms(2), t:terms(1))
   end)
 
-  -- WRaft#118.4: a snapshot has the term of its last entry, not the current
-  -- term.
+  -- A snapshot has the term of its last entry. Taking that for the member's
+  -- current term was the bug WRaft#118.4 (docs/bugs.md).
   it("the current term stays what it was", function()
     local t = with_laggard()
     t:heal()

@@ -8,8 +8,9 @@ local sim = require "raft.sim"
 local MS = 1000
 local PAUSE = 1000 * MS
 
--- Writes enough for five snapshots. Returns the longest wait of a command and
--- the result of the run.
+-- Writes enough for five snapshots, with the limit snapshot_pause_us set to
+-- 'limit'. Returns the longest time that a command took, and the result of the
+-- run.
 local function run(options, limit)
   local cluster = sim.new(sim.mix({ seed = 1, members = 3, format = 2,
     copy_us = PAUSE, calm_us = 0, limits = { snapshot_bytes = 8192,

@@ -3,10 +3,10 @@
 -- A member whose only snapshot is damaged must obtain the leader's snapshot and
 -- keep all entries that it acknowledged, whenever its power fails.
 --
--- One of three members is absent, so only the leader and the damaged member
--- store the last seven commands. The damaged member loses power after each
--- change to its disk. Then the leader stops, and the absent member must get the
--- seven commands from the damaged member.
+-- One of three members is down, so only the leader and the damaged member store
+-- the last seven commands. The damaged member loses power after the Nth change
+-- to its disk, in one run for each N. Then the leader stops, and the member
+-- that was down must get the seven commands from the damaged member.
 
 local helper = require "spec.helper"
 local sim = require "raft.sim"
@@ -70,8 +70,9 @@ local function has_state(cluster, id)
   return status.state == "up" and status.snapshot_index > 0
 end
 
--- Runs until the member's disk has changed 'changes' times.
--- @return false if the member has restored its state by then, or on timeout
+-- Runs until the member's counter disk_changes reaches 'changes'. Returns true
+-- if the member still lacks its machine's state at that point. Returns false if
+-- it has the state, or if the counter is not reached within 2 s.
 local function run_to(cluster, id, changes)
   local ends = cluster:now() + 2000 * MS
   while cluster:status(id).disk_changes < changes do

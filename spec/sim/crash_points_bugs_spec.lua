@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Enumerating crash points must detect the bugs that lose acknowledged writes.
+-- A crash point is a moment just after a change to a disk. Cutting the power at
+-- each crash point must expose the known bugs that lose acknowledged writes.
 
 local crash_points = require "spec.crash_points"
 local probe = require "raft.probe"
@@ -9,7 +10,8 @@ local BUGS = probe.bugs
   and { "ack_before_sync", "commit_unsynced", "skip_sync",
     "skip_directory_sync", "vote_before_sync" } or {}
 
--- Finds the first crash point that exposes the bug, and the resulting failure.
+-- Returns the number of the first crash point that exposes the bug, and the
+-- failure message.
 local function first_failure(bug)
   local points = crash_points.list(bug)
   for at, point in ipairs(points) do

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Cuts the power after each disk change of the scenario in
--- spec/crash_points.lua.
+-- Cuts the power after each disk change that the scenario in
+-- spec/crash_points.lua makes, in a separate run for each change.
 
 local crash_points = require "spec.crash_points"
 local helper = require "spec.helper"

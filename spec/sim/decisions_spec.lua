@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The simulator's random decisions are independent. Removing one decision
--- leaves the others unchanged until the members behave differently.
+-- The simulator's random decisions must be independent of each other. If one
+-- decision is removed, the others keep their outcomes until the members behave
+-- differently.
 
 local sim = require "raft.sim"
 

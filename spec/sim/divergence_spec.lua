@@ -11,8 +11,9 @@ local function machine_of(body, top)
   return workshop.write(workshop.around(body, top), os.tmpname() .. ".lua")
 end
 
--- Sends twelve commands to three members whose apply runs 'body'. Each command
--- first adds a key to the table self.held.
+-- Sends twelve commands to three members, and returns the result of the run.
+-- The machine's apply adds the command as a key to the table self.held, and
+-- then runs the Lua source 'body'.
 local function told(body, given)
   given = given or {}
   local path = machine_of("self.held[command] = true\n" .. body, given.top)

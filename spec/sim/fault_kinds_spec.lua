@@ -15,7 +15,8 @@ local function new(given)
   return cluster, assert(cluster:await_leader())
 end
 
--- Measures the minimum and maximum delay of messages from 'from' to 'to'.
+-- Returns the minimum and maximum delay of the messages that member 'from' sent
+-- to member 'to' at or after the time 'since'.
 local function ways(cluster, from, to, since)
   local sent, shortest, longest = {}, math.huge, 0
   for _, record in ipairs(cluster:records "^sim%.") do

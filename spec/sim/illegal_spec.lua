@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Disks that break the guarantees of sync are in no simulation profile. These
--- specs show that the checks detect the resulting data loss, so they would also
--- detect a log that omits a sync.
+-- No simulation profile has disks that report a sync without making the data
+-- durable. These specs show that the checks detect the data loss that such a
+-- disk causes, so they would also detect a log that omits a sync.
 
 local sim = require "raft.sim"
 

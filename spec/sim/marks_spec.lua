@@ -13,7 +13,7 @@ local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 },
                 copies = { 3, 30 } }
 
--- Coverage points that only profiles other than "everything" have to reach.
+-- Marks that the profile "everything" need not reach. Another profile must.
 local BY_OTHERS = {
   apply_stall = true, peer_stalled = true, session_evicted = true,
   session_expired = true, overloaded = true,

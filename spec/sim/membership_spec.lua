@@ -10,7 +10,8 @@ local nemesis, workload = raft.nemesis, raft.workload
 
 local SEEDS = helper.full and 100 or 4
 
--- Runs a nemesis with several seeds. @return the total number of configurations
+-- Runs the nemesis 'one' with several seeds. Returns the total number of
+-- configurations in all runs.
 local function attack(one, nodes, spares)
   local sum = 0
   for seed = 1, SEEDS do

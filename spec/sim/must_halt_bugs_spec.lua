@@ -1,10 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- The check must_halt has to detect a buggy member that accepts a damaged log.
--- Each kind of damage is tried in the first, a middle and the last segment.
--- Without the bug, the member halts and names the damaged file.
+-- A member whose log has lost necessary data must refuse to start, and name the
+-- damaged file. The simulator's check must_halt has to fail if a known bug lets
+-- the member start anyway. Each kind of damage is tried in the first, a middle
+-- and the last segment.
 --
--- Without the build of scripts/bugs, these specs only check that members halt.
+-- Only the build that scripts/bugs makes has the bugs. In other builds, these
+-- specs only check that the member refuses to start.
 
 local probe = require "raft.probe"
 local sim = require "raft.sim"

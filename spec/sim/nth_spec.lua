@@ -33,9 +33,9 @@ local function finish(cluster, n)
   return result
 end
 
--- Runs the scenario for n = 1, 1 + stride, …; plan(cluster, n) injects the
--- fault.
--- Stops when happened(result) says that the run did not reach the fault.
+-- Runs the scenario for n = 1, 1 + stride, and so on. In each run,
+-- plan(cluster, n) injects the fault. Stops when happened(result) returns
+-- false, which means that the run ended before it reached the fault.
 local function enumerate(what, stride, plan, happened)
   local n, count = 1, 0
   repeat

@@ -135,8 +135,8 @@ describe("the paper's stories", function()
 
   -- Maps a scenario's name to { n, counts }. A scenario adds notes to its
   -- trace, and each note records the logs of all members. The spec looks at the
-  -- nth note before the last. For each number in 'counts', some log in that
-  -- note must have that many uncommitted entries.
+  -- last note if n is 0, and at the one before if n is 1. For each number in
+  -- 'counts', some log in that note must have that many uncommitted entries.
   local TAILS = {
     figure_2 = { 0, { 5 } }, figure_3_leader_append_only = { 0, { 3 } },
     figure_3_log_matching = { 0, { 7 } }, figure_7 = { 0, { 2, 3, 5 } },

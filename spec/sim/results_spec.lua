@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Where luaraft sim writes its results, and what it never overwrites.
+-- Tests where luaraft sim writes its results, and which files it must never
+-- overwrite.
 
 local sim_command = require "spec.sim_command"
 

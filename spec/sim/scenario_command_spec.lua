@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The command luaraft sim as a process: what it prints and its exit codes.
+-- Runs luaraft sim as a process, and checks its output and its exit codes.
 
 local json_text = require("raft.support.json")
 local sim_command = require("spec.sim_command")

@@ -34,7 +34,9 @@ describe("luaraft, when a call hangs #once", function()
     command:close()
   end)
 
-  -- @return the exit code, stdout, stderr
+  -- Runs luaraft with the arguments 'words'. 'setting' is optional Lua code
+  -- that changes further limits in the table t (raft.support.limits). Returns
+  -- the exit code, stdout and stderr.
   local function luaraft(words, setting)
     local change = ("package.path = '%s/lua/?.lua;' .. package.path local t ="
       .. " require 'raft.support.limits' t.SECONDS = 0.2 %s")

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Failures detected by Lua code are also shrunk. The output is a smaller
--- scenario that fails in the same way.
+-- The simulator must also shrink failures that Lua code detects. The output is
+-- a smaller scenario that fails in the same way.
 
 local sim_command = require("spec.sim_command")
 

@@ -147,7 +147,7 @@ describe("scenario: clients", function()
         return cluster:status(leader).commit - before
       end
       assert.equal(1, entries { session = false })
-      assert.equal(2, entries {}) -- the first one opens the session
+      assert.equal(2, entries {}) -- one more entry opens the session
     end)
   end)
 end)
@@ -176,7 +176,8 @@ describe("scenario: members", function()
     tell(function(cluster)
       local leader = cluster:await_leader()
       cluster:client():propose { "set", "x", 1 }
-      -- The other members will detect the wipe, as they know the old disk's id.
+      -- The other members will detect the wipe, because they know the old
+      -- incarnation.
       assert(cluster:wipe(leader) == true)
       cluster:restart(leader)
       local ok, message = cluster:wipe(cluster:await_leader())

@@ -4,8 +4,8 @@
 
 local raft = require("raft")
 
--- A workload that writes and reads one key. 'lies' can falsify the read
--- results.
+-- Returns a workload that writes and reads one key. The optional function
+-- lies(cluster, result) returns the result to record instead of the true one.
 local function register(lies)
   local workload = { model = "register", finished = 0, clients = 0 }
   function workload:client(cluster, process)
@@ -235,7 +235,8 @@ describe("a recorded run with stale reads", function()
         row.op.age = nil
       end
     end
-    -- Some reads of this run did return old values.
+    -- Without their maximum age, the reads must be linearizable. The replay
+    -- then fails, which shows that some of them did return old values.
     assert.is_false(scenario:of_schedule(result.schedule):run().ok)
   end)
 end)

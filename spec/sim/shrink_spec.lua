@@ -163,10 +163,11 @@ describe("shrink", function ()
     assert.is_true(#best.schedule >= 150)
   end)
 
-  -- Returns a schedule that stands for a run which changes completely when one
-  -- message is removed. The function 'draw' below lets it fail if all 2042 rows
-  -- remain. With fresh random decisions it fails for some seeds, provided that
-  -- the kill and the restart remain.
+  -- Returns a schedule of 2042 rows. It models a run that changes completely
+  -- when one message is removed. The function 'draw' below stands for the
+  -- simulator, and reports a failure if all rows remain. With fresh random
+  -- decisions, 'draw' also reports a failure for some seeds, provided that the
+  -- kill and the restart remain.
   local function chaotic(kill_at)
     local whole = schedule_of(helper.random(1), 2000, {
       { at = kill_at or 900000, "kill", 1 }, { at = 950000, "start", 1 } })

@@ -22,9 +22,10 @@ local function started(seed)
   return cluster, leader, leader % 3 + 1, client
 end
 
--- Makes 'count' sequential writes.
--- @return the maxima of the write latency in virtual microseconds, the leader's
---   memory, and the messages and bytes in flight to the slow member
+-- Makes 'count' sequential writes, and calls the optional function 'each' after
+-- each write. Returns a table of four maxima: the write latency in virtual
+-- microseconds ('took'), the leader's 'memory', and the 'messages' and 'bytes'
+-- in flight to the member 'slow'.
 local function write(cluster, leader, slow, client, count, each)
   local most = { took = 0, memory = 0, messages = 0, bytes = 0 }
   for i = 1, count do
@@ -54,7 +55,8 @@ local function lag(cluster, leader, slow)
   return status.last - status.peers[slow].match
 end
 
--- Each function sets or removes one kind of slowdown.
+-- Each function slows the disk or the link of the member 'slow' by the time
+-- 'by'. A time of 0 removes the slowdown.
 local kinds = {
   disk = function (cluster, _, slow, by)
     cluster:slow(slow, by)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The simulator and lint compare states, and say where they differ.
+-- Tests that the simulator and lint compare machine states, and report where
+-- the states differ.
 
 local command_line = require "spec.command_line"
 local lint = require "raft.lint"
@@ -14,7 +15,8 @@ local function violation_of(name)
   return assert(scenario_file.load(FOLDER .. name)):run().violation
 end
 
--- Writes a machine with the field 'held', which its snapshots contain.
+-- Writes the file of a machine whose snapshots contain its field 'held'. 'body'
+-- and 'more' are Lua source: the body of apply, and further functions.
 local function machine(body, more)
   local path = workshop.write((workshop.around(body):gsub("return M$",
     "function M:restore(held) self.held = held end " .. (more or "")

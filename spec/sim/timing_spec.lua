@@ -94,7 +94,7 @@ describe("timeouts", function ()
   end)
 
   it("do not grow when delayed answers arrive together", function ()
-    for ms = 1100, 1500, 100 do -- varies the offset from round-trip probes
+    for ms = 1100, 1500, 100 do -- shifts the pause relative to the probes
       holds { run = function (cluster)
         write(cluster)
         local leader = cluster:leader()

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A new member with a different machine file replays commands that were logged
--- before the cluster stored its machine's code in the log as version 1.
+-- Tests a new member whose machine file differs from the cluster's. The log
+-- starts with commands from before the entry that records the cluster's code as
+-- version 1. The member must not apply these commands with its own file.
 
 local core = require "raft.core"
 local sim = require "raft.sim"

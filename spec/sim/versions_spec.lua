@@ -27,8 +27,9 @@ local function agreed(cluster, members)
 end
 
 describe("sim: mixed builds", function ()
-  -- older(seed) returns a bit mask of the members and spares that start as the
-  -- older build. The result says in how many runs each counter was non-zero.
+  -- Runs all seeds. older(seed) returns a bit mask of the members and spares
+  -- that start as the older build. Returns, for each counter in 'sums', the
+  -- number of runs in which that counter was non-zero.
   local function run_seeds(older)
     local sums = { agreements = 0, judged = 0, follower_done = 0 }
     for seed = 1, SEEDS do

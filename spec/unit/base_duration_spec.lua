@@ -5,7 +5,8 @@
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
--- Returns the first bucket whose bound is at least 'took'.
+-- Returns the number of the first bucket whose upper bound is at least the
+-- duration 'took'.
 local function bucket_of(took)
   local bucket, bound = 1, 1
   while took > bound and bucket < 24 do

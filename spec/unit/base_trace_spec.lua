@@ -46,7 +46,8 @@ describe("raft_trace_text", function ()
   end)
 
   it("names roles and messages as the engine does", function ()
-    -- These names come from the bindings, which assert that they match raft.h.
+    -- The bindings use the same names, and assert that they have as many as
+    -- raft.h (bindings/engine/names.c).
     local roles = { "follower", "pre_candidate", "candidate", "leader" }
     for number, role in ipairs(roles) do
       assert.matches("from=" .. role .. " ", probe.trace_text(

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_recorded_spec.lua - checks histories recorded by other projects.
+-- check_recorded_spec.lua - runs the linearizability checker on histories that
+-- other projects recorded.
 
 local history = require "raft.history"
 

@@ -8,6 +8,7 @@ local history = require "raft.history"
 
 -- Creates a search over a register history. Each row { action, bytes } is an
 -- operation. In the list 'events', i is the call of row i and -i its return.
+-- The optional table 'more' overrides options of core.check.
 local function search(rows, events, more)
   local given = {
     actions = {}, firsts = {}, seconds = {}, components = {},

@@ -60,7 +60,8 @@ local DRAWN = {
 local NAMES = { "append", "cas-register", "counter", "kv", "queue",
                 "register", "set" }
 
--- Returns an operation's result, which is occasionally falsified.
+-- Returns the result to record for the operation named 'f'. That is usually the
+-- true result 'seen', and occasionally a false one.
 local function answer(random, model, f, seen)
   if not random:one_in(8) then
     return seen
@@ -85,7 +86,7 @@ local function happen(model, states, one)
   local _, next, seen = naive.models[model].step(states[one.key], one.f,
     one.value)
   one.done, one.seen = true, seen
-  if one.ends ~= 9 then -- a failed operation has no effect
+  if one.ends ~= 9 then -- 9: the operation fails, and has no effect
     states[one.key] = next
   end
 end

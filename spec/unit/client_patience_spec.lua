@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- How long a client waits for a member that is slow, or gone.
+-- Tests how long a client waits for a member that is slow or gone. A member is
+-- "silent" if it sends neither a response nor a keep-alive.
 
 local core = require "raft.core"
 local Runtime = require "spec.client_runtime"
@@ -8,7 +9,8 @@ local Runtime = require "spec.client_runtime"
 local encode = Runtime.encode
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
--- Returns the times, in ms, at which the client resends an unanswered request.
+-- Runs for 'ms' milliseconds, in which members accept connections but never
+-- answer. Returns the times, in ms, at which the client sends a request.
 local function attempts(runtime, ms)
   local times = {}
   for time = 1, ms do
@@ -85,7 +87,8 @@ describe("client: timeouts", function()
 
     -- Runs for up to 'ms' milliseconds, while followers redirect the client to
     -- 'leader'. Returns the method of the first request that 'leader' receives.
-    -- Traffic to the silent member is only recorded in 'to_silent'.
+    -- The member 'silent' never responds: what the client does to it is only
+    -- recorded in 'to_silent'.
     local function redirect(leader, ms)
       for _ = 1, ms do
         runtime.client:advance(1000)

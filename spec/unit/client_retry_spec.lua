@@ -122,8 +122,9 @@ describe("client: retry", function ()
       assert.is_true(sent <= 5, sent)
     end)
 
-  -- Returns true if the client reaches the leader, "b:1", within 400 ms.
-  -- names[endpoint] is the leader hint that each other member returns.
+  -- Returns true if the client reaches the leader, "b:1", within 400 ms. The
+  -- other members refuse with not_leader, and name names[endpoint] as the
+  -- leader.
   local function finds_leader(seed, names)
     local runtime = new { seed = seed }
     runtime.client:query(encode "q", "linear", 60e6)

@@ -78,7 +78,7 @@ describe("client: session", function ()
     assert.same({ "send", endpoint, "close_session", { 50 } }, { did[1][1],
       did[1][2], did[1][3].method, did[1][3].params })
     assert.same({ "disconnect", endpoint }, { did[2][1], did[2][2] })
-    runtime = new {} -- without a session
+    runtime = new {} -- this client never opens a session
     runtime.client:query(encode "x", "linear")
     runtime.client:connected((runtime:did_one "connect"))
     runtime:did_one "send"

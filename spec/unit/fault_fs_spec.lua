@@ -4,8 +4,9 @@ local probe = require "raft.probe"
 local harness = require "spec.wal_harness"
 local with_bug = require "spec.with_bug"
 
--- Creates a disk wrapped in fault_fs. disk:names() and disk:contents() bypass
--- the wrapper and show the underlying disk.
+-- Creates a disk wrapped in fault_fs, which loses unsynced data when the
+-- process is killed. disk:names() and disk:contents() bypass the wrapper and
+-- show the underlying disk.
 local function forgetful()
   local disk = probe.disk { forgets = true }
   disk:perform { operation = "make" }

@@ -80,7 +80,7 @@ describe("fault_net", function ()
     local net = new { delay_min_us = 100, delay_max_us = 100 }
     net:send(2, "a")
     net:set("delay_max_us", 0)
-    net:pass(200, true) -- the timer has not fired yet
+    net:pass(200, true) -- 200 us pass, but the timer does not fire yet
     net:send(2, "b")
     net:pass(0)
     assert.same({ "2:a", "2:b" }, net:take())

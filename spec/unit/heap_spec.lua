@@ -61,7 +61,7 @@ describe("the heap of a machine", function ()
 
   it("grows by larger chunks when it is large", function ()
     local steps = {}
-    for block = 1, 17000 do -- 16 small chunks hold 15,360 blocks
+    for block = 1, 17000 do -- 16 small chunks hold only 15,360 blocks
       add(steps, block, 512)
     end
     assert.same({ 0, 0 }, { probe.heap(17, steps) })

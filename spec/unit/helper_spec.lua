@@ -55,8 +55,8 @@ describe("helper.check", function ()
     end)
     assert.is_false(ok)
     assert.matches("seed=%d+", said)
-    -- The choices mean: a list of one index, taken from the generator's second
-    -- size range, with the value 17.
+    -- The three choices make random:indexes return one index, from its second
+    -- range (0 to 1000), with the value 17.
     assert.matches("smallest choices {1, 1, 17}", said)
     assert.matches("the sum is 17", said)
   end)

@@ -57,8 +57,8 @@ describe("raft: a leader whose process is gone", function ()
     t:settle()
     assert.equal("pre_candidate", t:role(2))
     assert.equal(1, t:status(3).leader)
-    -- Member 2 retries after a short delay. By then, member 3 also knows that
-    -- the leader is gone.
+    -- Member 2 campaigns again after a short delay. By then, member 3 also
+    -- knows that the leader is gone.
     assert.is_true(due_in(t, 2) <= HEARTBEAT)
     assert.is_true(due_in(t, 2) >= HEARTBEAT / 2)
     gone(t, 3)

@@ -60,7 +60,7 @@ function Twin:find(index, term)
   return math.min(index, self.base)
 end
 
--- The first index of each term.
+-- Returns the first index of each term in the log.
 function Twin:runs()
   local firsts = {}
   for i = self.base + 1, self.last do

@@ -3,8 +3,8 @@
 local helper = require("spec.helper")
 local probe = require("raft.probe")
 
--- Reference implementation: tries every value in 'reached', and returns the
--- highest that a majority of the values equal or exceed.
+-- Computes by brute force the highest index that a majority has reached. The
+-- list 'reached' has one index for each voter.
 local function reached_by_counting(reached)
   local best
   for _, value in ipairs(reached) do

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- replica_backup_spec - a member hands out snapshot files for backups.
+-- replica_backup_spec - tests how a member serves snapshot files for backups.
 
 local harness = require "spec.harness"
 
@@ -39,7 +39,7 @@ describe("replica: a backup", function ()
   it("occupies one of four slots until it has been idle for 30 s", function ()
     local made = harness.new {}
     local client = harness.client(made, 1)
-    made:run(1234) -- no other timer expires together with the backups
+    made:run(1234) -- so that no other timer expires when the backups do
     for _ = 1, 4 do
       assert.truthy(client:ask("backup", {}).result)
     end

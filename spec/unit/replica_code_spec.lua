@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests members that may run different code, because the log has no version of
--- the machine yet.
+-- Tests members that may run different machine code. That is possible as long
+-- as the log has not recorded a version of the machine.
 
 local harness = require "spec.harness"
 local probe = require "raft.probe"
@@ -46,14 +46,16 @@ describe("replica: version 1", function ()
     assert.equal("results of the members differ",
       status.machine_version_pending)
 
-    made:skew(follower, 0) -- 0: all results are right
+    made:skew(follower, 0) -- 0: the follower stops giving wrong results
     restart(made, follower)
     assert.equal(1, page(made, leader).machine_version)
   end)
 end)
 
 describe("replica: a state hash that differs from the majority's", function ()
-  -- Member 3 runs 'source' and reports another state than members 1 and 2.
+  -- Runs a cluster in which member 3 reports a different state hash from
+  -- members 1 and 2. Member 3 has the machine code 'source', and the others
+  -- have the code "one". Returns the cluster.
   local function outvoted(source)
     local made, leader = cluster({ "one", "one", source },
       { snapshot_bytes = 1000 })

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- replica_export_spec - a member serves its log entries, so that the dry run of
--- an upgrade can replay them.
+-- replica_export_spec - tests the request read_log, which returns log entries
+-- so that the dry run of an upgrade can replay them.
 
 local harness = require "spec.harness"
 

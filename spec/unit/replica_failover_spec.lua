@@ -5,8 +5,9 @@
 
 local harness = require "spec.harness"
 
--- Isolates the leader and reports the given link failures to the followers.
--- Returns how many milliseconds the followers take to elect a new leader.
+-- Isolates the leader, and reports to each follower that its link to the leader
+-- is down, once for each reason in '...'. Returns how many milliseconds the
+-- followers take to elect a new leader.
 local function time_to_lead(...)
   local made = harness.new { members = 3 }
   local old = harness.leader(made, 3)

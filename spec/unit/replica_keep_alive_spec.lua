@@ -24,7 +24,7 @@ describe("replica: keep-alives", function ()
       plain:greet()
       patient:greet { keep_alive_ms = 200 }
       made:run(1e6)
-      assert.same({}, counted(made)) -- no request waits
+      assert.same({}, counted(made)) -- no request is pending
       made:hold_disk(1, true)
       plain:propose "x"
       patient:propose "y"
@@ -60,7 +60,7 @@ describe("replica: keep-alives", function ()
       local counts = counted(made)
       assert.equal(1, counts["1 unknown"])
       assert.is_nil(counts["1 result"])
-      -- This client did not request keep-alives.
+      -- The client on connection 2 did not request keep-alives.
       assert.is_nil(counts["2 unknown"])
       harness.cut_off(made, leader, false)
       made:run(2e6)

@@ -113,7 +113,7 @@ describe("replica: life cycle", function ()
   it("holds exactly the cached range of entries", function ()
     local made = harness.new {}
     local client = harness.client(made, 1)
-    for _ = 1, 40 do -- makes the ring buffer fill up and grow
+    for _ = 1, 40 do -- makes the cache's ring buffer fill up and grow
       client:apply "command"
       assert.has_error(function ()
         made:rot(1, made:status(1).last + 1)

@@ -67,13 +67,14 @@ describe("replica: memory", function ()
   end)
 end)
 
--- A Life is one run with failing allocations. Each call must get at most one
--- answer, and results must be correct. A member must stay up or stop with a
--- reason, and acknowledged commands must survive a restart.
+-- A Life is one run of a cluster in which allocations of member 1 fail. Each
+-- call must get at most one answer, and results must be correct. Member 1 must
+-- stay up or stop with a reason, and acknowledged commands must survive a
+-- restart.
 local Life = {}
 Life.__index = Life
 
--- Creates a test cluster in which member 1 has not started yet.
+-- Creates and initialises a test cluster, but starts no member.
 function Life.new(members, seed)
   local self = setmetatable({ members = members, acknowledged = {},
     seen = {} }, Life)
@@ -96,8 +97,9 @@ function Life:look()
   end
 end
 
--- Sends requests to member 'to' while 'count' allocations of member 1 fail,
--- starting with the nth. Returns the number of allocations made.
+-- Starts the members and sends requests to member 'to'. Meanwhile 'count'
+-- allocations of member 1 fail, starting with the nth. Returns the number of
+-- allocations that member 1 made.
 function Life:play(to, nth, count)
   local made = self.cluster
   made:fail_memory(1, nth, count)

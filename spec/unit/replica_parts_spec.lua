@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- However much data the sessions hold, each event loop iteration processes only
--- a bounded part of it.
+-- Tests that each event loop iteration processes only a bounded part of the
+-- client sessions' data, however many results the sessions have cached.
 
 local harness = require "spec.harness"
 local probe = require "raft.probe"

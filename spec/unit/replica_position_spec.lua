@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- replica_position_spec - detecting a rolled-back directory must be cheap and
--- must not affect healthy members.
+-- replica_position_spec - tests the positions that reveal a directory that was
+-- set back. They must cause few writes, and must never make the cluster refuse
+-- a healthy member.
 
 local harness = require "spec.harness"
 

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests refusals between members. A refusal is logged once, and a member does
--- not stop because a member of another cluster contacts it.
+-- Tests the notification "refused", with which one member rejects another. A
+-- member logs a refusal only once, and does not stop because a member of
+-- another cluster contacts it.
 
 local canonical = require "spec.canonical"
 local core = require "raft.core"

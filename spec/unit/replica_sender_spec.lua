@@ -3,9 +3,10 @@
 -- replica_sender_spec - tests how log entries carry client names and
 -- idempotency keys.
 --
--- The test machine answers "who" with entry.client, "big…" with 1000 bytes for
--- each byte of the command, and other commands with the number of commands so
--- far.
+-- The test machine answers the command "who" with the client's name
+-- (entry.client). It answers a command that starts with "big" with 1000 bytes
+-- for each byte of the command, and any other command with the number of
+-- commands so far.
 
 local harness = require "spec.harness"
 

@@ -205,7 +205,8 @@ describe("replica: a member whose snapshots are damaged", function ()
       made:run(2e6)
       assert.equal("up", (made:state(broken)))
       assert.same(harness.applied(made, leader), harness.applied(made, broken))
-      -- Repeat the test after the log has started further segments.
+      -- Repeat the test, but this time the member's log grows by several
+      -- segments after the snapshot.
       cut(made, broken, true)
       fill(made, leader, 20)
       made:snapshot(leader)
@@ -276,8 +277,9 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.equal("removed", select(2, made:state(broken)))
   end)
 
-  -- At a restart, only the damaged snapshot files show that the log's missing
-  -- entries were compacted and not lost (snapshot/choose.c).
+  -- A member needs the damaged snapshot files when it restarts: only they show
+  -- that the entries before the start of its log were compacted, and not lost
+  -- (core/replica/snapshot/choose.c).
   it("keeps the damaged files until it has a new snapshot", function ()
     local made, leader, broken = new()
     made:snapshot(broken)

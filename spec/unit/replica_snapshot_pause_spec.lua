@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- A leader whose snapshot would pause its machine skips one snapshot, and
--- transfers leadership before the next (core/replica/snapshot/pause.c).
+-- A machine may have to pause while it takes a snapshot. To keep clients from
+-- waiting, a leader with such a machine skips one snapshot, and transfers
+-- leadership before the next (core/replica/snapshot/pause.c).
 
 local harness = require "spec.harness"
 
 local MS, SECOND = 1000, 1e6
 local INTERVAL = 8 -- commands between two snapshots
-local PROBES = 64 -- the feature bit for reports of the backlog
+local PROBES = 64 -- the feature bit for probes, which report the backlog
 local COMMAND = ("x"):rep(900)
 
 describe("replica: a leader whose snapshots pause its machine", function ()
@@ -32,9 +33,9 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     end
   end
 
-  -- Starts a cluster, stores its leader in 'first', and returns two other ids,
-  -- which are the followers in a cluster of three. The lower id comes first,
-  -- and is the preferred successor.
+  -- Starts a cluster and stores its leader's id in 'first'. Returns two other
+  -- ids, which are the followers in a cluster of three. The lower id comes
+  -- first, and is the member that the leader prefers as its successor.
   local function open(given)
     given = given or {}
     count = given.members or 3
@@ -168,8 +169,10 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     end
   end)
 
-  -- Begins the transfer to 'successor', which cannot win the election before
-  -- end_election is called. The function 'meanwhile' runs just before.
+  -- Makes the leader begin a transfer to 'successor'. The disks of the leader
+  -- and of the follower 'other' are held, so the successor gets no vote until
+  -- end_election is called. The optional function 'meanwhile' runs just before
+  -- the transfer begins.
   local function begin_election(successor, other, meanwhile)
     write(2 * INTERVAL - 1)
     made:hold_machine(first, true)
@@ -184,7 +187,8 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.equal("candidate", made:status(successor).role)
   end
 
-  -- Returns the answers to calls that waited for the transfer, by connection.
+  -- Releases all disks, so that the election ends. Returns the answers to the
+  -- calls that waited for the transfer, indexed by connection.
   local function end_election()
     for id = 1, count do
       made:hold_disk(id, false)
@@ -242,7 +246,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.equal("not_leader", greeted(other, 2):apply "refused".code)
   end)
 
-  -- A member makes this request when it receives SIGTERM.
+  -- A member requests a leadership transfer when it receives SIGTERM.
   for _, role in ipairs { "leader", "follower" } do
     it("lets a request for a transfer wait, as a " .. role, function ()
       local successor, other = open()

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests sending a snapshot to a member that has fallen too far behind (Paper
--- 7).
+-- Tests how a leader sends its snapshot to a member that has fallen too far
+-- behind (Paper 7).
 
 local harness = require "spec.harness"
 
@@ -12,8 +12,9 @@ local function contains(made, id, text)
   return made:files(id):find(text, 1, true) ~= nil
 end
 
--- Creates three members, one of which is cut off while the log is compacted.
--- With large commands, the snapshot spans several blocks.
+-- Creates three members. One is cut off while the leader applies 'count'
+-- commands of about 'size' bytes and compacts its log. With large commands, the
+-- snapshot spans several blocks. 'more' overrides limits of SMALL.
 local function lagging(count, size, more)
   local limits = {}
   for _, set in ipairs { SMALL, more or {} } do
@@ -64,7 +65,7 @@ describe("replica: a member that needs compacted entries", function ()
     function ()
       local made, leader, away = lagging(60, 9000)
       harness.cut_off(made, away, false)
-      made:hold_disk(away, true) -- no block is answered from now on
+      made:hold_disk(away, true) -- the member now acknowledges no block
       made:run(3e5)
       made:hold_disk(away, false)
       made:cut(leader, away, true)
@@ -126,7 +127,9 @@ describe("replica: a member that needs compacted entries", function ()
 end)
 
 describe("replica: the blocks of a snapshot", function ()
-  -- Counts the blocks that are sent after the follower's disk stops writing.
+  -- Sends a snapshot with at most 'window' blocks in flight, and holds the
+  -- follower's disk for a while. Returns the number of blocks that the leader
+  -- sent during that time, and the number that it sent in total.
   local function unanswered(window)
     local made, leader, away = lagging(80, 16000, { snapshot_window = window,
       snapshot_rate = 4 * 1024 * 1024 })

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- scripts/rock removes what it made before, and nothing else.
+-- scripts/rock must remove only files that an earlier run of it made.
 local shell = require "raft.support.shell"
 
 describe("scripts/rock #once", function ()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Each rule of scripts/tidy is shown a good sample and a bad one.
+-- Tests each rule of scripts/tidy with a good sample and a bad one.
 local include = require "scripts.rules.include"
 local list = require "scripts.rules.list"
 local object = require "scripts.rules.object"

@@ -21,9 +21,10 @@ local function sorted(twin)
   return keys, values
 end
 
--- Makes 'steps' changes to the tree and to the reference table 'twin', while
--- reading a frozen copy of the tree that must not change. Then compares the
--- tree with 'twin', and returns the tree's height.
+-- Makes 'steps' changes to the tree and to the reference table 'twin';
+-- choose(step) returns the key and value of each change. Meanwhile reads a
+-- frozen copy of the tree, which must not change. Then compares the tree with
+-- 'twin', and returns the tree's height.
 local function round(tree, twin, steps, choose)
   local keys, values = sorted(twin)
   tree:freeze()

@@ -13,6 +13,7 @@ local function compact(index, term, payload)
 end
 
 -- Builds a compact command entry with term 1, index 2, time 3 and no payload.
+-- 'fields' is the bit mask of its optional fields, and 'rest' is their bytes.
 local function head(fields, rest)
   return "\67" .. string.char(fields) .. ("\0"):rep(16) .. "\0\1\2\3" .. rest
 end

@@ -104,8 +104,8 @@ describe("wal: open", function ()
   end)
 
   it("refuses a segment from another incarnation of the directory", function ()
-    -- Each run fills segment 1 with two batches, whose entries depend on
-    -- 'last'.
+    -- Returns the disk of a new log with entries up to index last + 1, written
+    -- in two batches.
     local function life(last)
       local log, disk = harness.fresh()
       harness.write(log, disk, 1, 2, { 2, last, 100 })

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- While a log is opened, each event loop iteration reads and verifies at most 1
--- MiB, however large the segments are.
+-- While a log is being opened, each event loop iteration must read and verify
+-- at most 1 MiB, however large the segments are.
 
 local probe = require "raft.probe"
 local harness = require "spec.wal_harness"

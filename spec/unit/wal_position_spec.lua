@@ -1,12 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_position_spec - a log position (the id of a process start and a batch
--- number) reveals that a directory was replaced by an older copy.
+-- wal_position_spec - tests that a position (a start number and a batch number)
+-- reveals that a directory was replaced by an older copy.
 
 local harness = require "spec.wal_harness"
 
--- Opens the log. 'start' is the random number that identifies this process
--- start.
+-- Opens the log with the start number 'start'.
 local function started(disk, start, options)
   local all = { start = start }
   for key, value in pairs(options or {}) do all[key] = value end

@@ -133,7 +133,8 @@ describe("wal: close", function ()
     assert.is_true(steps > 10)
   end)
 
-  -- Creates a log whose reader must switch segments for the next read.
+  -- Creates a log of several segments and reads entry 12, so that a later read
+  -- of entry 2 has to switch segments. Returns the log and its disk.
   local function read_before()
     local log, disk = harness.fresh()
     for i = 2, 30 do

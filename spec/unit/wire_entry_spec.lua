@@ -19,7 +19,7 @@ local function with(changes)
   return copy
 end
 
-local function put(bytes, offset, byte) -- offset as in entry.h, from 0
+local function put(bytes, offset, byte) -- the offset counts from 0
   return bytes:sub(1, offset) .. string.char(byte) .. bytes:sub(offset + 2)
 end
 

@@ -14,7 +14,8 @@ local FORMS = {
   boolean = { "\194", "\195" },
 }
 
--- Returns the number of bytes that were read, or false.
+-- Reads a value of type 'kind' from 'bytes'. Returns the number of bytes that
+-- were read, or false if the read fails.
 local function read(bytes, kind, max)
   local at, ok = probe.cursor_take("\0" .. bytes, kind, max or 5)
   return ok and at - 1

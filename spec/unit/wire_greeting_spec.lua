@@ -138,7 +138,8 @@ describe("wire_greeting", function ()
           refusal(with(LEAST_MEMBER, key, value)))
       end
     end
-    -- Inserts raw bytes, for numbers that Lua 5.1 cannot represent.
+    -- Encodes a member's greeting in which 'key' has the MessagePack bytes
+    -- 'hex' as its value. This allows numbers that Lua 5.1 cannot represent.
     local function with_raw(key, hex)
       local params = pack { with(LEAST_MEMBER, key, "@@@@") }
       return params:gsub("\164@@@@", canonical.bytes(hex))

@@ -2,7 +2,8 @@
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
--- Each of these outcomes must occur, or the run has not tested every parser.
+-- The counters of probe.hostile_run, which feeds generated inputs to the
+-- parsers. Each must be above zero, or the run has not tested every parser.
 local SEEN = { "scanned", "scan_refused", "values", "canonical", "rpcs",
   "proposes", "queries", "messages", "entries", "greetings",
   "configurations", "leaders", "decoded" }

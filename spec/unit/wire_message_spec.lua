@@ -34,8 +34,8 @@ local function decode(bytes)
   return probe.message_decode(params_of(bytes), room())
 end
 
--- Decodes a body with a valid checksum, as a buggy or malicious member could
--- send it.
+-- Wraps 'body' in a message with a valid checksum, as a buggy or malicious
+-- member could, and decodes that message.
 local function decode_body(body, head)
   head = head or { group = GROUP, from = 1, to = 2 }
   local checksum = probe.message_checksum(head, body)
