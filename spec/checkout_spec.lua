@@ -194,7 +194,8 @@ describe("a checkout #once", function ()
   end)
 
   it("starts scripts/seeds only with known options", function ()
-    -- A copy of the script, with a cmake that fails, cannot start a real run.
+    -- The spec runs a copy of the script with a cmake that fails, so that no
+    -- real run can start.
     sh(("cp scripts/seeds %s/seeds"):format(bin))
     program("cmake", "exit 9")
     local function seeds(words)

@@ -1,17 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs every code block of README.md and docs/building.md. Shell commands must
--- succeed, and Lua code must print the text that follows "-->". The Lua
--- examples of the pages on simulation and reading are run as well, and the
--- links of all pages are checked.
+-- succeed, and Lua code must print the text that follows "-->". Also runs the
+-- Lua examples of the pages on testing and on learning Raft, and checks the
+-- links of all pages.
 
--- These commands are skipped here. scripts/test is what runs this spec, and it
--- covers setup and demo in other stages.
+-- This spec skips these commands. scripts/test is what runs this spec, and its
+-- other stages cover scripts/setup and scripts/demo.
 local ELSEWHERE = { ["scripts/setup build"] = true,
   ["scripts/setup test"] = true, ["scripts/demo"] = true,
   ["scripts/test"] = true }
 
--- scripts/test also builds the rock, and passes its directory in SPEC_TREE.
+-- scripts/test also builds the rock, and passes the rock's directory in the
+-- environment variable SPEC_TREE.
 local ROCK = "scripts/rock 5.4 build/rock"
 local TREE = os.getenv "SPEC_TREE"
 

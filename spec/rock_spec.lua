@@ -31,8 +31,8 @@ local function write(path, text)
 end
 
 describe("the rock #once", function ()
-  -- The library is named msgpackc before version 6 of msgpack-c, and
-  -- msgpack-c since.
+  -- The rock avoids linking msgpack-c, because the library's name varies: it is
+  -- msgpackc before version 6, and msgpack-c since.
   it("needs the header of msgpack-c only", function ()
     local symbols = run("nm --dynamic --undefined-only '%s'", modules.core())
     assert.matches("uv_loop_init", symbols)
@@ -46,8 +46,8 @@ describe("the rock #once", function ()
       dir = Cluster.folder()
       write(dir .. "/cc", COMPILER)
       run("chmod +x %s/cc", dir)
-      -- Keeps the spec quick: this checkout has only one module and one source
-      -- file.
+      -- To keep the spec quick, the copy of the checkout gets only one Lua
+      -- module and one C file.
       local source, module = "bindings/module.c", "lua/raft/init.lua"
       local rockspec = run "cat luaraft-scm-1.rockspec"
       local files = { source, module, "scripts/rock", "scripts/luaraft",

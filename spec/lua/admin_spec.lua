@@ -38,7 +38,7 @@ describe("admin:set", function ()
     sent = nil
     local ids = { first = 1, second = 2 }
     local ok, message, code, detail = admin:set { remove_several = false,
-      -- The deliberate typo gives nil, so the list has two elements.
+      -- The deliberate typo "thrid" gives nil, so 'voters' has two elements.
       voters = { ids.first, ids.second, ids.thrid } }
     assert.same({ nil, "this would remove members 3, 4 for good; that is"
       .. " more than one, and remove_several is false", "invalid", "3" },

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- check_jepsen_spec.lua - runs luaraft check on histories in Jepsen's format,
--- and tests which model it chooses and which verdict it gives.
+-- EDN. Tests which model (such as a register) the command chooses for a
+-- history, and which verdict it gives.
 
 local command_line = require "spec.command_line"
 local history = require "raft.history"

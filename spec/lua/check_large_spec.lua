@@ -8,9 +8,9 @@ local core = require "raft.core"
 local helper = require "spec.helper"
 local history = require "raft.history"
 
--- Writes a history as JSON lines, in which five clients use 'keys' registers
--- and never write the same value twice. Operation number 'stale' returns a
--- value that was overwritten long before.
+-- Writes a history of 'count' operations as JSON lines. Five clients use 'keys'
+-- registers and never write the same value twice. The read with the number
+-- 'stale' returns a value that was overwritten long before.
 local function write(path, count, keys, stale)
   local file = assert(io.open(path, "w"))
   local random = helper.random(7)
@@ -86,8 +86,8 @@ describe("luaraft check of a long history #once", function ()
     with_history(60000, 1, nil, function (path)
       local _, out = command_line.run { "check", path, "--json" }
       local peak = tonumber(out:match '"peak_kib":(%d+)')
-      -- These limits stop the check in each phase: parsing, partitioning and
-      -- search.
+      -- The limits range from 10% to 90% of the peak, so that the check runs
+      -- out of memory in each phase: parsing, partitioning and search.
       for part = 1, 9 do
         local code, text = command_line.run { "check", path,
           "--limit-memory", math.floor(peak * part / 10) .. "KiB" }

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_spec.lua - tests the verdicts and counterexamples of history:check.
+-- check_spec.lua - tests history:check, which decides whether a history of
+-- client operations is linearizable. If it is not, the check returns a
+-- counterexample: a small part of the history that shows the violation.
 
 local check_report = require "raft.check.report"
 local history = require "raft.history"
@@ -210,7 +212,7 @@ describe("a counterexample", function ()
       kept[i] = one.f .. tostring(one.input or one.output)
     end
     assert.same({ "write1", "write2", "read1" }, kept)
-    -- The reported order includes both writes that precede the read.
+    -- found.order, the longest partial linearization, has both writes.
     assert.same({ 2, 2 }, { #found.order, found.state })
   end)
 

@@ -139,7 +139,7 @@ describe("luaraft", function()
       fake.answers.set = { nil, "not now", "busy" }
       local told = { run("join", "--timeout", "120ms", unpack(words, 2)) }
       assert.same({ 1, "", "luaraft join: not now (busy)\n" }, told)
-      assert.is_true(index <= 4, index) -- polls every 50 ms
+      assert.is_true(index <= 4, index) -- one attempt per 50 ms
     end)
   end)
 

@@ -11,8 +11,8 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 describe("luaraft", function()
   before_each(fake.forget)
 
-  -- Each case lists the command's arguments and the expected error text. The
-  -- command must take no action.
+  -- Asserts that luaraft refuses each case without taking any action. A case
+  -- lists the command's arguments and the expected error text.
   local function check_refused(cases)
     for _, case in ipairs(cases) do
       local line = table.concat(case[1], " ")

@@ -165,7 +165,7 @@ describe("raft.client: without a reachable member", function()
 
   it("the largest value that a member may take is sent, one byte more is not",
     function()
-      local head = 5 -- header bytes of a long string
+      local head = 5 -- size of a long string's MessagePack header
       for more = 0, 1 do
         local ok, message, code = client:propose(("x"):rep(8388608 - head
           + more), { deadline = "10ms" })

@@ -1,11 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests ordered.compact inside a state machine.
+-- Tests compact maps inside a state machine. ordered.compact creates such a
+-- map, which replaces a Lua table that has very many keys.
 
 local core = require "raft.core"
 local workshop = require "spec.workshop"
 
--- A command is Lua code, which sees 'self' and the compact map 'map'.
+-- This machine runs each command as Lua code. The code can use the machine as
+-- 'self', and its compact map as 'map'.
 local MACHINE = [[
   local KV, ordered = require "raft.kv", require "raft.ordered"
   local M = {} M.__index = M

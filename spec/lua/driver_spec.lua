@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests the chaos drivers for third-party services: the bytes of requests and
--- responses, and network isolation.
+-- Tests the drivers through which luaraft chaos runs third-party services, such
+-- as Redis: the bytes of requests and responses, and network isolation.
 
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
@@ -86,7 +86,7 @@ describe("the driver of command lines", function ()
 end)
 
 describe("values in a service that stores text", function ()
-  -- Each value, and the text that the service stores.
+  -- Each row has a value, and the text that the service stores for it.
   local STORED = {
     { "007", "007" }, { "0x10", "0x10" }, { "a b", "a b" }, { "é", "é" },
     { "1.", "1." }, { "nan", "nan" }, { "\255\1", "\255\1" },

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- history_forms_spec.lua - the forms of files that history.read understands,
--- as Jepsen, Knossos, elle-cli, porcupine and people write them.
+-- history_forms_spec.lua - tests the file formats that history.read accepts:
+-- histories as Jepsen, Knossos, elle-cli and porcupine write them (often in
+-- EDN, Clojure's data notation), and histories written by hand.
 
 local core = require "raft.core"
 local helper = require "spec.helper"
@@ -170,7 +171,7 @@ describe("values", function ()
         { "write", '"' .. row[1] .. '"' },
         { "read", "nil", '"' .. row[2] .. '"' } })))
     end
-    -- Numbers that do not affect the verdict may be rounded.
+    -- The parser may round numbers that do not affect the verdict.
     assert.equal("linearizable", (verdict_of(WRITE:gsub("}",
       ',"time":17000000000000000001,"id":99999999999999999999}'))))
   end)
@@ -214,8 +215,8 @@ describe("values", function ()
         '["nuts" "SEEN"]' } }
     assert.equal("linearizable", (verdict_of(text:gsub("SEEN", "many"))))
     assert.equal("not", (verdict_of(text:gsub("SEEN", "few"))))
-    -- A cas of three elements means [key old new], so it is invalid if the
-    -- other operations have no keys.
+    -- A compare-and-set (cas) with three elements means [key old new], so it is
+    -- invalid if the other operations have no keys.
     local ok, message = pcall(verdict_of, edn_of { { "write", "1" },
       { "cas", "[1 2 3]" } })
     assert.is_false(ok)

@@ -159,8 +159,8 @@ describe("history: files", function ()
         assert.equal(verdict, h:check().verdict)
       end)
     end
-    -- Lists written to a single register are not mistaken for [key value]
-    -- pairs.
+    -- If a history writes lists to a single register, history.read must not
+    -- mistake them for [key value] pairs.
     with_file(text:gsub("%[%d nil%]", "nil"), function (path)
       assert.is_nil(assert(history.read(path)):events()[1].key)
     end)

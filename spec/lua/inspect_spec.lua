@@ -141,9 +141,9 @@ describe("raft.inspect", function ()
       .. " without a log", "not_initialised" }, { raft.inspect(dir) })
   end)
 
-  -- Simulates inspecting a log while a member writes it. The first 'bad'
-  -- attempts see an inconsistent log. Returns the number of attempts and the
-  -- number of problems that raft.inspect reports.
+  -- Simulates inspecting a log while the process with the id 'holder' writes
+  -- it. The first 'bad' attempts to read the log find it damaged. Returns the
+  -- number of attempts and the number of problems that raft.inspect reports.
   local function readings(bad, holder)
     local real, count = raft.core.survey, 0
     raft.core.survey = function ()

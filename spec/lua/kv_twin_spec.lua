@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Compares two implementations of raft.kv: the compact map with commands in C,
--- and the plain Lua table that semantics version 1 uses.
+-- Compares two implementations of raft.kv. One keeps its state in a compact map
+-- (ordered.compact) and applies commands in C. The other, for version 1 of the
+-- sandbox's semantics, keeps its state in a plain Lua table.
 
 local core = require "raft.core"
 local helper = require "spec.helper"

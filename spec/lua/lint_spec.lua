@@ -24,8 +24,9 @@ local function command(...)
 end
 
 -- Each row has a machine's name and the expected finding: its kind, its text
--- and optionally the index at which lint reports it. With 'plain', the machine
--- runs without the sandbox. 'commands' replaces the default number of commands.
+-- and optionally the log index at which lint reports it. With 'plain', the
+-- machine runs without the sandbox. 'commands' sets how many commands lint
+-- applies.
 local BAD = {
   { "order", "diverges", "another member answers differently", plain = true },
   { "memory", "diverges", "answer alike, but their states differ", 1,

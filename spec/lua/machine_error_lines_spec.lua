@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- An error raised in luaraft's own Lua code contains a file name and line
--- number, and a machine can store that text in its state. Members of different
--- builds must store the same text, so these names and numbers must not change.
+-- number, and a machine can store that text in its state. Members that run
+-- different builds of luaraft must store the same text, so these file names and
+-- line numbers must never change.
 
 local workshop = require "spec.workshop"
 

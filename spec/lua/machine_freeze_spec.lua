@@ -11,7 +11,8 @@ local shell = require "raft.support.shell"
 local workshop = require "spec.workshop"
 
 -- Opens a machine for which the command { value } replaces the state, and a
--- numeric command changes one item of the state.
+-- numeric command changes one item of the state. 'more' is the source of
+-- additional methods.
 local function open(more, options)
   local machine = assert(workshop.open([[
     local M = {} M.__index = M
@@ -166,7 +167,7 @@ describe("the hash of a snapshot", function()
       apply(machine, { STATE })
       local taken = take(machine)
       assert.equal(case[1], taken.evidence)
-      if case[1] ~= "none" then -- the hash must be equal in all builds
+      if case[1] ~= "none" then -- every build must give this hash
         assert.equal("034beca35550ca42", taken.hash)
       end
       apply(machine, { 1 })

@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Only a reliable state hash can prove that states differ (see
--- core/replica/snapshot/compare.c). A member that cannot fork must compute the
--- same reliable hash as the child process of a member that can.
+-- core/replica/snapshot/compare.c). Here a hash is reliable because it is
+-- computed after restoring the state from a snapshot. A member that cannot fork
+-- must compute the same hash as the child process of a member that can.
 
 local core = require "raft.core"
 local probe = require "raft.probe"

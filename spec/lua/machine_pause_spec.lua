@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests how the pauses of a snapshot are kept short for plain Lua tables. The
--- machine takes the copy-on-write page faults early and postpones garbage
--- collection after a fork, and the snapshot refers to long strings instead of
--- copying them.
+-- Tests how a snapshot of plain Lua tables avoids long pauses of the machine.
+-- After forking the child process that encodes the snapshot, the machine takes
+-- the copy-on-write page faults early, and postpones garbage collection, which
+-- would write to the shared pages. Without a fork, the snapshot refers to long
+-- strings instead of copying them.
 
 local core = require "raft.core"
 local version = require "raft.upgrade.version"
@@ -51,7 +52,7 @@ local function fork(machine)
   assert.same({ true, true }, { machine:snapshot(true) })
 end
 
--- Returns the bytes and the hash of the snapshot that was begun.
+-- Reads the snapshot in progress to its end. Returns its bytes and its hash.
 local function finish(machine)
   local pieces = {}
   while true do
@@ -116,9 +117,10 @@ describe("the garbage collector of a forked machine", function()
 
   it("runs at its usual time after a refused upgrade", function()
     local machine = open()
-    -- The collector also resumes once all pages shared with the child process
-    -- have been copied. This heap is too large for that to happen during the
-    -- two preflight calls, so only the cancellation can resume the collector.
+    -- machine:preflight tries an upgrade in a child process, and postpones
+    -- garbage collection. Cancelling the upgrade must resume the collector. The
+    -- collector also resumes once all pages shared with the child are copied,
+    -- so the heap must be too large for that to happen during the two calls.
     apply(machine, "fill", 1000, 4000, "a")
     cycle(machine)
     local usual = cycle(machine)
@@ -166,8 +168,9 @@ describe("the garbage collector of a forked machine", function()
   end)
 
   it("raises the memory limit until the garbage is freed #once", function()
-    -- string.rep needs twice the size of its result. With the 1.3 MiB of the
-    -- state, this command exceeds the limit by half a MiB.
+    -- Returns whether the machine may exceed its limit of 12 MiB. string.rep
+    -- needs twice the size of its result, so with the 1.3 MiB of the state the
+    -- command exceeds the limit by half a MiB.
     local function gets_memory(machine)
       machine:apply { { command = { "repeat_x", 5.625 * MIB } } }
       return machine:status().peak > 12 * MIB
@@ -286,9 +289,9 @@ describe("the pages that a child has shared #once", function()
     apply(machine, "fill", 2000, 4000, "a")
     cycle(machine)
     cycle(machine)
-    fork(machine) -- no call of pull follows, which would copy pages too
+    fork(machine) -- the spec omits machine:pull, which also copies pages
     local most, bytes, most_faults = 0, machine:status().bytes, 0
-    collectgarbage "stop" -- the pages of this Lua state are shared as well
+    collectgarbage "stop" -- the spec's own heap is also copy-on-write
     repeat
       local bytes_before, faults_before = bytes, page_faults()
       apply(machine, "litter", 16)
@@ -368,7 +371,7 @@ describe("a snapshot with long strings", function()
         assert.is_true(
           finish(machine) == filled(count, size, letters:sub(1, 1)))
       end
-      assert(machine:snapshot(true)) -- closing must free the kept strings
+      assert(machine:snapshot(true)) -- left unfinished: close must free it
       apply(machine, "fill", count, size, "f")
       apply(machine, "collect")
     end)
@@ -398,7 +401,8 @@ describe("the hash that is computed in parts", function()
   end
 
   it("equals the hash of one pass, also if a table is prefetched", function()
-    -- Deleted keys leave the table large, and the snapshot small.
+    -- Deleting most keys keeps the snapshot small, while the table stays large
+    -- enough for prefetching (bindings/machine/freeze/prefetch.c).
     local map = [[(function()
       local map = {}
       for n = 1, 33000 do map["key " .. n] = n end

@@ -49,8 +49,9 @@ describe("machine: its sources", function()
     end
   end)
 
-  -- Returns the error texts of a machine in the directory 'place', with luaraft
-  -- installed in the directory 'toolkit'.
+  -- Writes a machine that provokes various errors into the directory 'place',
+  -- and returns the error texts. 'toolkit' is the directory from which
+  -- luaraft's own Lua modules are loaded.
   local function texts(place, toolkit, sandbox)
     os.execute(("mkdir -p %s/%s"):format(folder, place))
     put(place .. "/prices.lua", "return function() error 'sold out' end")

@@ -270,8 +270,8 @@ describe("machine: a file", function()
       { instructions = 100000 })
     assert.same({ "FILE:1: more than 100000 instructions: a loop without end?",
       "machine" }, { message, code })
-    -- Some of these limits are reached inside the sandbox's string.rep. The
-    -- error must still name a line of the machine's file.
+    -- With some of these instruction limits, the machine is stopped inside the
+    -- sandbox's string.rep. The error must still point to the machine's file.
     for limit = 100000, 120000, 1000 do
       _, message = workshop.open("while true do\nlocal _ = ('x'):rep(9) end",
         { instructions = limit })

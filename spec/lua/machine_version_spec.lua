@@ -59,7 +59,8 @@ describe("a version", function()
     return (select(2, assert(machine:query(question))))
   end
 
-  -- Opens a list machine and applies the command "a" to it.
+  -- Opens the machine LIST with the additional methods 'more' and the options
+  -- 'given', and applies the command "a" to it.
   local function running(more, given)
     given = given or {}
     given.machine = put("old.lua", LIST:format(more or ""))

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Formats mock statuses as metrics, and parses them with spec/exposition.lua.
+-- Formats mock statuses as Prometheus metrics, and parses the result with
+-- spec/exposition.lua.
 
 local exposition = require "spec.exposition"
 local metrics = require "raft.node.metrics"

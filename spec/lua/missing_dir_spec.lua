@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Every function and command reports a missing data directory with the same
--- message and detail. The error codes differ, and must stay as they are.
+-- message and detail. The error code differs from function to function, and
+-- each function must keep its code.
 
 local command_line = require "spec.command_line"
 local raft = require "raft"

@@ -16,9 +16,10 @@ describe("raft.move", function()
     return raft.move { dir = dir, addresses = { address } }
   end
 
-  -- Runs the address-change task once on a mock of member 1, whose
-  -- configuration lists it at 'address'. Returns the membership change that the
-  -- task requested, if any.
+  -- Runs the background task once on a mock of member 1. The configuration, at
+  -- index 7, lists that member at 'address'. 'commit' is the commit index, and
+  -- 'leader' the leader's id. Returns the change that the task requested, if
+  -- any.
   local function step(address, commit, leader)
     local handle, change = {}, nil
     function handle.phase() return "open" end

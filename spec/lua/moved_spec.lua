@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 
--- Every module that the rock of commit 5fdc1c5 installed, without "raft.".
+-- The modules that the rock of commit 5fdc1c5 installed, without the prefix
+-- "raft.". Many have been renamed since, but the old names must still work.
 local INSTALLED = [[
   address admin blame bounds chaos chaos_calls chaos_disk chaos_faults
   chaos_folder chaos_hosts chaos_member chaos_peace chaos_process

@@ -8,8 +8,8 @@ local kinds = require("raft.nemesis.kinds")
 local nemesis = require("raft.nemesis")
 
 -- Each row has a fault's name, its options, the calls that start it and the
--- calls that end it. "?" matches any number. The target is member 2 of three,
--- and member 1 is the leader.
+-- calls that end it. "?" matches any number. The cluster has three members:
+-- member 2 is the fault's target, and member 1 is the leader.
 local ROWS = {
   { "partition", { kind = "isolate" }, { "cut 2 1", "cut 1 2", "cut 2 3",
     "cut 3 2" }, { "mend 2 1", "mend 1 2", "mend 2 3", "mend 3 2" } },
@@ -64,7 +64,8 @@ local ROWS = {
   { "snapshot", {}, { "snapshot 2" }, {} },
 }
 
--- Injects one fault at 1 s. @return the calls at that time, and the later calls
+-- Injects the fault of 'row' at 1 s. Returns the calls made at that time, and
+-- the calls made later.
 local function verbs_of(row)
   local given = { target = 2, lasts = "500ms" }
   for name, value in pairs(row[2]) do

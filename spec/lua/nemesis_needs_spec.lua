@@ -20,8 +20,9 @@ local ROWS = {
   { "set_back", nil, 3 },
 }
 
--- Runs a nemesis for 20 s and returns its actions. If the fault is impossible,
--- returns nil and the reason, which must be reported before any action.
+-- Runs the nemesis 'one' for 20 s on a mock cluster with the options 'given',
+-- and returns its actions. If the fault is impossible, returns nil and the
+-- reason, which the nemesis must report before any action.
 local function attack(one, given)
   given.leader, given.lasts = 1, "20s"
   local cluster = fake.new(given)

@@ -254,7 +254,8 @@ end)
 describe("nemesis: partitions", function ()
   local helper = require("spec.helper")
 
-  -- Counts, for each member, the members it can receive from, including itself.
+  -- Partitions 'count' members in the way that 'kind' names. Returns how many
+  -- members each one can receive from, including itself, and the cut links.
   local function hearing(kind, count, member)
     local random, members, hears = helper.random(count), {}, {}
     for id = 1, count do

@@ -193,8 +193,8 @@ describe("luaraft recover", function ()
     assert.equal("2 3 it's one it's one.new ", names())
   end)
 
-  -- Runs recover under a file size limit. Exceeding the limit kills the
-  -- process, or only fails the write if the shell code 'how' ignores SIGXFSZ.
+  -- Runs recover under a file size limit. 'how' is shell code that runs first.
+  -- Exceeding the limit kills the process, unless 'how' ignores SIGXFSZ.
   local function limited(how)
     return Cluster.sh(("sh -c '%sulimit -f 8; exec %s scripts/luaraft recover "
       .. "--dir %s/1 --into %s/new --lost 2,3 --accept-loss'"):format(how,

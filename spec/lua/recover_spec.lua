@@ -8,7 +8,8 @@ local raft = require "raft"
 
 local VOTER, LEARNER, OUTGOING = 1, 2, 4
 
--- Builds a mock result of core.directory_look for one surviving member.
+-- Builds a mock result of core.directory_look, which reads the directory of a
+-- surviving member. The member's log ends at index 'last', in 'last_term'.
 local function told(member, last_term, last, roles)
   local members = {}
   for id, role in ipairs(roles or { VOTER, VOTER, VOTER }) do
@@ -190,7 +191,8 @@ describe("raft.recover: a server that still answers", function ()
     core.ask, core.directory_recover = real_ask, real_recover
   end)
 
-  -- Builds entry 1, with a dummy header of 80 bytes.
+  -- Builds log entry 1, with a dummy header of 80 bytes. The entry has the
+  -- field 'recovered' only in a cluster that raft.recover made.
   local function first_entry(recovered)
     return ("x"):rep(80) .. select(2, assert(core.encode { name = "told",
       lease_us = 0, members = {}, recovered = recovered }))
@@ -222,8 +224,8 @@ describe("raft.recover: a server that still answers", function ()
 
   it("is refused once if its cluster was already recovered",
     function ()
-      -- The recovered cluster answers at this survivor's address, and then at
-      -- another member's address.
+      -- A cluster from an earlier recovery answers first at the address of the
+      -- survivor (member 1), and then at the address of member 2.
       for _, id in ipairs { "1", "2" } do
         answers = { [id] = { status = { cluster = "c9", name = "told" },
           first_entry = first_entry(77) } }

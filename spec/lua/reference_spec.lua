@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- docs/reference.md has every public name, and no others.
+-- docs/reference.md must list every public function, option and flag, and no
+-- others.
 --
 -- In each table of that page, the first header cell names an API such as
 -- `raft.node`. The first column lists the API's options, functions or flags.

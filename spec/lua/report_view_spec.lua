@@ -24,9 +24,10 @@ describe("the HTML report in a browser #once", function()
     os.execute("rm -rf " .. dir)
   end)
 
-  -- Opens a report and runs the JavaScript 'probe', which stores its findings
-  -- in document.body.dataset. The script can call later() to draw pending
-  -- updates immediately, so that no spec depends on timing.
+  -- Opens the report of 'run' with the URL fragment 'hash', and runs the
+  -- JavaScript 'probe', which stores its findings in document.body.dataset. The
+  -- script can call later() to draw pending updates immediately, so that no
+  -- spec depends on timing.
   -- @return the findings, and the browser's error messages
   local function open(run, probe, hash)
     local _, page = report.html(run)
@@ -76,7 +77,8 @@ describe("the HTML report in a browser #once", function()
     return trace.of(cluster, { title = "a leader is cut off" })
   end
 
-  -- Computes from the trace how many message arrows a time range should show.
+  -- Computes from the trace how many message arrows the report should draw
+  -- between two times. The optional function 'wanted' selects the messages.
   local function arrows(run, from, to, wanted)
     local count = 0
     for _, message in ipairs(trace.messages(run)) do

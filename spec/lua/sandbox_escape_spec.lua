@@ -275,8 +275,8 @@ describe("sandbox: the host's locale", function()
     assert.truthy(set == "none" or set == "de_DE", tostring(lua) .. text)
     assert.equal("ok 0.5 0.5 true true true 0.5 0.5",
       (rest:gsub(" [^ ]*$", "")))
-    -- If the locale is available, it must affect code outside the sandbox.
-    -- LuaJIT is exempt because it formats numbers itself.
+    -- If the German locale is installed, code outside the sandbox must print a
+    -- decimal comma. LuaJIT is exempt because it formats numbers itself.
     if set == "de_DE" and not rawget(_G, "jit") then
       assert.equal("0,5", rest:match("[^ ]*$"))
     end

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A machine must not be able to catch running out of memory, stack or
--- instructions. These errors can differ between members, so the member halts.
+-- A machine must not be able to catch the error of running out of memory, stack
+-- or instructions. Such an error may occur on some members only, so a member
+-- that gets it halts.
 
 local probe = require("raft.probe")
 local workshop = require("spec.workshop")

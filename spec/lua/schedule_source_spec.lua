@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A command must have the same bytes after its schedule was written as Lua
--- source and loaded again.
+-- A simulator's schedule can be written as Lua source and loaded again. The
+-- commands in the schedule must then still encode to the same bytes.
 
 local core = require "raft.core"
 local schedule = require "raft.schedule"
@@ -36,7 +36,7 @@ describe("a schedule as Lua source", function ()
     end)
   end
 
-  -- A command cannot have such keys, but a value in a history can.
+  -- A command cannot have boolean keys, but a value in a history can.
   it("keeps boolean keys", function ()
     local value = { [true] = 1, [false] = 2, [0] = 3, x = 4 }
     assert.same(value, (reloaded(value)))

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests how a history is built from the calls of a replayed run: the operation
--- and result of each call, and the order of invocations and completions.
+-- Tests how a history for the linearizability checker is built from the client
+-- calls of a replayed simulation: the operation and result of each call, and
+-- the order of invocations and completions.
 
 local core = require("raft.core")
 local history = require("raft.history")

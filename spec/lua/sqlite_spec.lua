@@ -13,8 +13,9 @@ local VIRTUAL = "virtual tables may do anything"
 local PARAMETER = "expected a number, a string, a boolean, raft.null or a"
   .. " { blob = bytes } as a parameter, got "
 
--- Each statement runs in a fresh database with the tables t (k, n) and day (d).
--- A constraint requires d to be a date.
+-- Statements that the machine must refuse, each with the expected error. Each
+-- runs in a fresh database with the tables t (k, n) and day (d). A constraint
+-- requires d to be a date.
 local REFUSED = {
   { "INSERT INTO t VALUES (1, random())", "random" .. NEVER },
   { "INSERT INTO t SELECT 1, randomblob(4)", "randomblob" .. NEVER },

@@ -2,7 +2,8 @@
 
 local textbook = require("raft.textbook")
 
--- Creates three textbook nodes with instant message delivery and disk writes.
+-- Creates three nodes of raft.textbook, whose messages and disk writes take no
+-- time.
 local function cluster()
   local nodes, logs = {}, {}
   for id = 1, 3 do

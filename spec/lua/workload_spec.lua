@@ -31,7 +31,8 @@ local function broken(class, nth, wrong)
   end }
 end
 
--- Returns the workload's failure message for the first seed that fails.
+-- Runs the workload 'one' on 'machine' with up to 20 seeds, and returns the
+-- first failure message. 'doubt' calls per thousand get no response.
 local function verdict(one, machine, doubt)
   for seed = 1, 20 do
     local ok, message, detail = fake.serve(one, { seed = seed,
@@ -171,8 +172,8 @@ describe("workload: judges", function ()
     end
   end)
 
-  -- This machine answers stale reads with the previous value, which became
-  -- outdated at the time of the last write.
+  -- The machine 'behind' answers a stale read with the key's previous value,
+  -- which became outdated at the time of the last write.
   it("allow stale reads only within their age limit", function ()
     local KV = require("raft.kv")
     local behind = { new = function ()

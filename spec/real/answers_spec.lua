@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A large result is allocated on the state machine's thread. The session keeps
--- the only copy, and responses are sent directly from that copy.
+-- A large result of a command is allocated on the state machine's thread. The
+-- client's session keeps the only copy, and the member sends responses directly
+-- from that copy.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
@@ -15,7 +16,8 @@ local function request(id, method, params)
   return (select(2, assert(core.encode { 0, id, method, params })))
 end
 
--- Reads 'size' bytes from the socket. 'rest' holds bytes received earlier.
+-- Returns the next 'size' bytes from the socket, and any surplus bytes. 'rest'
+-- is the surplus of the previous call.
 local function receive(socket, rest, size)
   local parts, count = { rest }, #rest
   while count < size do
@@ -27,7 +29,8 @@ local function receive(socket, rest, size)
   return all:sub(1, size), all:sub(size + 1)
 end
 
--- A sandboxed machine would sometimes run on the event loop's thread.
+-- The sandbox is off, because a sandboxed machine would sometimes run on the
+-- event loop's thread.
 local GIVEN = { machine = "scripts/machines/pieces.lua", sandbox = false,
   limits = { connection_bytes = "64MiB" } }
 
@@ -66,8 +69,8 @@ describe("large results", function ()
     table.sort(grown)
     local of_one = RESULT / 4096
     assert.is_true(grown[#grown] > TIMES / 2 * of_one, grown[#grown])
-    -- Under AddressSanitizer, reading a result also touches shadow memory of
-    -- one eighth of its size.
+    -- The thread with the second most page faults may have some, because under
+    -- AddressSanitizer reading a result touches shadow memory of 1/8 its size.
     assert.is_true(grown[#grown - 1] < TIMES / 4 * of_one, grown[#grown - 1])
     for i = 0, TIMES do
       clients[i]:close()

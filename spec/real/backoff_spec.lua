@@ -12,8 +12,9 @@ local probe = require "raft.probe"
 
 local PORT = 7102 -- the port of member 2
 local WAIT_MS = 60000
--- Shorter than the raised pause, and than the 300 ms after which a working link
--- resets the pause anyway (LIVED_US in core/uv/net/link_dial.c).
+-- A connection within this time counts as early. The time is shorter than the
+-- raised pause, and than the 300 ms after which a working link resets the pause
+-- anyway (LIVED_US in core/uv/net/link_dial.c).
 local EARLY_MS = 250
 
 describe("a member with a long reconnect backoff", function ()
@@ -40,7 +41,8 @@ describe("a member with a long reconnect backoff", function ()
     return assert(probe.socket_accept(listener, WAIT_MS))
   end
 
-  -- Each failed attempt doubles the pause, from 2 ms up to the maximum.
+  -- Raises member 1's pause by closing nine of its connections. Each failed
+  -- attempt doubles the pause, from 2 ms up to the maximum.
   local function raise_backoff()
     for _ = 1, 9 do
       probe.socket_close(accept())
@@ -56,7 +58,8 @@ describe("a member with a long reconnect backoff", function ()
     return socket ~= nil and Cluster.now() - since < EARLY_MS / 1000
   end
 
-  -- Completes the greetings on the next connection, and closes it at once.
+  -- Accepts member 1's next connection, exchanges greetings, and closes the
+  -- connection as soon as the link is up.
   -- @return a time before the link was up
   local function link_briefly()
     local socket = accept()

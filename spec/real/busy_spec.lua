@@ -30,7 +30,8 @@ describe("a busy machine", function ()
         return cluster:status(id).commit >= before.last + 2
       end, client)
     end
-    -- No entries are left to send, so only heartbeats cause further answers.
+    -- The leader has no entries left to send, so any further answer of a
+    -- follower is the answer to a heartbeat.
     for _, id in ipairs { 2, 3, 2, 3, 2, 3 } do
       local since = Cluster.now()
       cluster:wait("member " .. id .. " to answer a heartbeat", function ()
@@ -44,9 +45,9 @@ describe("a busy machine", function ()
     assert.equal(before.term, select(2, cluster:ready()).term)
   end)
 
-  -- Calls body(client), which returns how long one of its commands took. If the
-  -- event loop had waited for that command, one iteration would be about as
-  -- long.
+  -- Calls body(client), which returns how long one of its commands took.
+  -- Asserts that no event loop waited for that command: every iteration of each
+  -- member's loop must have taken less than half that time.
   local function delays_nothing(body)
     local cluster = Cluster.new { member = { election_timeout = "1s",
       machine = "spec/real/machines/busy.lua", sandbox = false,

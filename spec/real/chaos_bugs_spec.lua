@@ -87,7 +87,8 @@ local LONG = {
   { "read_without_round", ALONE }, { "truncate_always", CROWD },
 }
 
--- For each bundled scenario, the bugs that need that scenario to be found.
+-- For each scenario that ships with luaraft, the bugs that the specs look for
+-- with that scenario.
 local READY = {
   extremes = { "compact_too_far", "block_out_of_order", "lease_of_old_round",
     "lease_forgotten", "sender_unchecked", "entry_time_forgotten" },

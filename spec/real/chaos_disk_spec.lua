@@ -67,7 +67,8 @@ local function end_with_entry(path)
   return bytes:sub(1, ends), at
 end
 
--- Counts fn's Lua instructions in thousands. LuaJIT omits compiled code.
+-- Counts the Lua instructions that fn runs, in thousands. On LuaJIT, the count
+-- omits compiled code.
 local function instructions_of(fn, ...)
   local thousands = 0
   debug.sethook(function ()
@@ -116,7 +117,8 @@ describe("the disk of a member that is down", function ()
     local bytes, at = end_with_entry(path)
     local first = true
     assert.is_true((chaos_disk.rot(dirs[2], function (bound)
-      -- Selects the last entry of the first segment.
+      -- In place of random numbers, these results make chaos_disk.rot select
+      -- the last entry of the first segment.
       local drawn = first and 1 or bound
       first = false
       return drawn

@@ -26,7 +26,8 @@ describe("a client with many results at once", function()
     cluster:close()
   end)
 
-  -- Reads all keys, and returns the calls when the C client has all results.
+  -- Queries all keys, and returns the calls once the client's C code holds all
+  -- results. callback(i) runs later, when Lua fetches the result for key i.
   local function read_all(callback)
     local calls = {}
     for i = 1, COUNT do

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests raft.client with three real members: its three calling styles,
--- exactly-once commands while leaders are killed, status, and error codes.
+-- Tests raft.client with three real members: its three calling styles
+-- (blocking, callback and coroutine), exactly-once commands while leaders are
+-- killed, status, and error codes.
 
 local Cluster = require("spec.real.cluster")
 
@@ -59,7 +60,7 @@ describe("a client of three real members", function()
       collectgarbage "restart"
       return bytes / 200
     end
-    -- Later calls must neither change this call nor run its callback.
+    -- Later calls must neither change the call 'kept' nor run its callback.
     local answers = 0
     local kept = client:propose({ "add", "n", 7 }, function()
       answers = answers + 1
@@ -163,8 +164,8 @@ describe("a client of three real members", function()
       start(true)
       for _, mebibytes in ipairs { 1, 2, 7, 9 } do
         local ok, message, code
-        -- If the leader is slow, the client sends the command twice and cannot
-        -- know that the unanswered attempt was refused too.
+        -- Retry until the first attempt is answered. With a slow leader, the
+        -- client resends, and cannot know that the first attempt was refused.
         cluster:wait("an answer to a first attempt", function()
           ok, message, code = client:propose { "set", "big",
             ("x"):rep(mebibytes * 1024 * 1024) }
@@ -241,9 +242,10 @@ describe("a client whose member ends in the middle of a command", function()
   end)
 end)
 
--- After a FIN and a reset, the first write fails with EPIPE. The spec pauses
--- the client by creating a file, resets the connection, and removes the file.
--- The client therefore writes before it has noticed the reset.
+-- After the peer has sent a FIN and a TCP reset, the first write fails with
+-- EPIPE, which must not raise SIGPIPE. The spec pauses the client by creating a
+-- file, resets the connection, and removes the file. The client therefore
+-- writes before it has noticed the reset.
 describe("a client whose connection was reset", function()
   for count = 1, 2 do -- one request uses send(2); two use sendmsg(2)
     it("raises no signal with small requests: " .. count, function()

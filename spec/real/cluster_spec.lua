@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- cluster.lua must leave no files behind, even if a member's parent shell is
--- slow.
+-- The test helper cluster.lua must leave no files behind. It starts each member
+-- from a shell that writes the member's exit code to a file, and that shell may
+-- be slow.
 
 local Cluster = require "spec.real.cluster"
 
 describe("a cluster of a spec #once", function ()
-  -- The parent shell is stopped when the member exits, and resumes later.
+  -- The spec suspends the shell of member 2 for 0.3 s while the cluster closes.
   it("closes only after all exit codes are written", function ()
     local cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     local marker = os.tmpname()
@@ -28,7 +29,7 @@ describe("a cluster of a spec #once", function ()
     cluster:start(1)
     cluster:leader()
     local first = cluster.pids[1]
-    cluster:start(1) -- the directory is in use
+    cluster:start(1) -- fails, because the first process uses the directory
     assert.equal(1, cluster:exit_code(1))
     cluster:close()
     assert.equal(1, (Cluster.sh("kill -0 " .. first)))

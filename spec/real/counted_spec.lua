@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests a member's efficiency by counting operations instead of timing them. A
--- queue causes one wake-up when it becomes non-empty. Each event loop iteration
--- sends all answers for a connection in one write.
+-- queue between threads must wake its reader only once, when it becomes
+-- non-empty. Each event loop iteration must send all answers for a connection
+-- in one write.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -10,7 +11,8 @@ local probe = require "raft.probe"
 local PORT = 7101
 local COUNT = 60
 
--- ASK encodes [0, 1, "status", []]. Its answer starts with [1, 1, nil.
+-- ASK is the MessagePack-RPC request [0, 1, "status", []]. ANSWER is the start
+-- of its response: 1, 1, nil.
 local ASK, ANSWER = "\148\0\1\166status\144", "\148\1\1\192"
 
 describe("core/uv, counted", function ()

@@ -48,8 +48,9 @@ describe("a directory is synced #once", function ()
   end
 
   describe("by luaraft init, which", function ()
-    -- Creates a data directory, and checks that each of 'parents' is synced.
-    -- All paths are relative to cluster.dir. Returns the exit code and output.
+    -- Runs luaraft init for the directory 'path', and checks that it syncs each
+    -- directory in 'parents'. All paths are relative to cluster.dir. Returns
+    -- the exit code and output.
     local function init(path, parents)
       workshop.write("", record)
       local code, out = Cluster.sh(("%s%s init --id 1 --dir %s/%s"

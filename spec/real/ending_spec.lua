@@ -23,6 +23,7 @@ describe("a process that runs a member", function ()
   end
 
   -- Starts a member, and sends a command that blocks its machine forever.
+  -- 'close_us' limits how long the member waits for its machine at shutdown.
   -- @return the index of the command
   local function hang(close_us)
     start { machine = "spec/real/machines/busy.lua", sandbox = false,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests a node in an application's event loop. Its descriptor must be readable
--- exactly while step() has work. These specs also run under
+-- Tests a node in an application's event loop. The descriptor node:fd() must be
+-- readable exactly while node:step() has work. These specs also run under
 -- ThreadSanitizer.
 
 local host_of = require("spec.real.cluster").host

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A hostile peer greets as a cluster member. The member must close the
--- connection, log one line and keep running.
+-- A hostile peer greets as a cluster member, and then sends invalid messages.
+-- The real member must close the connection, log one line and keep running.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -27,8 +27,8 @@ describe("a connection that greets as a member", function ()
         last_index = 1, last_term = 1 } }, group, {})
   end
 
-  -- Raises the member's term to 8 with heartbeats. The member ignores a peer's
-  -- messages until it has durably stored the id of the peer's data directory.
+  -- Sends heartbeats of term 8 until the member adopts that term. The member
+  -- ignores a peer until it has durably stored that peer's incarnation.
   local function await_acceptance()
     local bytes = probe.message_encode({ kind = "message", now = 0, wall = 0,
       random = 0, message = { kind = "append", from = 2, to = 1, term = 8,

@@ -9,7 +9,7 @@ local raft = require "raft"
 
 local PORT = 7101
 
--- [0, 1, "status", []]
+-- The MessagePack-RPC request [0, 1, "status", []].
 local ASK = "\148\0\1\166status\144"
 
 describe("a live port", function ()
@@ -41,7 +41,8 @@ describe("a live port", function ()
     return tonumber(text:match "VmRSS:%s+(%d+)")
   end
 
-  -- Sends the inputs 'first' to 'last', reconnecting when necessary.
+  -- Sends the generated inputs with the numbers 'first' to 'last', reconnecting
+  -- when necessary.
   local function attack(first, last)
     local socket, said
     for i = first, last do
@@ -49,8 +50,8 @@ describe("a live port", function ()
         socket = assert(probe.socket_connect(cluster.host, PORT))
         said = 0
       end
-      -- Keep n small, because generating a seed's nth input generates all
-      -- earlier ones.
+      -- hostile_input(seed, n) also generates the seed's first n - 1 inputs, so
+      -- keep n small.
       local taken = probe.socket_send(socket,
         probe.hostile_input(helper.seed * 1000003 + i, 1 + i % 20))
       said = said + 1

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Kills members with SIGKILL under load. The page cache would normally preserve
--- unsynced writes, so the members buffer them in memory (core/fault/fs.h). A
--- kill then has the effect of a power loss.
+-- Kills members with SIGKILL under load. The kernel's page cache would preserve
+-- unsynced writes, so these members keep such writes in their own memory
+-- (core/fault/fs.h). A kill then has the effect of a power loss.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"
@@ -147,8 +147,8 @@ describe("SIGKILL at random moments under load", function ()
     survive(helper.full and 100 or 3, true)
   end)
 
-  -- The next spec needs the build of scripts/bugs, which exists only for Lua
-  -- 5.4.
+  -- The next spec switches on a known bug. It needs the build that scripts/bugs
+  -- makes, which exists only for Lua 5.4.
   local module = _VERSION == "Lua 5.4" and io.open(BUGS .. "/raft/core.so")
   local it_with_bugs = module and it or function () end
   if module then

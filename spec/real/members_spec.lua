@@ -26,8 +26,8 @@ describe("luaraft members #once", function ()
     return cluster:ready()
   end
 
-  -- Starts three members with a long election timeout, which is also the time
-  -- limit of a transfer, and returns the leader. To get a first leader quickly,
+  -- Starts three members with a long election timeout, which also limits a
+  -- leadership transfer, and returns the leader. To get a first leader quickly,
   -- member 1 runs with the default timeout until it has transferred leadership.
   local function new_with_timeout(election_timeout)
     local timings = { election_timeout = election_timeout }
@@ -230,7 +230,7 @@ describe("luaraft members #once", function ()
   end)
 
   -- The transfer target is paused, and the leader has not noticed yet. The long
-  -- election timeout gives the command time to start.
+  -- election timeout lets luaraft transfer start before the leader notices.
   it("keeps leading if the target does not take over in time", function ()
     local leader = new_with_timeout "4s"
     local heir = leader % 3 + 1
@@ -327,7 +327,7 @@ describe("luaraft members #once", function ()
       cluster:wait("the change to begin", function ()
         return seen(leader).changing
       end)
-      -- The only change is that member 5 is now a learner.
+      -- Member 5 is now a learner, so the configuration has a new index.
       before.index = seen(leader).index
       refused("another change is under way, try again later", "busy",
         admin:set { voters = { 1, 2 } })

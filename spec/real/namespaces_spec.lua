@@ -23,9 +23,9 @@ describe("luaraft chaos --namespaces #once", function ()
   local runs
   local why = obstacle()
 
-  -- The module "count" counts a pattern in the output of a command on a host.
-  -- It passes the count as an exit code, because a scenario cannot read the
-  -- output.
+  -- Writes the Lua module "count" for the scenarios. It runs a command in a
+  -- member's network namespace, and counts the matches of a pattern in the
+  -- output. A scenario cannot read output, so the count is an exit code.
   before_each(function ()
     runs = Runs.new()
     runs:write("count", [[

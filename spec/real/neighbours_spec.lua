@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 
-local MSGPACK = "build/npm" -- where npm puts the package of client.mjs
+local MSGPACK = "build/npm" -- where npm installs what client.mjs needs
 
 local function has(program)
   return (Cluster.sh("command -v " .. program)) == 0

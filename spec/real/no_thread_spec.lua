@@ -4,8 +4,8 @@
 
 local Cluster = require "spec.real.cluster"
 
--- libuv sizes a thread's stack by the process's limit. No computer can map a
--- stack of the size that this program sets for itself.
+-- libuv takes the size of a thread's stack from the process's stack limit. This
+-- program sets that limit so high that no computer can map such a stack.
 local PROGRAM = [[
 local raft = require "raft"
 local function descriptors_after_failure()

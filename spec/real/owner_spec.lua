@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests finding the owner of the process at the other end of a connection.
+-- Tests how luaraft chaos finds out which process made a TCP connection.
 
 local owner = require "raft.chaos.service.owner"
 local wire = require "raft.chaos.service.wire"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the commands of the manual pages on members, a lost majority, reads,
--- snapshots and machines. Each page runs in its own folder.
+-- Runs the commands that the manual shows on its pages about members, a lost
+-- majority, reads, snapshots and machines. Each page runs in its own folder.
 
 local page = require "spec.real.page"
 
@@ -50,7 +50,7 @@ describe("the commands of #once", function ()
     assert.matches("\n3    [%d.:]+ +voter +missing\n", out)
     assert.matches("are LOST", out, 1, true)
     assert.matches('{"cluster":"%x+","dir":"[^"]+/data/1.new","id":1,', out)
-    assert.matches("\n3\n.*\n3\n$", out) -- before others join, and after
+    assert.matches("\n3\n.*\n3\n$", out) -- queries before and after joining
   end)
 
   it("docs/backup.md restore what was saved", function ()

@@ -30,8 +30,9 @@ describe("luaraft query --read #once", function ()
     return assert(cluster:status(id))
   end
 
-  -- Asserts that one read of this kind adds one to a counter of member 'id'.
-  -- Unlike the command, core.ask does not resend a request to a slow member.
+  -- Sends one read of this kind to member 'id', and asserts that the status
+  -- field 'counter' grows by one. Uses core.ask because, unlike luaraft query,
+  -- it does not resend a request to a slow member.
   local function counts_once(id, kind, counter)
     local before = status(id)[counter]
     local _, params = assert(raft.core.encode { { "get", "x" }, kind })
@@ -114,9 +115,9 @@ describe("luaraft query --read #once", function ()
       cluster:dir_of(follower))
     assert.equal(1, code)
     assert.matches("not_leader", err, 1, true)
-    -- The last running member soon has no leader, and then cannot bound the age
-    -- of its data.
-    -- Kill the leader last, so that no election can succeed.
+    -- Kill two members, the leader last so that no election can succeed. The
+    -- remaining follower soon has no leader, and then cannot bound the age of
+    -- its data.
     for _, id in ipairs { follower % 3 + 1, leader } do
       cluster:kill(id)
       cluster:wait_end(id)

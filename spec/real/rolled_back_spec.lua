@@ -46,8 +46,9 @@ describe("a real member with an older copy of its directory", function ()
     copy(restored)
     cluster:start(restored)
     cluster:ready()
-    -- On reconnecting, the restarted member told its peers how far its log was
-    -- written. This write makes the other follower store that information.
+    -- On reconnecting, the restarted member sent its position (how far it has
+    -- written its log) to its peers. The next command makes the other follower
+    -- store that position.
     set "between"
     cluster:ready()
     stop(other)

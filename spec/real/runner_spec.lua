@@ -1,16 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Short jobs run on the event loop's thread. If such a job takes long, a
--- standby thread takes over the loop. Each letter in the strings below stands
--- for one job, as spec/probe/runner.c explains.
+-- Tests core/uv/runner.c, which runs short jobs on the event loop's thread. If
+-- such a job takes long, a standby thread takes over the loop. Each letter in
+-- the strings below stands for one job, as spec/probe/runner.c explains. In a
+-- result, a capital letter means that the job ran on the loop's thread.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
 
 describe("the runner #tsan", function ()
-  -- On a busy computer any job can be slow, which moves later jobs to the
-  -- worker's thread. So every attempt must complete the right jobs, but only
-  -- one attempt must also run them on the expected threads.
+  -- Runs the jobs 'first' and 'second' of two workers until the result matches
+  -- 'pattern'. On a busy computer any job can be slow, which moves later jobs
+  -- to the worker's thread. So every attempt must complete the right jobs, but
+  -- only one attempt must also run them on the expected threads.
   local function assert_order(pattern, first, second)
     local order
     for _ = 1, 200 do

@@ -167,7 +167,7 @@ end
   end)
 
   -- This server listens only after a delay, and serves writes and reads only
-  -- after it is instructed to.
+  -- after it has received the request "lead".
   local LATE = [[
 local socket = require "socket"
 socket.sleep(0.5)

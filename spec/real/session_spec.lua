@@ -50,7 +50,8 @@ describe("the session of a client", function ()
     start "1h"
     local client, other = cluster:client(), cluster:client()
     assert(client:propose { "set", "x", 1 })
-    -- If the member was slow, a repeated request has opened a second session.
+    -- Count the sessions first: if the member was slow, the client has repeated
+    -- its request and so opened a second session.
     local before = select(2, assert(other:status(1))).sessions
     client:close()
     cluster:wait("the session to end", function ()

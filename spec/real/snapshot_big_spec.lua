@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- A large state and large sessions are written, sent, installed and restored
--- without stalling the event loop. With RAFT_FULL, the state has 1 GiB.
+-- Members must write, send, install and restore a snapshot with a large state
+-- and large sessions without stalling the event loop. If the environment
+-- variable RAFT_FULL is 1, the state has 1 GiB.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 
 local IS_FULL = os.getenv "RAFT_FULL" == "1"
 local MIB = IS_FULL and 1024 or 32
-local RESULT = 1000000 -- bytes that a session keeps
+local RESULT = 1000000 -- size in bytes of the result that each session keeps
 local SESSIONS = 60
 
 -- Waits longer than usual, because installing 1 GiB is slow.
@@ -36,9 +37,9 @@ local function much_ms()
   return longest
 end
 
--- Reports a member's longest event loop iterations in milliseconds, and adds
--- any that exceed the limit to 'long'. The limit applies to CPU time and is
--- relative, because other processes slow down every iteration.
+-- Prints a member's longest event loop iteration, and adds it to the list
+-- 'long' if it reaches the limit much_ms(). The limit applies to CPU time and
+-- depends on the load, because other processes slow down every iteration.
 local function reported(cluster, long, what, id)
   local status = cluster:wait("a status", function ()
     return cluster:status(id)
@@ -52,7 +53,8 @@ local function reported(cluster, long, what, id)
   return status
 end
 
--- Builds a large state and sessions with large results. @return their clients
+-- Builds a large state, and opens sessions that each keep a large result.
+-- Returns the clients of these sessions.
 local function fill(cluster, client)
   local clients = {}
   for i = 1, MIB / 4 do

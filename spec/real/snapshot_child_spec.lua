@@ -8,7 +8,7 @@ local process = require "spec.real.process"
 describe("real: the child process of a snapshot", function()
   it("holds nothing, may be killed, and ends with its parent", function()
     local cluster = Cluster.new { count = 1, member = {
-      machine = "raft.machine.kv_1", -- its state is a Lua table
+      machine = "raft.machine.kv_1", -- needs a fork: its state is a table
       limits = { snapshot_bytes = "3MiB", snapshot_rate = 4 * 2 ^ 20 } } }
     local client = cluster:client { timeout = "60s" }
     finally(function()

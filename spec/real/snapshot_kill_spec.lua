@@ -63,7 +63,8 @@ describe("real snapshots #once", function ()
   end
 
   it("that are interrupted by a kill leave no files", function ()
-    -- At this rate the snapshot is still unfinished when the member is killed.
+    -- With this snapshot_rate, the snapshot is still unfinished when the member
+    -- is killed.
     new(1, { retained_entries = 2, snapshot_rate = "64KiB" })
     fill(MIB)
     local before = cluster:settle()[1].state_hash

@@ -21,9 +21,10 @@ describe("a leader whose machine is stalled", function ()
     end
   end
 
-  -- A stalled leader waits for its 'election_timeout' to learn whether the
-  -- followers have stalled too. The followers get a long timeout, so that they
-  -- do not vote for member 1 again after it has transferred leadership.
+  -- Starts three members; 'election_timeout' is that of member 1, the leader. A
+  -- stalled leader waits that long to learn whether the followers have stalled
+  -- too. The followers get a long timeout, so that they do not vote for member
+  -- 1 again after it has transferred leadership.
   local function new(election_timeout)
     cluster = Cluster.new { steady = true, member = { sandbox = false,
       machine = "spec/real/machines/held.lua",

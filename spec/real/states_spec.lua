@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Real members take snapshots at the same indexes and compare their states.
+-- Real members take snapshots at the same indexes and compare their states. The
+-- query "drift" corrupts the state of the member that answers it.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
@@ -64,8 +65,8 @@ describe("real: states of members", function()
   end
 
   -- Corrupts the leader's state, and saves it in a snapshot that the members do
-  -- not compare. Otherwise the leader could detect the difference and stop
-  -- before the corrupt state is durable, and a restart would undo the
+  -- not compare. With a comparison, the leader could detect the difference and
+  -- stop before the corrupt state is durable, and a restart would undo the
   -- corruption.
   local function spoil_leader()
     local leader, status

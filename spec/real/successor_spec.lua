@@ -7,8 +7,8 @@ local Cluster = require "spec.real.cluster"
 describe("a member that replays its log #once", function ()
   for signal, tag in pairs { TERM = "", KILL = " #full" } do
     it("leaves leadership to another after SIG" .. signal .. tag, function ()
-      -- The long apply_stall keeps the replay from counting as a stall, which
-      -- would also move leadership away from that follower.
+      -- With the long limit apply_stall, the slow replay does not count as a
+      -- stall. A stall would also move leadership away from the follower.
       local cluster = Cluster.new { member = { sandbox = false,
         machine = "spec/real/machines/held.lua",
         limits = { apply_stall = "1h" } } }

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- spec/unit/tidy*_spec.lua test each rule on its own. This spec runs the
--- command in a small project, to check that it applies the rules for includes.
+-- spec/unit/tidy*_spec.lua test each rule of scripts/tidy on its own. This spec
+-- runs the script in a small project, to check that it applies the rules for
+-- includes.
 
 local Cluster = require "spec.real.cluster"
 

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests a client step that starts at the very end of a millisecond. libuv
--- counts whole milliseconds and also runs timers before it polls. The step's
--- timer can therefore fire before the poll. If it does, the poll must not block
--- forever.
+-- Tests a call of client:step that starts at the very end of a millisecond.
+-- libuv counts whole milliseconds and also runs timers before it polls. The
+-- timer that limits the step can therefore fire before the poll. If it does,
+-- the poll must not block forever.
 
 local Cluster = require "spec.real.cluster"
 

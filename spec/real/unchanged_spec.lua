@@ -95,8 +95,8 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     return shown
   end
 
-  -- Asserts that a call returned nil, message and code, and that the member's
-  -- state is unchanged.
+  -- Asserts that 'given', the results of a call, are nil, message and code, and
+  -- that the state of member 'id' still equals 'before'.
   local function refused(id, before, given, message, code)
     assert.same({ nil, message, code }, { given[1], given[2], given[3] })
     assert.same(before, state(id))
@@ -142,8 +142,8 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
       assert.equal(1, (Cluster.sh("test -e " .. folder .. "/again")))
     end
     is_refused_for_ever()
-    -- Restart with member 2 as the leader, which needs the whole log to win.
-    -- Member 1 stops last, so that no election adds an entry meanwhile.
+    -- Restart the cluster so that member 2 leads; it needs the whole log to
+    -- win. Member 1 stops last, so that no election adds an entry meanwhile.
     wait("member 2 to have all entries", function ()
       local _, status = assert(nodes[1]:status())
       return status.members[2].lag == 0

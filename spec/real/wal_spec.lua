@@ -150,8 +150,8 @@ describe("luaraft wal #once", function ()
     assert.equal(1, code)
     assert.truthy(text:find(name .. ": the block at offset 512 is damaged", 1,
       true), text)
-    -- Without the snapshot, nothing covers the entries before the compacted
-    -- log.
+    -- Without the snapshot, the entries that were removed from the start of the
+    -- log are lost.
     os.execute(("rm %s/snapshot-*"):format(copy))
     code, text = luaraft("%s", copy)
     assert.equal(1, code)

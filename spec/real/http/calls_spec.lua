@@ -15,7 +15,8 @@ describe("HTTP", function ()
     cluster = web.cluster(2, function (id, made)
       return { http = made.host .. ":808" .. id,
         http_hosts = "a.example, Raft.example:80",
-        -- waiting.py leaves its connections silent while 20 commands commit.
+        -- Long timeouts, because waiting.py keeps connections idle while 20
+        -- commands commit.
         limits = { greeting = "1h", http_request = "1h" } }
     end)
     leader, follower = cluster.addresses[1], cluster.addresses[2]
@@ -201,7 +202,8 @@ describe("HTTP", function ()
     cluster:wait("the command", function ()
       return (cluster:status(1) or {}).pending_proposals == 1
     end)
-    -- The response of /cluster is cached, so it may still show member 2.
+    -- The response of /cluster is cached, so it may still show member 2 as
+    -- running.
     cluster:wait("/cluster to miss member 2", function ()
       local members = get(leader .. "/cluster").json.members
       return members and members[2].error

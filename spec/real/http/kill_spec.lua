@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Leaders are killed while HTTP clients repeat commands by idempotency key.
+-- Kills leaders while HTTP clients retry their commands. An idempotency key
+-- identifies each command, so that the cluster applies it only once.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"

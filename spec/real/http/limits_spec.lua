@@ -20,7 +20,8 @@ local function expect(cluster, outcomes)
     web.python("hostile", cluster.addresses[1], unpack(names)))
 end
 
--- Runs fn(cluster), whose requests must not cause any command to be applied.
+-- Starts a member with these limits and runs fn(cluster). The requests that fn
+-- sends must not cause any command to be applied.
 local function with_member(limits, fn)
   local cluster = web.cluster(1, function ()
     return { limits = limits }

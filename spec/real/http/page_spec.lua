@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests a member's status page in headless Chromium. SPEC_SCREENSHOTS=DIR keeps
--- a picture of each state.
+-- Tests a member's status page in headless Chromium. If the environment
+-- variable SPEC_SCREENSHOTS names a directory, screenshots are saved there.
 
 local core = require "raft.core"
 local web = require "spec.real.http.web"

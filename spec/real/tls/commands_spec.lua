@@ -8,7 +8,8 @@ local Runs = require "spec.real.chaos_runs"
 local Site = require "spec.real.tls.site"
 local helper = require "spec.helper"
 
--- The page runs in a folder of its own, so paths of modules become absolute.
+-- The commands of the page run in a folder of their own, so this prologue makes
+-- Lua's module paths absolute.
 local PROLOGUE = [[
 set -e
 root=$PWD

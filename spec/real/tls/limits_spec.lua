@@ -94,7 +94,7 @@ describe("connections that are not authenticated", function ()
     local as_member = { plain = true, send = BAD_HELLO }
     local good = { crt = site:crt "read", source = STRANGER }
     local got = site:outsider { bad, good, bad, good, as_member, as_member,
-      { send = "db00100000", ["repeat"] = 10000 } } -- a string of 1 MiB begins
+      { send = "db00100000", ["repeat"] = 10000 } } -- starts a 1 MiB string
     assert.matches("cluster_name", got[2])
     assert.same({ "closed", "closed" }, { got[4], got[7] })
     site:traced(1, STRANGER .. ": too many failed handshakes")

@@ -119,8 +119,8 @@ describe("a follower", function ()
         { machine = ledger.write(cluster, 2, "error 'no'") }, learner))))
     local _, second = assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, (" "):rep(1e6)) }, learner))
-    -- A lagging learner would propose to replace machine version 1, and be
-    -- refused.
+    -- Wait until the learner has version 2. If it lagged, it would propose to
+    -- replace version 1 after its restart, and the leader would refuse.
     ledger.await(cluster, 2)
     restart(cluster, learner,
       { machine = ledger.write(cluster, 3), upgrade = true })
@@ -202,8 +202,8 @@ describe("the change to format 2 under load #full", function ()
       local leader, status = cluster:leader()
       assert.equal(1, status.format)
       local victims = round % 2 == 0 and { 1, 2, 3 } or { leader }
-      -- Member 3 is the last to announce stored format 2, which triggers the
-      -- change.
+      -- The cluster changes to stored format 2 once all members have announced
+      -- that they support it. Member 3 is the last to do so.
       cluster:start(3, nil, member)
       cluster:wait("member 3", function ()
         return cluster:status(3)

@@ -9,8 +9,8 @@ local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 local workshop = require "spec.workshop"
 
--- This machine keeps a sum in its own file. Its migrate multiplies the sum by
--- 10, and then hangs while a file with the added suffix ".hang" exists.
+-- This machine keeps a sum in its own file, 'path'. Its migrate multiplies the
+-- sum by 10, and then hangs while the file path .. ".hang" exists.
 local OWN_FILE = [[
 local M = {}
 M.__index = M
