@@ -3,9 +3,10 @@
 -- cluster.lua - starts, kills and observes members as processes of this
 -- computer, for scripts/demo and scripts/bench.
 --
--- The process ids are in DIR/*.pid. scripts/members.sh ends these processes and
--- removes DIR when the Lua program ends for any reason. Each wait requests the
--- members' status repeatedly, and has a time limit.
+-- DIR is the directory that Cluster.new is given. The members' process ids are
+-- in DIR/*.pid. scripts/members.sh ends these processes and removes DIR when
+-- the Lua program ends for any reason. The functions that wait do so by
+-- requesting the members' status repeatedly, and have a time limit.
 
 local raft = require("raft")
 local shell = require("raft.support.shell")
@@ -19,10 +20,11 @@ local shell = require("raft.support.shell")
 ---@field addresses string[] by member id
 ---@field pids table<integer, string> processes that run, by member id
 ---@field rows table<integer, table> the last status of each member that answers
----@field asked table<integer, number> when to request the next status; nil: a
---- request is not answered yet
----@field lives table<integer, integer> counts the faults of each member: a
---- status that was requested before a fault is ignored
+---@field asked table<integer, number> by member id: when to request the next
+--- status; nil while a request is in flight
+---@field lives table<integer, integer> how often each member was killed, paused
+--- or isolated; serves to ignore a status that was requested before such a
+--- fault
 ---@field watcher raft.Client for status requests
 local Cluster = {}
 Cluster.__index = Cluster
@@ -56,7 +58,7 @@ local function read_all(path)
   return text
 end
 
---- Makes the directories of the members; does not start them.
+--- Creates the members' data directories, but does not start the members.
 ---@param given table 'dir' is the parent directory, 'count' the number of
 --- members, and 'machine' their state machine. 'flags' are extra arguments for
 --- luaraft serve. With 'hosts' from raft.chaos.hosts, each member gets its own
@@ -157,8 +159,8 @@ function Cluster:heal(id)
   set_partition(self, id, false)
 end
 
---- Requests the status of all members without waiting for it. The last answers
--- are in self.rows.
+--- Requests the status of all members without waiting for it. The latest answer
+-- of each member is in self.rows.
 function Cluster:poll()
   for id in ipairs(self.addresses) do
     local due = self.asked[id]
@@ -169,7 +171,8 @@ function Cluster:poll()
   self.watcher:step()
 end
 
---- Requests the status of one member. The answer changes self.rows.
+--- Requests the status of one member. The answer is stored in self.rows[id]
+-- when it arrives.
 function Cluster:request_status(id)
   local life = self.lives[id]
   self.asked[id] = nil
@@ -219,21 +222,22 @@ function Cluster:leader()
   return best
 end
 
---- Waits for a leader, and returns its id.
+--- Waits for a leader, and returns its id. 'meanwhile' is as for Cluster:wait.
 function Cluster:wait_leader(meanwhile)
   return self:wait("a leader", function()
     return self:leader()
   end, meanwhile)
 end
 
--- A process that has ended has no command line, even before it is reaped.
+-- Tests the command line in /proc, which is empty as soon as the process has
+-- ended, even before it is reaped.
 local function is_running(pid)
   return pid ~= nil and read_all(("/proc/%s/cmdline"):format(pid)) ~= ""
 end
 
 --- Starts a member unless it is running, and waits until it answers. A member
--- that exits is started again, because a killed process may still hold the port
--- or the directory for a moment.
+-- that exits is started again, because a killed process may still hold the TCP
+-- port or the data directory for a moment. 'meanwhile' is as for Cluster:wait.
 function Cluster:restart(id, meanwhile)
   local tries, ends = 0, self.pids[id] and now() + 5 or 0
   return self:wait("member " .. id .. " to restart", function()

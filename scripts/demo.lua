@@ -2,13 +2,14 @@
 --
 -- demo.lua DIR - checks that no write is lost while three leaders are killed.
 --
--- Concurrent clients store which Debian package owns each installed path. They
--- keep rewriting the paths with new values until 10 seconds have passed and
--- three leaders have been killed. Each leader gets SIGKILL while writes are in
--- flight, and is then restarted. At the end all members must have applied the
--- same index, and a linear read of each path must return its last acknowledged
--- write. Each write also returns the previous value, so lost and duplicated
--- writes are detected during the run.
+-- Concurrent clients write to raft.kv. The keys are the paths of the files
+-- installed on this computer, and each value names the Debian package that owns
+-- the path. The clients keep overwriting these keys with new values until 10
+-- seconds have passed and three leaders have been killed. Each leader gets
+-- SIGKILL while writes are in flight, and is then restarted. At the end all
+-- members must have applied the same index, and a linear read of each path must
+-- return its last acknowledged write. Each write also returns the previous
+-- value, so lost and duplicated writes are detected during the run.
 --
 -- The demo prints "demo: ok", or prints an error and exits with code 1.
 
@@ -184,8 +185,8 @@ local function kill_leader(cluster, load, turn)
       return true
     end
   end, turn)
-  -- Only answers from now on show that writes have resumed. Earlier ones may
-  -- have been sent by the old leader before it died.
+  -- Only answers that arrive after this point show that writes have resumed.
+  -- Earlier answers may have been sent by the old leader before it died.
   local mark = now()
   cluster:wait("a write after the kill", function()
     return load.acknowledged_at > mark

@@ -3,10 +3,10 @@
 -- luarocks-offline.lua - a configuration for luarocks (LUAROCKS_CONFIG) that
 -- needs no network.
 --
--- It uses no server, and lists the dependencies that Debian 12 packages
--- provide. Environment variables: RAFT_LUAJIT=1 makes luarocks-5.1 build for
--- LuaJIT, RAFT_CC is the compiler, RAFT_CFLAGS its flags, RAFT_INCDIR the
--- directory of Lua's headers.
+-- It names no rock server, and tells luarocks which dependencies are already
+-- installed as Debian 12 packages. Environment variables: RAFT_LUAJIT=1 makes
+-- luarocks-5.1 build for LuaJIT, RAFT_CC is the compiler, RAFT_CFLAGS its
+-- flags, RAFT_INCDIR the directory of Lua's headers.
 rocks_servers = {}
 rocks_provided = {
   argparse = "0.7.1-1",

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
 #
-# Functions for scripts/demo and scripts/bench. members_run runs a Lua file that
-# starts members. When it ends for any reason, the members are killed and their
-# files removed. The caller must set RAFT_BUILD, the build directory.
+# Functions for scripts/demo and scripts/bench. "members_run FILE ARGUMENT..."
+# runs scripts/FILE, a Lua program that starts members. The program gets a
+# temporary directory as its first argument. When the calling script ends for
+# any reason, members_end kills the processes named in the *.pid files of that
+# directory, and removes the directory. The caller must set RAFT_BUILD, the
+# build directory.
 
 LUA_PATH="lua/?.lua;lua/?/init.lua;scripts/?.lua;;"
 LUA_CPATH="$RAFT_BUILD/lua-5.4/?.so;;"

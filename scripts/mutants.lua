@@ -6,7 +6,8 @@
 -- seconds, and the number of actions and faults in the shortest failing run.
 -- The simulations are the general profiles of raft/sim/profiles.lua; none was
 -- written for a bug. A bug that the simulations cannot find is listed with the
--- spec that finds it.
+-- spec that finds it. The parameter 'given' holds the options of the command
+-- line.
 
 local core = require "raft.core"
 local keep = require "scripts.mutants_keep"
@@ -19,9 +20,9 @@ local sim = require "raft.sim"
 local RESET = "impossible by design: one record both installs a snapshot "
     .. "and empties the log"
 
--- Known bugs of other implementations, numbered as in the output. Each value is
--- either the names of the bug's patches in spec/bugs, or a text that says why
--- the bug is impossible here.
+-- Known bugs of other implementations. The keys are the numbers that the first
+-- column of the output shows. Each value is either the names of the bug's
+-- patches in spec/bugs, or a text that says why the bug is impossible here.
 local ENTRIES = {
   [1] = { "stale_vote" },
   [2] = { "step_down_forgets_vote" },
@@ -140,8 +141,8 @@ local HINTS = {
 }
 
 -- Maps a bug to a seed that has found it before; the search with the bug's
--- profile from HINTS starts at that seed. Once a code change alters the
--- simulated runs, that seed is no better than any other.
+-- profile from HINTS starts at that seed. These seeds only save time: once a
+-- code change alters the simulated runs, they are no better than other seeds.
 local FIRST_SEEDS = {
   block_out_of_order = 162, lease_of_old_round = 165,
   believe_page_cache = 236, learner_refuses = 619, lease_forgotten = 202,
@@ -152,7 +153,8 @@ local FIRST_SEEDS = {
   position_of_earlier_start = 16,
 }
 
--- Runs one simulation with the bug; returns the failed check, or nil.
+-- Runs one simulation of the profile 'name' with the bug. Returns a table that
+-- describes the failed check, or nil if all checks passed.
 local function attempt(bug, name, seed)
   local result = sim.run(sim.mix(sim.profiles[name],
     { seed = seed, bug = bug }))
@@ -167,7 +169,8 @@ end
 
 -- Runs simulations until a check fails, or up to the limit: given.runs, or
 -- given.seconds if it is set. If 'hint' names a simulator profile, only that
--- profile runs.
+-- profile runs. Returns a table like that of attempt(), with the number of runs
+-- in 'seeds'. Its field 'check' is nil if no check failed.
 local function search(bug, given, hint)
   local started, runs = os.clock(), 0
   local seed = (hint and FIRST_SEEDS[bug] or 1) - 1
@@ -189,8 +192,9 @@ end
 
 -- ---- shorter schedules ----------------------------------------------------
 
--- Searches for a shorter schedule that fails in the same way, for at most
--- 'seconds'.
+-- Records the schedule of the failed run 'found', and searches for at most
+-- 'seconds' for a shorter schedule that fails the same check. Returns the
+-- shortest one, and stores its number of rows in found.rows.
 local function reduce(bug, found, seconds)
   local result = sim.run(sim.mix(sim.profiles[found.profile],
     { seed = found.seed, bug = bug, record = 1 }))

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
 -- mutants_keep.lua - saves short schedules that fail with a bug and pass
--- without it. A spec replays them.
+-- without it. spec/sim/mutants_bugs_spec.lua ("the spec") replays them.
 --
 -- Later changes to luaraft shift the times of messages by some milliseconds. A
--- schedule that fails only with exact timing would then pass. So a schedule is
--- saved only if it fails with several seeds, which change the election timeouts
--- and the random faults. The spec needs only one of those seeds to fail.
--- Schedules that do not name individual messages ("drop the 17th append") are
+-- schedule that fails only with exact timing would then pass. So this file
+-- prefers a schedule that fails with several seeds, which change the election
+-- timeouts and the random faults. The spec needs only one of those seeds to
+-- fail. A fault of an individual message, such as "drop the 17th append",
+-- depends on exact timing, so variants of the schedule without such faults are
 -- tried first.
 
 local core = require "raft.core"
@@ -105,8 +106,9 @@ local function moved(rows, seed)
 end
 
 --- Runs a saved schedule. The seed changes the random numbers of the members,
--- the speed of networks and disks and, for three seeds of four, the time of
--- actions.
+-- the speed of networks and disks and, for three of every four seeds, the times
+-- of actions. A schedule without the field 'seeds' runs unchanged, and 'seed'
+-- is ignored.
 ---@param given table the schedule
 ---@param seed integer
 ---@param bug string? the bug to switch on
@@ -124,9 +126,9 @@ function keep.replay(given, seed, bug)
   return sim.replay(varied, { bug = bug })
 end
 
--- Returns how many seeds must be tried until FAILURES of them have failed.
--- Returns nil if that takes too many seeds, or if a seed also fails without the
--- bug.
+-- Replays the schedule 'given' with the seeds 1, 2, … until FAILURES of them
+-- have failed 'check' with the bug. Returns the last seed. Returns nil if that
+-- takes more than SEEDS seeds, or if any of the seeds fails without the bug.
 local function seeds_of(bug, check, given)
   local failures = 0
   given.seeds = SEEDS

@@ -4,7 +4,7 @@
 -- for scripts/mutate.
 --
 -- A change is a typical mistake, such as "<=" for "<" or a missing statement.
--- Comments, assertions and traces are not changed.
+-- Comments, assertions and calls that write trace records are not changed.
 -- Source: DeMillo, Lipton, Sayward, "Hints on test data selection", 1978.
 
 local read_list = require("raft.support.list").read
@@ -17,8 +17,9 @@ local DIRECTORY_LIST = { noun = "directories",
 
 -- ---- operators --------------------------------------------------------------
 
--- An operator is a function (line, nth) that changes the nth place in the line
--- to which it applies, and returns the new line; or nil if there is none.
+-- An operator is a function (line, nth) that makes one kind of change. It
+-- changes the nth place in the line where that change is possible, and returns
+-- the new line. It returns nil if there are fewer such places.
 
 local function swap(from, to)
   return function(line, nth)
@@ -240,9 +241,9 @@ local ENVIRONMENT = "LUA_PATH='lua/?.lua;lua/?/init.lua;./?.lua;;' "
 
 local XCPU = 128 + 24 -- exit code after SIGXCPU, the signal of ulimit -t
 
--- Runs a command with limits on memory and time. The limit counts processor
--- time, since other processes may slow the command down; a command that hangs
--- is ended after 5 * seconds of real time.
+-- Runs a command with limits on memory and time. 'seconds' limits processor
+-- time, since other processes may slow the command down. A command that hangs
+-- without using the processor is ended after 5 * 'seconds' of real time.
 ---@return string output
 ---@return integer code exit code; 124: the command exceeded the time limit
 local function run(command, seconds)
@@ -283,8 +284,9 @@ local function test_by_specs(specs, seconds)
   end
 end
 
--- Returns whether the mutation changes the traces of recorded simulations. If
--- it does although no check failed, a test is probably missing.
+-- Returns whether the mutation changes the traces of recorded simulations. Such
+-- a mutation changes behaviour, so if no test noticed it, a test is probably
+-- missing.
 local function changes_recorded_runs()
   local _, code = run("SPEC_BUILD=build scripts/spec 5.4 --tags=recorded "
     .. "spec/sim/recorded_spec.lua", 120)

@@ -1,10 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- mutate_judge.lua SEEDS - runs simulations until a check fails, for
--- scripts/mutate.lua. Prints "sim CHECK, PROFILE, N runs", or "pass".
+-- mutate_judge.lua SEEDS - runs simulations with the seeds 1 to SEEDS until a
+-- check fails, for scripts/mutate.lua. Prints "sim CHECK, PROFILE, N runs", or
+-- "pass".
 --
--- Each seed runs with every profile before the next seed, so that a short
--- profile finds a mistake soon.
+-- Each seed runs with every simulator profile before the next seed starts. So a
+-- mistake that only one profile finds does not wait for all seeds of the other
+-- profiles.
 
 local sim = require "raft.sim"
 

@@ -3,12 +3,13 @@
 -- seeds.lua - runs the simulations for scripts/seeds, and adds up their
 -- results.
 --
---   seeds.lua work --job 1 --of 2 …   runs every second chunk of 1000 seeds
+--   seeds.lua work --job 1 --of 2 …   runs chunks 1, 3, 5, … of 1000 seeds each
 --   seeds.lua sum …                   prints the sums of all chunks
 --   seeds.lua branches                lists branches from the output of gcov
 --
--- Each finished chunk of seeds is recorded as a line in build/seeds, and is not
--- run again.
+-- Each finished chunk of seeds is recorded as a line of a file in build/seeds.
+-- A chunk without failures is not run again. The parameter 'given' holds the
+-- options of the command line.
 
 local read_list = require("raft.support.list").read
 
@@ -16,8 +17,8 @@ local CHUNK = 1000
 local TWICE = 100          -- every hundredth seed runs twice
 local LEAST_US = 30000000  -- the shortest simulated time with faults
 
--- The file with the results. Coverage runs use a separate file, because they
--- must not skip seeds that have run before.
+-- Returns the path of the file with the results. Coverage runs use a separate
+-- file, because they must not skip seeds that have run before.
 local function path_of(given)
   return ("build/seeds/%s%s.%s"):format(given.profile,
     given.seconds and "-" .. given.seconds or "",
@@ -47,8 +48,9 @@ local function replay_of(given, seed, duration)
     :format(given.profile, seed, duration)
 end
 
--- Adds each numeric field of 'counts' to 'sums'. Its name there is the prefix
--- plus the field's name with "_" for spaces: "move_candidate_leader_VOTES".
+-- Adds each numeric field of 'counts' to 'sums'. The key in 'sums' is 'prefix'
+-- plus the field's name, with "_" in place of spaces, such as
+-- "move_candidate_leader_VOTES".
 local function add_numbers(sums, counts, prefix)
   for name, value in pairs(counts) do
     if type(value) == "number" and name ~= "now" and name ~= "seed" then
@@ -106,7 +108,8 @@ local function text_of(first, last, sums)
   return table.concat(words, " ")
 end
 
--- Runs the chunks of this process that have not passed before.
+-- Runs this process's share of the chunks (--job and --of), except chunks that
+-- have passed before.
 ---@return boolean ok whether no seed failed
 local function work(given)
   local sim = require "raft.sim"
@@ -169,7 +172,8 @@ local function show(places)
   end
 end
 
--- Reads the output of `gcov -t -b` from stdin: annotated sources.
+-- Reads the sources that `gcov -t -b` has annotated from stdin, and prints the
+-- branches of core/raft that no run has taken.
 local function branches()
   local source, place, places, taken, all = nil, nil, {}, 0, 0
   for line in io.lines() do

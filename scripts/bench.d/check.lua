@@ -2,9 +2,10 @@
 --
 -- check.lua [DIR...] - how long it takes to check recorded histories.
 --
--- DIR/EXPECTED lists the histories, with "linearizable" or another result for
--- each. Each history is checked with one search per key, and with one search
--- for all keys. The table shows the number of search states, the processor time
+-- Each line of the file DIR/EXPECTED names a history and its expected verdict,
+-- such as "linearizable". Each history is checked with a separate search per
+-- key. A history of a key-value store is also checked with one search for all
+-- keys. The table shows the number of search states, the processor time
 -- (shortest of several runs, without reading the file) and the memory. At the
 -- end the times are compared with published ones of another checker.
 
@@ -21,7 +22,8 @@ local PUBLISHED = {
 }
 local PUBLISHED_ALL_MS = 390 -- for all 102 histories of etcd by Jepsen
 
--- Checks a history several times; returns the result and the shortest time.
+-- Checks the history 'h' several times, with a separate search per key if
+-- 'partition' is true. Returns the result and the shortest time in ms.
 local function measure(h, partition)
   local least, result = math.huge, nil
   for _ = 1, RUNS do
@@ -36,7 +38,8 @@ local function measure(h, partition)
   return result, least
 end
 
--- Measures one file: by key, and with all keys together if it has several.
+-- Times the check of one history file: key by key, and for a key-value store
+-- also with all keys together. Adds the times to 'total'.
 local function bench(path, name, expected, total)
   local started = os.clock()
   local h = assert(history.read(path))

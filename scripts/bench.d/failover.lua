@@ -14,7 +14,8 @@ local now, percentile = Cluster.now, load.percentile
 
 local KILLS = 20
 
--- Seconds from a fault of the leader until the next write is acknowledged.
+-- Calls fault(cluster, id) for the leader, and returns the seconds until the
+-- next write is acknowledged. repair(cluster, id) undoes the fault.
 local function one_failover(cluster, client, fault, repair)
   local id = cluster:wait_leader()
   assert(client:propose { "set", "key", 1 })

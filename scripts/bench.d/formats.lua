@@ -2,8 +2,9 @@
 --
 -- formats.lua - the disk overhead of a put, in both stored formats.
 --
--- The overhead includes the headers of entry, record and batch, and the padding
--- of a batch to a whole sector.
+-- A put is a "set" command of raft.kv. Its overhead is what the log writes
+-- besides the command itself: the headers of entry, record and batch, and the
+-- padding of a batch to a whole sector.
 
 local core = require "raft.core"
 local raft = require "raft"

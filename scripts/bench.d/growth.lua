@@ -2,8 +2,11 @@
 --
 -- growth.lua [members|clients|restart] - how costs grow with the cluster.
 --
--- The cost of a put is the processor time of all members together, with 64 puts
--- in flight. The clients need `ulimit -n` to be at least 12,000.
+-- "members" and "clients" measure the cost of a put (a "set" command of
+-- raft.kv) for different numbers of members or clients. The cost is the
+-- processor time of all members together, with 64 puts in flight. "clients"
+-- needs `ulimit -n` to be at least 12,000. "restart" measures how long a member
+-- with a long log takes to start.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
@@ -26,8 +29,9 @@ end
 ---@field cluster scripts.Cluster
 ---@field run fun(): integer sends puts for SECONDS, and returns their number
 
--- Prints the cost per put for each size, and stops the clusters. The sizes take
--- turns, so that a temporary slowdown of the computer affects all of them.
+-- Measures and prints the cost per put of each cluster in 'sizes', and stops
+-- the clusters. The clusters are measured in turn for several rounds, so that a
+-- temporary slowdown of the computer affects all of them.
 ---@param sizes bench.Size[]
 local function print_costs(sizes)
   local sums = {}
@@ -94,16 +98,18 @@ local function connect(address)
   local socket = assert(require("socket").connect(address:match("(.+):(%d+)")))
   socket:setoption("tcp-nodelay", true)
   socket:settimeout(10)
-  -- A member closes connections that never send a request.
+  -- Sends one query, since a member closes connections that never send a
+  -- request.
   assert(socket:send(encode { 0, 1, "query", { { "size" }, "stale" } }))
   assert(socket:receive(#encode { 1, 1, core.null, 1 }))
   return socket
 end
 
--- The leader can handle several put requests with one socket read and one
--- write, but only if they arrive on the same connection. So only measurements
--- with the same 'burst' (puts per write) are comparable. Each number of clients
--- has its own cluster.
+-- Prints the cost per put for each number of clients in 'counts'. The leader
+-- can handle several put requests with one socket read and one write, but only
+-- if they arrive on the same connection. So only measurements with the same
+-- 'burst' (the puts that a client sends at once) are comparable. Each number of
+-- clients has its own cluster.
 local function measure_clients(counts, burst)
   local sizes = {}
   collectgarbage() -- closes the sockets of the previous measurement

@@ -3,8 +3,9 @@
 -- http.lua [ROUNDS [CONNECTIONS]] - compares HTTP puts with etcd's JSON
 -- gateway.
 --
--- Each system has three members. wrk sends the same keys and values to their
--- leaders, one request at a time on each connection. The systems take turns.
+-- luaraft and etcd each run three members. The HTTP load generator wrk sends
+-- the same keys and values to both leaders, one request at a time on each
+-- connection. The two systems are measured in turn.
 
 local arguments = require("lib.arguments")
 local load = require("lib.load")
@@ -85,8 +86,8 @@ for _, connections in ipairs(CONNECTIONS) do
     etcd[round] = run_wrk(cluster:wait("etcd", etcd_leader) .. "/v3/kv/put",
       connections, { theirs })
     plain[round] = run_luaraft(connections)
-    -- Idempotency keys are measured only once, because more runs would fill the
-    -- key table (the limit key_bytes).
+    -- Idempotency keys are measured only once, because the keys of more runs
+    -- would exceed the members' memory limit for such keys (key_bytes).
     keyed[round] = connections == 64 and round == 1
       and run_luaraft(connections, tostring(round)) or nil
   end

@@ -2,8 +2,8 @@
 --
 -- http_turns.lua - the longest loop iteration that costly HTTP requests cause.
 --
--- Each measurement starts a new member, because the status keeps only the
--- longest iteration since the start.
+-- Each measurement starts a new member, because a member's status reports only
+-- the longest iteration since that member started.
 
 local load = require("lib.load")
 local shell = require("raft.support.shell")
@@ -23,7 +23,8 @@ local function print_row(name, send)
   cluster:stop()
 end
 
--- Returns a function that proposes an array of elements chosen at random.
+-- Returns a function that proposes a command over HTTP. The command holds an
+-- array of 'count' elements, chosen at random from the JSON texts in 'choices'.
 local function proposer(count, choices)
   local path, elements = arg[1] .. "/body", {}
   for i = 1, count do

@@ -2,8 +2,8 @@
 --
 -- state.lua [FORM [KEYS [BYTES]]] - measures a machine's memory and pauses.
 --
--- FORM selects the machine (lib/forms.lua). Keys have 20 bytes and come in a
--- scattered order. Values have BYTES bytes, at least 20.
+-- FORM selects the machine (lib/forms.lua). The benchmark writes KEYS keys of
+-- 20 bytes, in a scattered order. Values have BYTES bytes, at least 20.
 --
 -- There is no cluster, and all times are processor time of this process, so
 -- they include no waiting for a disk or a core.
@@ -69,7 +69,8 @@ local function set_all()
   end
 end
 
--- Reads the snapshot as a member does, in parts between batches of commands.
+-- Reads the snapshot as a member does, in pieces between batches of commands.
+-- Returns the pieces.
 local function pull_all()
   local pieces, last = {}, sent + KEYS
   repeat

@@ -2,8 +2,9 @@
 --
 -- tls.lua [ROUNDS] - throughput of 64 concurrent puts, plain and with TLS.
 --
--- Two clusters take turns, so that other programs slow both alike. The
--- benchmark fails if the median ratio is below the goal.
+-- A cluster with TLS and one without are measured in turn, so that other
+-- programs slow both alike. The benchmark fails if the throughput with TLS
+-- divided by that without is below GOAL, in the median of all rounds.
 
 local arguments = require("lib.arguments")
 local cert = require("raft.cert")

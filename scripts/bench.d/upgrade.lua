@@ -2,8 +2,10 @@
 --
 -- upgrade.lua [KEYS] - compares an upgrade's real and predicted pause.
 --
--- The machine keeps its keys in a plain table, and has a migrate(). There is
--- one member, because several would convert at once and share the processors.
+-- Commands wait while an upgrade converts the state, and a dry run of the
+-- upgrade predicts this pause. The machine keeps its keys in a plain table, and
+-- has a migrate() method. The cluster has one member, because several would
+-- convert their states at once and compete for this computer's processors.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Clients transfer money between five accounts while the network is divided in
--- several ways. The sum of all accounts must be the same in every read.
+-- Clients transfer money between five accounts while the network is partitioned
+-- in several ways. The sum of all accounts must be the same in every read.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

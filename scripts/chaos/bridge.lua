@@ -2,8 +2,8 @@
 --
 -- First only one member is connected to both halves of the cluster, then each
 -- member is connected only to its neighbours in a ring. So some members receive
--- messages of a leader that others cannot reach. Clients append to lists, so
--- that reordered writes are detected.
+-- messages of a leader that others cannot reach. Clients append values to
+-- lists, whose contents reveal any reordering of writes.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Wall clocks jump, differ and oscillate, and processes are suspended. The
--- cluster must not depend on wall clocks: registers stay linearizable, and the
--- times in the log never decrease.
+-- cluster must not depend on wall clocks: the clients' reads and writes must
+-- stay linearizable, and the timestamps of log entries must never decrease.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

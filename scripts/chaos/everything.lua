@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Injects all faults, up to three at a time, into five members that serve all
--- workloads at once.
+-- Injects all kinds of faults, up to three at a time, into five members, while
+-- clients run all workloads at once.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

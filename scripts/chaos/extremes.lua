@@ -1,18 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests extremes: the log keeps one entry behind a snapshot, snapshots have
--- several blocks, answers arrive after the leader has forgotten their heartbeat
--- (it tracks 16 for leases), senders are forged, and all members restart with
--- clocks that are behind. The simulator's profile "extremes" is similar.
+-- Tests extreme situations. The log keeps only one of the entries that a
+-- snapshot covers. Snapshots are so large that they are sent in several blocks.
+-- Answers to a heartbeat arrive after the leader has forgotten when it sent
+-- that heartbeat (for leases, it remembers the last 16). Messages name a false
+-- sender. All members restart with clocks that were set back. The simulator's
+-- profile "extremes" is similar.
 --
--- Real processes can only run a few faults per minute, too few to reach these
--- situations by chance. So each phase sets up one of them.
+-- A run with real processes has only a few faults per minute, too few to reach
+-- these situations by chance. So each function in PHASES creates one situation
+-- on purpose.
 
 local raft = require "raft"
 
 local KEYS, VALUE_BYTES = 24, 12000
 
--- A lagging follower needs a large snapshot, whose blocks arrive out of order.
+-- Makes a follower lag so far that it needs a large snapshot, reorders the
+-- snapshot's blocks, and checks the state that the follower installs.
 local function send_large_snapshot(cluster, client)
   local follower = cluster:random(cluster:others(cluster:await_leader()))
   local function value_of(key)
@@ -34,7 +38,8 @@ local function send_large_snapshot(cluster, client)
   end
 end
 
--- Writes through the other members, then tries a lease read at the old leader.
+-- Cuts off the leader 'old', waits for its successor, and writes through the
+-- successor. A lease read at 'old' must then fail or return the new value.
 local function read_after_successor(cluster, old)
   local others = cluster:others(old)
   cluster:cut(old, others)
@@ -57,7 +62,8 @@ local function delay_answers(cluster)
   cluster:sleep "3s"
 end
 
--- Voters restart within a lease that they have acknowledged.
+-- Restarts the followers while the leader's lease is valid. They must not elect
+-- a new leader before that lease ends.
 local function restart_voters(cluster)
   local old = cluster:await_leader()
   for _, id in ipairs(cluster:others(old)) do

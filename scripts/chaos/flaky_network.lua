@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Messages are lost, delayed, duplicated, reordered and corrupted, with
--- several of these faults at a time, and connections are closed. A queue shows
--- elements that were delivered twice or never.
+-- several of these faults at a time, and connections are closed. Clients use a
+-- replicated queue, and the run fails if an element is dequeued twice or is
+-- lost.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members with different priorities become learners or are replaced by spares,
--- amid crashes and partitions. Each change is first requested for an outdated
--- configuration, which the leader must refuse.
+-- Changes the membership during crashes and partitions: voters become learners
+-- for a while, or are replaced by spares (members that are not in the cluster
+-- yet). The members have different priorities. Each change is first requested
+-- with the index of an outdated configuration (wrong_expected), and the leader
+-- must refuse that request.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

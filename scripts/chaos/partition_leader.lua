@@ -2,7 +2,8 @@
 --
 -- The leader is cut off every 1.5 s, and the others elect a new one. Writes
 -- that the old leader still accepts must never be acknowledged. Clients use
--- compare-and-set, which shows lost writes and writes that reappear.
+-- compare-and-set, which reveals writes that are lost and overwritten values
+-- that reappear.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- One member or all members lose power, and any part of the unsynced data may
--- survive. At the end a set must have all elements whose addition was
--- acknowledged. Elements go missing if a member acknowledges a write before it
--- is synced.
+-- survive. Clients add elements to a replicated set. At the end the set must
+-- have all elements whose addition was acknowledged. Elements would go missing
+-- if a member acknowledged a write before syncing it.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -1,18 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests slow members: round trips of up to 400 ms, syncs of up to 5 s, clocks
--- that jump by days, restored directories, and leaders that fail meanwhile.
+-- that jump by days, data directories that are replaced by older copies, and
+-- leaders that fail meanwhile.
 --
--- Nothing may be lost. While a majority is healthy, a client waits at most 3 s
--- for a write; with round trips above 50 ms, 10 round trips more. While all
--- disks are slow there is no such bound, but every write gets its answer.
+-- No acknowledged write may be lost. While a majority is healthy, each write
+-- must succeed within a time limit: 3 s, plus 10 round trips if a round trip
+-- takes more than 50 ms. While all disks are slow this limit does not apply,
+-- but every write must still succeed.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload
 
 local ROUND_TRIPS_MS = { 0, 50, 50, 200, 400 }
 local SYNCS = { "400ms", "1s", "2s", "5s" }
-local LASTS = "8s" -- above the wait limit, so writes must resume mid-fault
+local LASTS = "8s" -- exceeds the time limit: writes must resume mid-fault
 
 local function slow_disk(by, target)
   return nemesis.disk { kind = "slow", by = by, target = target, lasts = LASTS }
@@ -33,7 +35,9 @@ end
 
 local CLOCKS = nemesis.clock { kind = "skew", by = "72h", lasts = "5s" }
 
--- Keeps writing. No write may exceed the longest time limit set while it ran.
+-- Keeps writing, and checks how long each write takes. bound.now is the current
+-- time limit in ms. A write may take up to bound.widest, the longest limit that
+-- was in force during that write.
 local function write(cluster, bound)
   local client = cluster:client { timeout = "2min" }
   while cluster:is_running() do
@@ -64,7 +68,8 @@ local function slow_all_disks(cluster, bound)
   cluster:sleep(by) -- waits until the last slow sync has ended
 end
 
--- Runs one fault. Round trips are random, and syncs are slowed by 0 or 100 ms.
+-- Injects one random fault. Meanwhile clocks are wrong, round trips take a time
+-- chosen from ROUND_TRIPS_MS, and all syncs are slowed by 0 or 100 ms.
 local function phase(cluster, bound)
   local trip = cluster:random(ROUND_TRIPS_MS)
   local sync = cluster:random(2) == 1 and "100ms"
@@ -98,7 +103,8 @@ function phases.run(_, cluster)
   cluster:spawn(write, cluster, bound)
   while true do
     phase(cluster, bound)
-    -- In the simulator a member restored from an older copy stays down.
+    -- In the simulator, a member whose directory was replaced by an older copy
+    -- stays down. Inject no more faults then: the majority needs all others.
     for _, id in ipairs(cluster:members()) do
       if cluster:status(id).code == "rolled_back" then
         return

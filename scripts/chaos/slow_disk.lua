@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Disks are slow, full, or fail a sync, usually that of the leader. A counter
--- shows additions that were lost or applied twice. A member whose sync fails
--- must stop, because the state of its disk is unknown.
+-- A disk, usually the leader's, becomes slow, becomes full, or fails a sync.
+-- Clients add to a counter, whose value reveals additions that were lost or
+-- applied twice. A member whose sync fails must stop, because the state of its
+-- disk is unknown.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -9,8 +9,8 @@
 -- a sequence number. Members store the results, and answer a repeated command
 -- with its stored result.
 -- Look for: a call of client 1 (a bar in the picture) spans the crash. Two
--- leaders append the same "add" (raft.append), but the counter grows only by
--- one.
+-- leaders append the same "add" command (raft.append in the trace), but the
+-- counter grows only by one.
 -- To break it: run with --bug no_deduplication, which applies the command
 -- twice. Or use cluster:client { session = false }. Such a client does not
 -- retry, so the outcome of its call is unknown.

@@ -4,11 +4,12 @@
 -- voter.
 --
 -- The paper: a request to a member that does not answer is repeated until it
--- does. Repeating it is harmless. This works because term, vote and log are on
--- disk before any other member learns of them.
+-- does. Repeating a request is harmless, even if the receiver has crashed in
+-- between, because a member stores its term, vote and log on disk before any
+-- other member learns of them.
 -- Look for: a voter loses power right after its vote. After its restart it
--- answers "already voted for another member" in the same term, because it
--- synced its vote (wal.sync) before sending it.
+-- refuses other candidates of that term with "already voted for another
+-- member", because it synced its vote to disk (wal.sync) before sending it.
 -- To break it: with --bug vote_before_sync, a member answers before its vote is
 -- on disk. After a crash it can vote a second time in that term.
 

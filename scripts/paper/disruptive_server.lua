@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Disruptive servers, dissertation §4.2.3: a member that receives nothing, but
--- whose messages arrive, must not bring down a working leader.
+-- whose messages arrive, must not make a working leader step down.
 --
 -- The dissertation: such a member, or a removed one, times out and requests
--- votes in higher and higher terms. So a member that received a message from a
--- leader within the shortest election timeout does not vote, and keeps its
--- term.
+-- votes in higher and higher terms. To protect the leader, a member that has
+-- received a message from a leader within the minimum election timeout refuses
+-- to vote, and keeps its term.
 -- Look for: one member keeps requesting pre-votes, and the others answer "the
 -- leader is alive". No member's term changes.
 -- To break it: with --bug leader_votes, the leader itself grants the pre-vote.

@@ -6,10 +6,10 @@
 -- majority of the old members and a majority of the new members need not
 -- overlap, and could decide differently. So during a change, decisions need
 -- both majorities.
--- Look for: the record raft.configure "voters=5 outgoing=3" begins the joint
--- configuration. After the partition the leader reaches three of five members
--- but cannot commit. The other two are a majority of the three old members, and
--- elect a leader.
+-- Look for: the trace record raft.configure "voters=5 outgoing=3" begins the
+-- joint configuration of five new and three old voters. After the partition the
+-- leader reaches three of five members but cannot commit. The other two are a
+-- majority of the three old members, and elect a leader.
 -- To break it: cut off only one of the old members. The leader then keeps a
 -- majority of both configurations, and no other member can be elected.
 

@@ -3,10 +3,10 @@
 -- Figure 11, §6: joint consensus, from the old members to the new ones.
 --
 -- The paper: the leader appends an entry with both configurations, which takes
--- effect as soon as it is in a log. Once majorities of both have stored it, the
--- leader appends the new configuration alone. When that is committed, the old
--- members may stop, and a leader that is not in the new configuration steps
--- down.
+-- effect as soon as it is in a log. Once majorities of both have stored that
+-- entry, the leader appends an entry with only the new configuration. When this
+-- second entry is committed, the old members may stop, and a leader that is not
+-- in the new configuration steps down.
 -- Look for: the configuration changes three times (raft.configure). The new
 -- members first join as learners, then vote jointly with the old members
 -- ("outgoing=3"), and finally vote alone. Then the old members stop.

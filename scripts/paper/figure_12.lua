@@ -4,9 +4,10 @@
 -- snapshot.
 --
 -- The paper: a log cannot grow forever. Each server writes the state of its
--- machine to disk (here x = 40 instead of forty writes), with the index and
--- term of the last entry that it covers, for the consistency check of
--- AppendEntries. When the snapshot is on disk, the server deletes the entries.
+-- machine to disk (here x = 40 instead of forty writes). This snapshot includes
+-- the index and term of the last entry that it covers, for the consistency
+-- check of AppendEntries. When the snapshot is on disk, the server deletes the
+-- entries.
 -- Look for: only one member takes a snapshot (raft.snapshot). At its last
 -- restart it finds few entries in its log (wal.recovered), yet x is still 40.
 -- To break it: --bug compact_before_snapshot deletes the entries first, so the

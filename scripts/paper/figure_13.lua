@@ -6,9 +6,9 @@
 -- it sends its snapshot instead, in chunks. The follower discards its log,
 -- unless the log contains the snapshot's last entry. It then restores the
 -- snapshot, and receives later entries as usual.
--- Look for: when S1 reconnects, it rejects an append, receives "snapshot"
--- messages, and installs the snapshot (raft.install). The write x = 99, which
--- only S1 had, is discarded with its log.
+-- Look for: when the first leader, S1, reconnects, it rejects an AppendEntries,
+-- receives "snapshot" messages, and installs the snapshot (raft.install). The
+-- write x = 99, which only S1 had, is discarded with S1's log.
 -- To break it: with retained_entries = 1000, the leader still has all entries
 -- and sends no snapshot. With --bug install_takes_term, S1 lowers its current
 -- term to the term of the snapshot.

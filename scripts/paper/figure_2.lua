@@ -5,8 +5,8 @@
 -- The paper: terms only increase; a member votes for the first candidate whose
 -- log is at least as up to date as its own; AppendEntries is accepted if the
 -- previous entry matches, deletes conflicting entries, and carries the leader's
--- commit index; a follower commits only entries that were checked against the
--- leader's.
+-- commit index; a follower commits only entries that it knows to match the
+-- leader's log.
 -- Look for: when the old leader reconnects, the new leader's commit index
 -- covers indexes at which the two logs conflict. The old leader answers
 -- "rejected", and commits nothing until its conflicting entries are deleted.

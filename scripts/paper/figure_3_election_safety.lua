@@ -2,9 +2,9 @@
 --
 -- Figure 3, Election Safety (§5.2): at most one leader in a term.
 --
--- The paper: each member has one vote in a term and keeps it over crashes, and
--- a leader needs the votes of a majority. Any two majorities share a member, so
--- two candidates cannot both win.
+-- The paper: each member has one vote in a term and remembers it after a crash,
+-- and a leader needs the votes of a majority. Any two majorities share a
+-- member, so two candidates cannot both win.
 -- Look for: several members are candidates (dotted lines in the picture) in the
 -- same term. Each has voted for itself, and answers "already voted for another
 -- member" to the others.

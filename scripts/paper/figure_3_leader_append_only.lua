@@ -3,8 +3,9 @@
 -- Figure 3, Leader Append-Only (§5.3): a leader never overwrites or deletes
 -- entries in its log; it only appends new ones.
 --
--- The paper: on a conflict, the follower's log is changed. A leader that
--- receives a higher term becomes a follower before it processes the message.
+-- The paper: if two logs conflict, only the follower's log is changed. A leader
+-- that receives a higher term becomes a follower before it processes the
+-- message.
 -- Look for: when the old leader reconnects, it first becomes a follower, and
 -- only then deletes entries (raft.truncate).
 -- To break it: with --bug late_step_down, the old leader adopts the higher term

@@ -3,9 +3,9 @@
 -- Figure 3, Leader Completeness (§5.4): an entry that is committed in a term
 -- is in the logs of the leaders of all later terms.
 --
--- The paper: a member refuses to vote for a candidate whose log is less
--- complete: its last entry has an older term, or the same term and a lower
--- index.
+-- The paper: a member refuses to vote for a candidate whose log is less up to
+-- date than the member's own: the candidate's last entry has an older term, or
+-- the same term and a lower index.
 -- Look for: the member that was cut off often campaigns first, but is refused
 -- with "the candidate's log is behind".
 -- To break it: with --bug last_term_is_current, a candidate claims that its

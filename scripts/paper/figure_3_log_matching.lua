@@ -3,8 +3,8 @@
 -- Figure 3, Log Matching (§5.3): if two logs have an entry with the same index
 -- and term, they are equal up to that entry.
 --
--- The paper: a term has one leader, which creates one entry for an index; and
--- a follower refuses AppendEntries unless it has the entry before the new
+-- The paper: a term has one leader, which creates at most one entry per index;
+-- and a follower refuses AppendEntries unless it has the entry before the new
 -- ones. By induction, logs that share an entry also share all earlier entries.
 -- Look for: a follower rejects appends ("rejected=yes") until the leader has
 -- gone back to an entry that matches. The follower then deletes its later

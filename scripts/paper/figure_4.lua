@@ -4,8 +4,9 @@
 --
 -- The paper: all members start as followers. A follower without messages from
 -- a leader becomes a candidate; with the votes of a majority it leads; a
--- member that receives a higher term becomes a follower. (Here a pre-candidate
--- first asks whether it would be elected, section 9.6 of the dissertation.)
+-- member that receives a higher term becomes a follower. (In luaraft a follower
+-- first becomes a pre-candidate, which asks whether it would be elected:
+-- dissertation §9.6.)
 -- Look for: in the picture, one member's line goes from thin (follower) to
 -- thick (leader) and back.
 -- To break it: with --bug late_step_down, the leader receives the higher term

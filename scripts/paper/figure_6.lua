@@ -7,9 +7,10 @@
 -- may lag: the leader sends entries again for as long as necessary.
 -- Look for: the commit index (c5, c6, … in the picture) advances once three of
 -- the five members have an entry, however far the other two lag.
--- To break it: with --bug quorum_unsorted, the leader takes the middle
--- matchIndex without sorting, and commits entries that no majority has. Or cut
--- off all followers instead of one, so that the leader cannot commit.
+-- To break it: with --bug quorum_unsorted, the leader takes the middle of the
+-- list of matchIndex values without sorting the list, and commits entries that
+-- no majority has. Or cut off all followers instead of one, so that the leader
+-- cannot commit.
 
 return require "raft".scenario {
   name = "Figure 6: an entry on a majority is committed",

@@ -2,10 +2,11 @@
 --
 -- Figure 7, §5.3: the logs that a new leader may find.
 --
--- The paper: followers may miss entries (a, b), have additional ones (c, d),
--- or both (e, f), from terms whose leaders crashed or were cut off. The leader
--- does not ask for their state. It sends entries, and after each rejection
--- retries from an earlier index, until the logs match.
+-- The paper: after leaders have crashed or were cut off, followers may lack
+-- entries (logs a and b of the figure), have additional ones (c, d), or both
+-- (e, f). The new leader does not ask what the followers have. It sends
+-- entries, and after each rejection retries from an earlier index, until the
+-- logs match.
 -- Look for: at the end, three followers reject appends and delete entries
 -- (raft.truncate), each from a different index. Followers that only lack
 -- entries delete nothing.

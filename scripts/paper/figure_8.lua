@@ -8,8 +8,8 @@
 -- Look for: S3 stores x = 1 in step (c) of the figure (raft.append), and
 -- deletes that entry in step (d) (raft.truncate).
 -- To break it: --bug commit_old_term commits x = 1, which the next leader S5
--- lacks. Or sleep 300 ms at the end of step (c). S3 then also receives an entry
--- of the leader's own term, and refuses to vote for S5.
+-- lacks. Or sleep 300 ms instead of 30 at the end of step (c). S3 then also
+-- gets an entry of the leader's own term, and refuses to vote for S5.
 
 return require "raft".scenario {
   name = "Figure 8: an old entry on a majority is not committed yet",

@@ -4,8 +4,8 @@
 --
 -- The paper: suppose the leader of a later term lacked a committed entry. A
 -- majority had stored the entry, and a majority voted for that leader, so at
--- least one member did both. It had stored the entry before it voted, so it
--- would have refused a candidate without it.
+-- least one member did both. That member had stored the entry before it voted,
+-- so it would have refused a candidate that lacked the entry.
 -- Look for: after the partition, three members remain connected. Only one of
 -- them has the committed entry, and only that member can win the election.
 -- To break it: with --bug last_term_is_current, a candidate claims a newer log

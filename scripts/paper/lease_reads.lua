@@ -3,11 +3,13 @@
 -- Reads by lease, dissertation §6.4.1: leases allow for clock drift.
 --
 -- The dissertation: a member that answers a heartbeat votes for no other
--- member for some time. During this lease the leader may answer reads alone. It
--- stops early enough to allow for the declared clock drift, so reads are safe
--- unless a clock drifts more than that.
+-- member for some time. During this time, the lease, the leader may answer
+-- reads without asking a majority. The leader ends its lease early enough to
+-- allow for a configured maximum of clock drift, so reads are safe unless a
+-- clock drifts more than that.
 -- Look for: an isolated leader answers reads for a while, and stops before its
--- successor is elected, although its clock is slow and the others are fast.
+-- successor is elected, although the old leader's clock is slow and the other
+-- clocks are fast.
 -- To break it: with --bug lease_ignores_drift, the leader measures the full
 -- lease on its slow clock, and returns an old value after the others have
 -- written a new value. Or use "stale" reads, which may return old values.

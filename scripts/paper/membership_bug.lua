@@ -7,7 +7,8 @@
 -- same configuration, and the two results differ by two members. So the erratum
 -- adds that a leader must commit an entry of its own term before any change.
 -- Look for: the new leader S2 does not remove S1 (no raft.configure), because
--- its no-op is on only two of four members. Then S1, S4 and S5 continue.
+-- its no-op is on only two of four members. S1, S4 and S5 then elect a leader,
+-- which completes the change that S1 began: making S5 a voter.
 -- To break it: with --bug change_before_noop, S2 commits its change with S3
 -- alone. S1 does not know that, and commits a different change with S4 and S5.
 

@@ -3,11 +3,11 @@
 -- Linearizable reads, dissertation §6.4: a new leader must not answer at once.
 --
 -- The dissertation: a new leader has all committed entries (Figure 3), but
--- does not know which entries are committed. It knows after it has committed
--- an entry of its own term. So it appends an empty entry when its term begins,
--- and reads wait for it.
+-- does not know which entries are committed. The leader knows that only after
+-- it has committed an entry of its own term. So it appends an empty entry when
+-- its term begins, and delays reads until that entry is committed.
 -- Look for: client 2 reads right after the election. It gets its answer only
--- after the new leader's commit index (c… in the picture) has advanced.
+-- after the new leader's commit index (c5, c6, … in the picture) has advanced.
 -- To break it: with --bug read_before_noop, the leader answers too early, with
 -- the old value of x. A query with { read = "stale" } also gets the old value.
 

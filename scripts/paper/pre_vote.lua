@@ -4,11 +4,12 @@
 -- others.
 --
 -- The dissertation: a member that is cut off would increase its term again and
--- again, and would end the leader's term when it reconnects. So it first asks
--- whether it would be elected, without increasing its term.
+-- again, and would end the leader's term when it reconnects. So a member first
+-- asks the others whether they would elect it (a pre-vote), without increasing
+-- its term.
 -- Look for: the isolated member stays a pre-candidate (a dashed line in the
--- picture), and its term does not increase. The last election needs that
--- member's vote.
+-- picture), and its term does not increase. At the end, only that member and
+-- one member with a higher term are running, and they still elect a leader.
 -- To break it: with --bug pre_vote_stale_term, a voter grants the pre-vote with
 -- its own, older term. The candidate ignores that answer as outdated, so no
 -- member is elected.

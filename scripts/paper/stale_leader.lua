@@ -2,10 +2,9 @@
 --
 -- Linearizable reads, dissertation §6.4: a replaced leader must not answer.
 --
--- The dissertation: a leader answers a read only after a majority has
--- confirmed, since the read arrived, that it still leads. A leader that was
--- replaced without its knowledge gets no such confirmation and does not
--- answer.
+-- The dissertation: after a read arrives, the leader asks a majority to confirm
+-- its leadership, and only then answers the read. A leader that was replaced
+-- without its knowledge gets no such confirmation and does not answer.
 -- Look for: two members lead at the same time, in different terms (two thick
 -- lines in the picture). The read of client 2 gets no answer while the old
 -- leader is cut off.

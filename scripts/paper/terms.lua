@@ -5,8 +5,9 @@
 -- The paper: each election begins a new term, and every message carries its
 -- sender's term. A member that sees a higher term adopts it. A member refuses
 -- requests from earlier terms, and ignores responses from earlier terms.
--- Look for: messages are delayed by up to 400 ms (network { reorder }). Some
--- arrive in a later term, and their receivers ignore them.
+-- Look for: messages are delayed by up to 400 ms (the option reorder of
+-- cluster:network). Some arrive in a later term, and their receivers ignore
+-- them.
 -- To break it: with --seeds 1..20 --bug stale_ack, a leader counts an
 -- acknowledgement from an earlier term. Or set reorder = false, so that hardly
 -- any vote arrives late.

@@ -8,9 +8,9 @@
 -- longer than it takes to elect one.
 -- Look for: while messages are slow, members campaign (dashed or dotted lines
 -- in the picture), but none wins, because each answer arrives too late.
--- To break it: use delay = "100ms" instead of "600ms". The election timeout
--- adapts up to 800 ms, which is enough for that delay. So a leader is elected,
--- although the scenario asserts that none is.
+-- To break it: use delay = "100ms" instead of "600ms". Members raise their
+-- election timeout on slow links, up to 800 ms, which is enough for a delay of
+-- 100 ms. So a leader is elected, although the scenario asserts that none is.
 
 return require "raft".scenario {
   name = "Timing: slow messages prevent elections but lose no data",

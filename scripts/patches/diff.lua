@@ -8,7 +8,8 @@
 --     files = { { path = "core/raft/vote.c", hunks = { … } } } }
 -- An edit is one change of a hunk, located in a file:
 --   { at = 303, removed = 1, added = { "  return …;" } }
--- This edit replaces line 303. With removed = 0 it would insert before it.
+-- This edit replaces line 303 by the added line. With removed = 0 it would
+-- insert the added line before line 303.
 --
 -- A hunk is searched for in the function that its header names, so it still
 -- applies after that function has moved within the file.
@@ -155,9 +156,11 @@ local function name_at(lines, at)
   return heading and diff.name(lines[heading]) or ""
 end
 
---- Locates a hunk in a file that contains its lines unchanged.
+--- Locates a hunk in a file that still contains the hunk's context and removed
+-- lines unchanged. Of several matches, takes the one nearest to the hunk's line
+-- number.
 -- @param anywhere true: also search outside the function in the hunk header
--- @return a list of edits; or nil
+-- @return a list of edits, or nil if there is no match
 function diff.place(lines, hunk, anywhere)
   local old, edits = sides(hunk)
   local best
@@ -179,7 +182,9 @@ function diff.place(lines, hunk, anywhere)
   return edits
 end
 
--- Counts the context lines that match directly before and after an edit.
+-- Counts the context lines directly before and after an edit that match the
+-- file if the edit is placed at line 'at'. 'old' is the first result of
+-- sides().
 local function likeness(lines, at, old, edit)
   local count = 0
   for i = 1, CONTEXT do

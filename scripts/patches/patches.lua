@@ -3,8 +3,10 @@
 -- patches.lua - lists the patches of spec/bugs, checks that they apply, and
 -- makes the patched copy of the sources for the build with bugs.
 --
--- A file of the copy is written only when it changes, so that a build compiles
--- no more than it must.
+-- A file of the copy is written only when its contents change, so that the next
+-- build does not recompile unchanged files. A "complaint" is a table with the
+-- 'path' of a patch and a 'text' that says what is wrong. 'root' is the root
+-- directory of the checkout.
 
 local diff = require "scripts.patches.diff"
 local renamed = require "scripts.patches.renamed"
@@ -49,7 +51,8 @@ local function paths(root, format, ...)
   return list
 end
 
---- All bugs: { { name = "stale_vote", seen = …, does = …, path = …, files } }.
+--- Returns the patches of all bugs, as diff.read parses them. Each also has the
+-- fields 'name', 'seen' and 'does', from its lines "Bug:", "Seen:" and "Does:".
 function patches.list(root)
   local list = {}
   for i, path in ipairs(paths(root, "find spec/bugs -name '*.patch'"
@@ -65,8 +68,9 @@ end
 
 -- ---- locating patches in the sources --------------------------------------
 
--- Calls use(lines, edits, file) for each file of a patch, and adds a complaint
--- to 'found' if a hunk does not apply.
+-- Locates the hunks of a patch, and calls use(lines, edits, file) for each file
+-- that the patch changes. sources(path) returns the lines of a file. Adds a
+-- complaint to 'found' for each hunk that does not apply.
 local function place(patch, sources, found, use)
   for _, file in ipairs(patch.files) do
     local lines, all = sources(file.path), {}
@@ -86,7 +90,8 @@ local function place(patch, sources, found, use)
   end
 end
 
--- Gives access to source files as lists of lines, reading each file only once.
+-- Returns a function that takes a path and returns that file's lines, or false
+-- if there is no such file. The function reads each file only once.
 local function reader(root)
   local known = {}
   return function (path)
@@ -152,7 +157,7 @@ local function rows_of(list)
   return text_of(rows)
 end
 
---- Copies the sources into a folder, with all patches.
+--- Copies the sources into a folder, and applies all patches to the copy.
 -- @return complaints; nothing was written when there are any
 function patches.copy(root, folder)
   local list = patches.list(root)
@@ -198,7 +203,8 @@ end
 -- ---- refreshing -------------------------------------------------------------
 
 -- Locates a hunk in its original file or, if the code has moved, in the only
--- file that has a function with the same name and matching lines.
+-- file that has the hunk's function with matching lines. Returns the file's
+-- path and the edits, or nil.
 local function find(root, sources, path, hunk)
   local lines = sources(path)
   local edits = lines and (diff.place(lines, hunk) or diff.search(lines, hunk)

@@ -16,7 +16,8 @@ for word in ("return if else for while do switch case break continue true false"
 end
 
 -- Returns whether two lines differ only in identifiers, and records each
--- renaming in 'names'.
+-- renaming in 'names', a map from old to new name. Returns false if a renaming
+-- contradicts 'names', or changes a word in FIXED.
 local function is_alike(old, new, names)
   if old:gsub(WORD, "_") ~= new:gsub(WORD, "_") then
     return false

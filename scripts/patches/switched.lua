@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- switched.lua - adds all bugs to one source file, each behind a runtime
--- switch.
+-- switched.lua - adds all bugs to one source file, so that each can be switched
+-- on while the program runs.
 --
 -- A patched function gets one additional body per patch:
 --
@@ -13,9 +13,8 @@
 --           }
 --
 -- So patches of the same lines do not conflict, and no patch has to contain the
--- switch itself.
--- Outside of functions a patch may only add lines, such as a field or a new
--- function.
+-- test raft_bug (…) itself. Outside of functions a patch may only add lines,
+-- such as a field or a new function.
 
 local diff = require "scripts.patches.diff"
 
@@ -62,8 +61,8 @@ local function add_bodies(out, lines, first, body)
 end
 
 --- Returns a source file with all its bugs added.
--- @param changes { { bug = "stale_vote", edits = { … } } }, as diff.place
--- found them
+-- @param changes a list of { bug = "stale_vote", edits = { … } }, with edits as
+-- diff.place returns them
 -- @return the new lines; or nil, a message and the bug that could not be added
 function switched.file(lines, changes)
   local found = { functions = {}, outside = {} }

@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- include.lua - which directory may include which, and the system headers
--- that a directory may use.
+-- include.lua - checks that each source directory includes only the directories
+-- and system headers that are allowed for it.
 --
--- The directories and their dependencies are the tables of
--- docs/architecture.md, "Dependencies"; this file holds no copy of them:
+-- The allowed directories are read from the tables under "Dependencies" in
+-- docs/architecture.md. A row names a directory, its subject, and the
+-- directories that it may include:
 --
 --   | `core/wal` | the log on disk | base port raft wal/recovery wire |
 --
--- A table row covers both the directory and the file of that name
+-- A table row covers both the directory and the Lua file with the row's name
 -- (lua/raft/chaos and lua/raft/chaos.lua). A file belongs to the row with the
 -- longest matching path. The dependencies in the last column may be relative to
 -- core/, bindings/ or lua/raft/. A row names only rows above it, or rows of its
@@ -164,7 +165,9 @@ local function included(line)
   return name:find("^bindings/") and name or "core/" .. name
 end
 
--- Returns the file that a line of Lua requires. raft.core counts as bindings/.
+-- Returns the file of this project that a line of Lua requires, or nil. The C
+-- module raft.core counts as a file of bindings/. 'exists' is the set of the
+-- project's paths.
 local function required(line, exists)
   local before, name
     = line:match('^(.-)require%s*%(?%s*"(raft[%w_%.]*)"')
@@ -196,8 +199,9 @@ local function has_row_to_have(path)
 end
 
 -- Calls see(row, other, file, number, target) for each include or require that
--- crosses from one table row to another. 'other' is the row of the included
--- file 'target', or nil if that file has no row.
+-- crosses from one table row to another. Line 'number' of 'file', which belongs
+-- to 'row', includes the file 'target'. 'other' is the row of 'target', or nil
+-- if 'target' has no row.
 local function each_include(rows, files, see)
   local exists = {}
   for _, file in ipairs(files) do
@@ -305,9 +309,9 @@ local function add_rows(document, files)
 end
 
 --- Returns the document with its tables updated from the sources. A new
--- directory gets the subject "?", which the check rejects until it is filled
--- in. Rows are not reordered, so a new dependency on a later row still fails
--- the check.
+-- directory gets the subject "?", which include.dependencies reports until
+-- someone replaces it. Rows are not reordered, so a new dependency on a later
+-- row of another module still fails the check.
 function include.sync(document, files)
   local lines = add_rows(document, files)
   local rows, names, has_files = include.rows(table.concat(lines, "\n")), {}, {}

@@ -119,8 +119,8 @@ function list.modules(paths, rockspec)
   return found
 end
 
---- Reports old names of modules (lua/raft/compat/moved.lua) that the rock does
--- not install.
+--- Reports each old name of a renamed module under which the rock does not
+-- install the file list.MOVED.
 -- @param moved maps each old module name to the new name
 function list.moved(moved, rockspec)
   local found = {}
@@ -152,8 +152,8 @@ function list.command(paths, rockspec)
   return {}
 end
 
--- Replaces the lines between the rockspec's comments "begin NAME" and "end
--- NAME".
+-- Returns the rockspec's 'text' with 'lines' in place of the lines between its
+-- comments "begin NAME" and "end NAME".
 local function between(text, name, lines)
   local first, last = "-- begin " .. name .. "\n", "-- end " .. name .. "\n"
   local _, from = text:find(first, 1, true)

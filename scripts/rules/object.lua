@@ -8,9 +8,10 @@
 
 local object = {}
 
--- Parses a line of nm -f sysv, which names the section. In position-independent
+-- Parses a line of nm -f sysv, and returns the symbol's type letter and name.
+-- This output format also names the symbol's section. In position-independent
 -- code, a constant table of pointers is listed as writable data (.data.rel.ro).
--- Only the loader writes it, so it counts as read-only here.
+-- Only the loader writes such a table, so it counts as read-only here.
 local function sysv_symbol(line)
   local name, kind, section = line:match("^(%S-)%s*|[^|]*|%s*(%a)%s*|.*|(.*)$")
   if name and section:find("^%.data%.rel%.ro") then
@@ -48,9 +49,9 @@ end
 
 local MEMORY = set "memcpy memmove memset memcmp"
 
---- Checks that the engine uses only core/base and the four memory functions,
--- such as memcpy, for which compilers generate calls, and that it has no
--- variables.
+--- Checks that the engine has no global or static variables, and calls only
+-- core/base and the four functions in MEMORY. Compilers generate calls of those
+-- four on their own.
 -- @param ring the symbols of core/raft, linked with ld -r
 -- @param base the symbols of core/base
 function object.purity(ring, base)
@@ -71,8 +72,9 @@ function object.purity(ring, base)
   return found
 end
 
--- The only global variables allowed are the thread-local panic guard
--- (base/panic.h) and the table of malloc functions, which is never written.
+-- The only global variables allowed are 'current', the thread-local place to
+-- which a failed assertion jumps (base/panic.h), and the table of malloc
+-- functions, which is never written.
 local ALLOWED_STATE = set "current raft_memory_plain"
 
 --- Checks that no directory has global or static variables.
@@ -87,7 +89,8 @@ function object.state(symbols)
   return found
 end
 
--- Functions for text and numbers, which need no operating system.
+-- Every directory may call these functions for memory, text and numbers, which
+-- need no operating system.
 local HARMLESS = set [[
   memcpy memmove memset memcmp memchr strlen strcmp strncmp strchr strrchr
   strstr

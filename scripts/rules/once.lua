@@ -3,7 +3,8 @@
 -- once.lua - checks that only one module performs each risky operation, since a
 -- mistake there could destroy a user's files or cluster members.
 --
--- Each rule is a function that takes a Lua file, as in text.lua:
+-- Each rule is a function that takes a table with a file's 'path' and 'text',
+-- and returns a list of complaints. The rules apply to Lua files:
 --   commands  only raft.support.shell runs shell commands, and their format
 --             strings are fixed in the source
 --   writing   only raft.support.output opens files for writing
@@ -35,8 +36,9 @@ end
 -- ---- commands --------------------------------------------------------------
 
 -- Returns whether the first argument of a shell call is fixed text: a literal,
--- a constant, or a format that a wrapper function passes on. String literals
--- have already been reduced to "".
+-- a constant in capitals, or the parameter 'format' that a wrapper function
+-- passes on. 'arguments' is the code after the called function's name, with
+-- each string literal replaced by "".
 local function is_literal(arguments)
   local first = arguments:match '^%s*""' and '""'
     or arguments:match "^%s*%(([^,()]*)[,)]" or ""
@@ -44,8 +46,9 @@ local function is_literal(arguments)
     or first:find "^%s*[A-Z][A-Z_]*%s*$" or first:find "^%s*format%s*$"
 end
 
--- Returns the names of a file's functions that pass their format argument on to
--- the shell module.
+-- Returns patterns for the names of a file's functions that pass their format
+-- argument on to the shell module. 'bare' is the file's code without comments
+-- and string contents.
 local function wrappers_of(bare)
   local names = {}
   if bare:find "shell%.%a+%(format" then

@@ -17,7 +17,7 @@ local source = require "scripts.rules.source"
 
 local owner = {}
 
---- These structs are exempt, because subdirectories also change them.
+--- The structs that subdirectories may change too. They are not checked.
 owner.SHARED = { wal = true, real_server = true }
 
 local function directory_of(path)
@@ -68,8 +68,10 @@ local function is_exposed(before)
     or (before:find("[^&]&%s*$") and not statement:find("%f[%w]const%f[%W]"))
 end
 
--- Rewrites the other spellings of "variable->field". A statement that replaces
--- the whole struct becomes an assignment to the field 'everything'.
+-- Returns the C code 'bare' with other spellings, such as "(*variable).field",
+-- rewritten as "variable->field", so that one pattern finds them all. A
+-- statement that overwrites the whole struct becomes an assignment to an
+-- imaginary field 'everything'.
 local function normalised(bare, variable)
   for _, pattern in ipairs { "%(%*@%)%.", "%(@%)%->", "%f[%w_]@%[0%]%." } do
     bare = bare:gsub(pattern:gsub("@", variable), variable .. "->")

@@ -43,7 +43,8 @@ local function directive_end(text, at)
   end
 end
 
--- Returns the end of the comment, string or directive at 'i', or nil.
+-- If a comment, string or preprocessor directive begins at position 'i',
+-- returns its last position; otherwise nil.
 local function skipped_c(text, i, at_line_start)
   local two, one = text:sub(i, i + 1), text:sub(i, i)
   if two == "/*" then
@@ -150,7 +151,8 @@ function source.c_functions(text)
   return functions[text]
 end
 
---- Returns whether nearly all lines of a function are one switch.
+--- Returns whether the body of a C function is one switch statement and at most
+-- 10 other lines. Such a function may be longer than others (text.lua).
 function source.is_dispatch(text)
   local inside = text:match("switch%s*%b()%s*(%b{})")
   local _, lines = text:gsub("\n", "")
@@ -163,7 +165,8 @@ end
 
 -- ---- Lua -----------------------------------------------------------------
 
--- Returns the end of the comment or string at 'i', or nil.
+-- If a comment or string begins at position 'i', returns its last position;
+-- otherwise nil.
 local function skipped_lua(text, i)
   local equals = text:match("^%-%-%[(=*)%[", i) or text:match("^%[(=*)%[", i)
   if equals then

@@ -39,7 +39,8 @@ local LARGE_HEADERS = { ["core/raft/raft.h"] = true,
   ["core/wal/wal.h"] = true }
 
 -- Size limits. The headers in LARGE_HEADERS, the public interfaces of the
--- engine and the log, may have more lines than other headers.
+-- engine and the log, may have more lines than other headers. dispatch_lines is
+-- the limit for a C function that consists mostly of one switch.
 local LIMITS = {
   c_file = 600,
   header = 300,
@@ -231,7 +232,8 @@ end
 local CLOCKS = { "os%.time", "os%.clock", "os%.date", "socket%.gettime",
   "socket%.sleep", "system%.sleep", "uv%.sleep" }
 
---- Specs use simulated time; only those of real processes read a clock.
+--- Reports specs that read a clock or sleep. Specs must use simulated time,
+-- except those in spec/real, which run real processes.
 function text.clock_in_spec(file)
   local found = {}
   if not starts(file.path, "spec/") or starts(file.path, "spec/real/")
@@ -252,7 +254,8 @@ end
 
 -- ---- git -----------------------------------------------------------------
 
---- `luarocks init` adds /lua to .gitignore, which would ignore our modules.
+--- Reports a .gitignore that excludes lua/, where the project's modules are.
+-- `luarocks init` adds such a line.
 function text.ignored_sources(file)
   local found = {}
   if file.path ~= ".gitignore" then

@@ -16,7 +16,8 @@ local FORMS = {
     sandbox = false },
 }
 
---- Returns the machine for an argument of the command line.
+--- Returns the machine that the command line argument FORM names, or exits with
+-- a message.
 ---@param name string? "compact" (the default), "table", "buckets" or "unforked"
 ---@return { title: string, machine: string, sandbox: boolean }
 function forms.named(name)

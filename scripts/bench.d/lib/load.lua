@@ -18,7 +18,7 @@ load.BYTES = 256 -- size of key and value together
 ---@field p50 number milliseconds
 ---@field p99 number
 ---@field count integer? answers
----@field processor number? seconds that the client used
+---@field processor number? seconds of processor time that the client used
 
 --- Returns a percentile of the list; 'share' is between 0 and 1. Sorts the
 --- list.
@@ -47,8 +47,8 @@ function load.cluster(given)
 end
 
 -- Like the load generators of the other systems, this one sends the same value
--- with changing keys. The client encodes a request at once, so one table serves
--- all requests.
+-- with changing keys. The client encodes a request as soon as it gets it, so
+-- the same table can be changed and reused for the next request.
 local keys = {}
 for number = 1, load.KEYS do
   keys[number] = ("key-%08d"):format(number)
@@ -61,7 +61,7 @@ local requests = {
 --- Sends requests for some seconds. Each answer starts the next request.
 ---@param client raft.Client
 ---@param method "propose"|"query" puts, or linear reads
----@param outstanding integer requests that are under way at a time
+---@param outstanding integer how many requests are in flight at a time
 ---@param seconds number
 ---@return bench.Figures
 function load.run(client, method, outstanding, seconds)

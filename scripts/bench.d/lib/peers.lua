@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- peers.lua - starts other systems on this computer and puts load on them.
+-- peers.lua - starts the systems that luaraft is compared with, on this
+-- computer, and puts load on them.
 --
 -- The function for each system starts it, and returns a function that runs one
--- measurement. The ids of the processes are in files DIR/*.pid, for
--- scripts/members.sh.
+-- measurement. The process ids are written to *.pid files in the benchmark's
+-- directory, so that scripts/members.sh kills the processes at the end.
 
 local load = require("lib.load")
 local shell = require("raft.support.shell")
@@ -15,9 +16,11 @@ local SOURCES = "scripts/bench.d/lib/"
 
 ---@class bench.Place
 ---@field dir string for the files of the system
----@field cluster scripts.Cluster the system listens at its loopback address
+---@field cluster scripts.Cluster a luaraft cluster; the system listens on the
+--- same loopback address
 
---- Like load.run, but returns nothing if 'method' is not measured.
+--- Runs one measurement like load.run, but returns nothing if the benchmark
+-- does not measure 'method' for this system.
 ---@alias bench.Load fun(method: string, outstanding: integer,
 --- seconds: integer): bench.Figures?
 
@@ -117,7 +120,7 @@ function peers.redis_pipelined(place)
   end)
 end
 
---- Three members that use libraft, started anew for each measurement.
+--- Compiles libraft_member.c. Each measurement starts three new members of it.
 ---@param place bench.Place
 ---@return bench.Load
 function peers.libraft(place)
@@ -142,7 +145,8 @@ function peers.libraft(place)
   end
 end
 
---- Four processes that make only the system calls of replicated puts.
+--- Compiles relay.c, a baseline whose four processes make only the system calls
+-- that replicated puts need.
 ---@param place bench.Place
 ---@return bench.Load
 function peers.relay(place)

@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- wrk_puts.lua - a script for wrk: posts the lines of a file in turn, and
--- prints the rate of successes, the 99th percentile in ms, and the failures.
--- With a second argument, each request has a new Idempotency-Key.
+-- wrk_puts.lua - a script for the HTTP load generator wrk. Its first argument
+-- names a file, whose lines it posts in turn. It prints the successes per
+-- second, the 99th percentile of latency in ms, and the number of failures.
+-- With a second argument, each request has a new Idempotency-Key that begins
+-- with that argument.
 --
 -- luacheck: globals init request done wrk
 
