@@ -105,7 +105,8 @@ void rescue_backup_meta (struct rescue *rescue);
 
 /* ---- copy_snapshot.c ------------------------------------------------ */
 
-/* Reads all blocks of the snapshot of 'index'. If the new log is open
+/* Reads all blocks of the backup file (options.backup) if there is one, and
+** otherwise of the snapshot at log index 'index'. If the new log is open
 ** (rescue->wal), also writes the blocks into the new directory. Calls 'done' at
 ** the end. On success, rescue->head and rescue->meta describe the snapshot. On
 ** failure, rescue->snapshot_status and rescue->detail describe the error. */

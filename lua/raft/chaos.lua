@@ -63,7 +63,7 @@ local RUN = {
 -- ---- options of a scenario ------------------------------------------------
 
 -- Maps options of the simulator to the matching options of raft.node.
-local OF_MEMBER = { heartbeat_us = "heartbeat",
+local NODE_NAMES = { heartbeat_us = "heartbeat",
   election_us = "election_timeout",
   election_spread_us = "election_spread",
   check_quorum_us = "check_quorum", idle_after_us = "idle_after" }
@@ -95,7 +95,7 @@ local function known_options()
   local known = { format = true, set_back = true, spares = true,
     lease_us = true, lease_drift_ppm = true, priorities = true,
     wrong_expected = true, forge_every = true }
-  for name in pairs(OF_MEMBER) do
+  for name in pairs(NODE_NAMES) do
     known[name] = true
   end
   for _, name in ipairs(OF_NETWORK) do
@@ -132,7 +132,7 @@ local function member_of(given, machine, asked)
     level = asked.level, machine = machine.machine,
     options = machine.options, sandbox = machine.sandbox,
     memory = machine.memory, instructions = machine.instructions }
-  for name, own in pairs(OF_MEMBER) do
+  for name, own in pairs(NODE_NAMES) do
     if given[name] and given[name] > 0 then
       member[own] = ("%.0fus"):format(given[name])
     end

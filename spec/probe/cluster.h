@@ -4,8 +4,8 @@
 **
 ** The members have simulated disks, a clock that the spec sets, and a small
 ** state machine. Messages arrive in the order in which they were sent. Nothing
-** is random, and nothing takes time unless the spec holds it back. For random
-** faults and delays there is the simulator. */
+** is random, and nothing takes time unless the spec holds it back. Use the
+** simulator for random faults and delays. */
 
 #ifndef RAFT_SPEC_PROBE_CLUSTER_H
 #define RAFT_SPEC_PROBE_CLUSTER_H

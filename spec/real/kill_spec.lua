@@ -11,8 +11,8 @@ local raft = require "raft"
 local OUTSTANDING = 16
 local BUGS = "build/bugs/lua-5.4"
 
--- Creates writers that keep several calls in flight and record the acknowledged
--- writes.
+-- Starts a client that keeps several calls in flight and records the
+-- acknowledged writes.
 local function new_load(cluster)
   local load = { next = 1, acknowledged = {}, count = 0, under_way = 0,
     client = cluster:client { deadline = "20s" } }

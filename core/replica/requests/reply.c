@@ -68,8 +68,8 @@ void replica_answer_value (struct replica *replica,
 }
 
 /* Avoids copying the result by writing the response header into the space
-** reserved in front of it. If another answer or a snapshot shares the memory
-** block, the result is copied instead. */
+** reserved in front of it. If result.block is shared, with another answer or
+** with a snapshot of the sessions, the result is copied instead. */
 void replica_answer_kept (struct replica *replica,
                           const struct replica_caller *caller,
                           struct raft_slice result) {

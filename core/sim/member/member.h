@@ -3,8 +3,8 @@
 ** member.h - a simulated member: a computer with a disk, on which a process
 ** starts and stops.
 **
-** Invariant: only the disk survives a process. All memory of a process is in
-**            one arena, which is freed when the process ends. */
+** Invariant: only the disk survives the end of a process. All memory of a
+**            process is in one arena, which is freed when the process ends. */
 
 #ifndef RAFT_SIM_MEMBER_MEMBER_H
 #define RAFT_SIM_MEMBER_MEMBER_H

@@ -140,8 +140,8 @@ struct wal_snapshot_writer {
 };
 
 /* Creates the file "snapshot-new", replacing any file of that name. The caller
-** has set 'fs', 'done', 'owner' and all fields of 'head' except 'size'. Calls
-** 'done'. */
+** must have set 'fs', 'done', 'owner' and all fields of 'head' except 'size'.
+** Calls 'done'. */
 void wal_snapshot_begin (struct wal_snapshot_writer *writer);
 /* Appends bytes to the snapshot. Returns true if this starts the write of a
 ** block, or if memory runs out. In both cases the caller must wait for 'done'.
