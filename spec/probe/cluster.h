@@ -58,6 +58,7 @@ struct cluster_member {
   struct sim_disk *disk;
   struct replica *replica;
   bool disk_held;
+  bool replaces_state;    /* starts as with --replace-state */
   bool machine_held;
   bool machine_keeps;     /* the machine's state survives a restart */
   bool machine_bare;      /* the machine cannot take snapshots */

@@ -389,6 +389,13 @@ static int cluster_l_set_version (lua_State *L) {
   return 0;
 }
 
+/* cluster:replace_state (id, flag) sets --replace-state for the member's later
+** starts. */
+static int cluster_l_replace_state (lua_State *L) {
+  cluster_member_at (L, 2)->replaces_state = lua_toboolean (L, 3);
+  return 0;
+}
+
 /* cluster:link_down (at, id, "ended" | "refused" | "silent"): member 'at'
 ** learns that its connection to 'id' was closed, was refused or timed out. */
 static int cluster_l_link_down (lua_State *L) {
@@ -521,6 +528,7 @@ static const luaL_Reg cluster_methods[] = {
   { "snapshot", cluster_l_snapshot },
   { "start_probes", cluster_l_start_probes },
   { "set_version", cluster_l_set_version },
+  { "replace_state", cluster_l_replace_state },
   { "link_down", cluster_l_link_down },
   { "cut", cluster_l_cut },
   { "fail_disk", cluster_l_fail_disk },

@@ -341,3 +341,47 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.matches("the state is lost: remove this member", text, 1, true)
   end)
 end)
+
+describe("replica: --replace-state", function ()
+  -- Restarts a member with the flag, and returns why it does not start.
+  local function obstacle(made, id)
+    made:crash(id)
+    made:replace_state(id, true)
+    made:start(id)
+    local state, code, text = made:state(id)
+    assert.same({ "refused", "invalid" }, { state, code })
+    return text:match "^the state cannot be replaced: (.*)"
+  end
+
+  it("is refused without another voter", function ()
+    assert.equal("this member knows no other voter that could send one",
+      obstacle(harness.new { limits = SMALL }, 1))
+  end)
+
+  it("is refused if the log lacks the term of its last entry", function ()
+    local made = harness.new { members = 3, limits = { retained_entries = 0,
+      snapshot_bytes = 2 ^ 30, segment_bytes = 4096, batch_bytes = 1024 } }
+    local leader = harness.leader(made, 3)
+    local id = leader % 3 + 1
+    fill(made, leader, 5)
+    -- Each start writes to the log, until its newest segment holds no entry.
+    -- The snapshot then removes all other segments.
+    for _ = 1, 4 do
+      made:run(1e6)
+      made:crash(id)
+      made:start(id)
+    end
+    made:run(1e6)
+    made:snapshot(id)
+    made:run(1e6)
+    assert.equal("this member's log is empty and lacks the term of its last"
+      .. " entry: remove this member, add a new one", obstacle(made, id))
+  end)
+
+  it("is refused without the feature that requests snapshots", function ()
+    local made, _, broken = new()
+    made:set_version(broken, 1, 1, 3)
+    assert.equal("this member's protocol has no request for a snapshot",
+      obstacle(made, broken))
+  end)
+end)

@@ -93,20 +93,32 @@ static void begins_too_late (struct replica *replica) {
   replica_stop (replica, RAFT_ECORRUPT, why.text);
 }
 
-/* Returns whether the member can run while it waits for a leader's snapshot.
-** That takes four conditions. Another voter exists, which could send the
-** snapshot. The member knows a committed configuration to fall back on if later
-** ones are truncated. The member knows its last log term, either from an entry
-** or, if the log holds none, from 'base_term'. And the member's protocol
-** features include the message that requests a snapshot. */
-static bool can_await (const struct replica *replica) {
+/* Returns why the member cannot run while it waits for a leader's snapshot, or
+** NULL if it can. That takes four conditions. The member knows a committed
+** configuration to fall back on if later ones are truncated. Another voter
+** exists, which could send the snapshot. The member knows its last log term,
+** either from an entry or, if the log holds none, from 'base_term'. And the
+** member's protocol features include the message that requests a snapshot. */
+static const char *obstacle_to_waiting (const struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
   raft_index committed = log->base_index > 0 ? log->base_index : 1;
-  return replica_has_other_voters (replica)
-         && replica_configuration_is_known (replica, committed)
-         && (log->last_index > log->base_index || log->base_term != 0)
-         && wire_version_supports_message (replica_version (replica),
-                                           WIRE_MESSAGE_SNAPSHOT_REQUEST);
+  if (replica_configuration_index (replica) == 0
+      || !replica_configuration_is_known (replica, committed)) {
+    return "this member's log lacks a committed configuration: remove this "
+           "member, add a new one";
+  }
+  if (!replica_has_other_voters (replica)) {
+    return "this member knows no other voter that could send one";
+  }
+  if (log->last_index <= log->base_index && log->base_term == 0) {
+    return "this member's log is empty and lacks the term of its last entry: "
+           "remove this member, add a new one";
+  }
+  if (!wire_version_supports_message (replica_version (replica),
+                                      WIRE_MESSAGE_SNAPSHOT_REQUEST)) {
+    return "this member's protocol has no request for a snapshot";
+  }
+  return NULL;
 }
 
 static void await (struct replica *replica) {
@@ -125,9 +137,12 @@ static void await (struct replica *replica) {
 ** start would choose the local one again. */
 static bool await_replacement (struct replica *replica) {
   raft_index newest = replica->snapshots->opening.newest;
-  if (!can_await (replica)) {
-    replica_stop (replica, RAFT_EINVALID, "the state cannot be replaced: this "
-                  "member knows no other voter that could send one");
+  const char *obstacle = obstacle_to_waiting (replica);
+  if (obstacle != NULL) {
+    struct raft_detail why;
+    raft_fail (&why, RAFT_EINVALID, "the state cannot be replaced: %s",
+               obstacle);
+    replica_stop (replica, RAFT_EINVALID, why.text);
     return false;
   }
   await (replica);
@@ -149,7 +164,7 @@ static void go_on (struct replica *replica) {
     }
   } else if (!opening->is_chosen
              && replica_recovered (replica)->base_index > 0) {
-    if (!can_await (replica)) {
+    if (obstacle_to_waiting (replica) != NULL) {
       begins_too_late (replica);
       return;
     }
