@@ -126,13 +126,13 @@ static unsigned read_word (lua_State *L, int index,
   return 0;
 }
 
-static void read_signed (lua_State *L, int index,
+static void read_signed (lua_State *L, int index, const char *what,
                          struct sim_action *action) {
   lua_Number number = luaL_checknumber (L, index);
   action->how = number < 0;
   lua_pushnumber (L, number < 0 ? -number : number);
   action->value
-    = action_read_number (L, lua_gettop (L), "jump", RAFT_TIME_MAX / 4);
+    = action_read_number (L, lua_gettop (L), what, RAFT_TIME_MAX / 4);
   lua_pop (L, 1);
 }
 
@@ -200,7 +200,7 @@ static void read_letter (lua_State *L, char letter, int index, int row,
                               RAFT_TIME_MAX);
       break;
     case 'j':
-      read_signed (L, index, action);
+      read_signed (L, index, signature->word, action);
       break;
     case 't':
       action->bytes = (uint8_t *)(uintptr_t)luaL_checklstring (

@@ -152,6 +152,16 @@ describe("sim: drift", function ()
     assert.equal("-5.0 %", select(2, beats(-50000)).text)
   end)
 
+  it("is named in the error for a bad number, as is jump", function ()
+    local cluster, leader = new()
+    for _, action in ipairs { "drift", "jump" } do
+      assert.error_matches(function ()
+        cluster[action](cluster, leader, 0.5)
+      end, action .. ": expected a whole number")
+    end
+    cluster:close()
+  end)
+
   it("affects neither the wall clock nor the times of records", function ()
     local cluster, leader = new()
     cluster:drift(leader, 50000)
