@@ -29,6 +29,7 @@ struct handle {
   struct raft_arena arena;
   struct check_parts parts;
   struct raft_buffer key; /* key of the operation that is being added */
+  bool is_closed;
   char why[200];          /* the failed assertion */
 };
 
@@ -63,6 +64,9 @@ static struct handle *parts_handle (lua_State *L) {
   struct handle *handle = luaL_checkudata (L, 1, PARTS);
   if (handle->why[0] != '\0') {
     luaL_error (L, "the parts cannot be used: assert: %s", handle->why);
+  }
+  if (handle->is_closed) {
+    luaL_error (L, "expected open parts, got closed ones");
   }
   return handle;
 }
@@ -282,7 +286,7 @@ static int method_bytes (lua_State *L) {
 
 static int method_close (lua_State *L) {
   struct handle *handle = luaL_checkudata (L, 1, PARTS);
-  (void)snprintf (handle->why, sizeof handle->why, "closed");
+  handle->is_closed = true;
   raft_arena_clear (&handle->arena);
   return 0;
 }
