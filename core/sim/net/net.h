@@ -36,7 +36,6 @@ struct sim_link {
   /* arrival time of the latest message that was not reordered */
   raft_time arrived;
   uint32_t under_way;    /* number of messages in flight */
-  struct sim_event *redial;
 };
 
 struct sim_connection {
