@@ -77,10 +77,10 @@ describe("wal: a full disk", function ()
         assert.equal(stuck + vote, log:events().voted)
         assert.equal(stuck - 1, log:events().durable)
       end
-      -- If the process is killed now, the log has the vote, but not the pending
+      -- If the power fails now, the log has the vote, but not the pending
       -- entry.
       local image = disk:copy()
-      image:kill()
+      image:crash(0) -- keeps nothing that was not synced
       local other = harness.opened(image, ROOM)
       assert.same({ 6, 4, stuck - 1 },
         { other:told().term, other:told().vote, other:told().last })
