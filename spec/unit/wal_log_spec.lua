@@ -104,6 +104,18 @@ describe("wal: open", function ()
   end)
 
   it("refuses a segment from another incarnation of the directory", function ()
+    local log, disk = harness.fresh()
+    harness.close(log, disk)
+    local name = harness.segment(2)
+    disk:flip(name, 32, 1) -- the incarnation in the header; see record.h
+    disk:put(name, probe.wal_seal_head(disk:contents(name)))
+    local status, text = harness.refused(disk)
+    assert.equal("corrupt", status)
+    assert.equal(name .. ": the head at offset 0 belongs to another directory",
+      text)
+  end)
+
+  it("refuses a checkpoint that does not match the log before it", function ()
     -- Returns the disk of a new log with entries up to index last + 1, written
     -- in two batches.
     local function life(last)
