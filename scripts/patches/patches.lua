@@ -127,13 +127,13 @@ local function make_all(root, list)
     end)
   end
   for path, list_of_path in pairs(changes) do
-    local lines, message, bug = sources(path), nil, nil
+    local lines, message, change = sources(path), nil, nil
     if lines then
-      lines, message, bug = switched.file(lines, list_of_path)
+      lines, message, change = switched.file(lines, list_of_path)
     end
     made[path] = lines
     if message then
-      found[#found + 1] = { path = bug, text = path .. ": " .. message }
+      found[#found + 1] = { path = change.path, text = path .. ": " .. message }
     end
   end
   return made, found

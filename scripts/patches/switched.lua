@@ -63,14 +63,15 @@ end
 --- Returns a source file with all its bugs added.
 -- @param changes a list of { bug = "stale_vote", edits = { … } }, with edits as
 -- diff.place returns them
--- @return the new lines; or nil, a message and the bug that could not be added
+-- @return the new lines; or nil, a message and the element of 'changes' that
+-- could not be added
 function switched.file(lines, changes)
   local found = { functions = {}, outside = {} }
   for _, change in ipairs(changes) do
     for _, edit in ipairs(change.edits) do
       local problem = sort_edit(found, lines, change.bug, edit)
       if problem then
-        return nil, problem, change.bug
+        return nil, problem, change
       end
     end
   end

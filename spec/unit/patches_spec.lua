@@ -186,8 +186,9 @@ void other (int a) {
   it("may only add lines outside functions, and need a description", function ()
     local text = patch_of("equal", "@@ -1,1 +1,1 @@\n"
       .. '-#include "base/types.h"\n+#include "other.h"\n')
-    assert.matches("it changes what is outside of functions",
-      complaints(checkout(SOURCE, { equal = text })))
+    assert.equal("spec/bugs/some/equal.patch: core/a/one.c: it changes what is"
+      .. " outside of functions",
+      complaints(checkout(SOURCE, { always = ALWAYS, equal = text })))
     assert.matches("expected the lines Bug:",
       complaints(checkout(SOURCE, { another = EQUAL })))
   end)
