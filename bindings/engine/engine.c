@@ -17,6 +17,7 @@
 #include "bindings/engine/effects.h"
 #include "bindings/engine/events.h"
 #include "bindings/engine/names.h"
+#include "bindings/value/field.h"
 
 #define ENGINE "raft.engine"
 #define PANICKED 1 /* distinct from all error codes, which are negative */
@@ -310,6 +311,15 @@ static const luaL_Reg metamethods[] = { { "__gc", engine_close },
                                         { "__tostring", engine_tostring },
                                         { NULL, NULL } };
 
+static void push_timings (lua_State *L) {
+  struct raft_options options;
+  raft_options_default (&options);
+  lua_createtable (L, 0, 3);
+  field_set_number (L, "heartbeat", options.heartbeat_us);
+  field_set_number (L, "election_timeout", options.election_us);
+  field_set_number (L, "check_quorum", options.check_quorum_us);
+}
+
 void binding_engine_open (lua_State *L) {
   luaL_newmetatable (L, ENGINE);
   luaL_setfuncs (L, metamethods, 0);
@@ -321,4 +331,6 @@ void binding_engine_open (lua_State *L) {
   lua_pop (L, 1);
   lua_pushcfunction (L, engine_new);
   lua_setfield (L, -2, "new");
+  push_timings (L);
+  lua_setfield (L, -2, "timings");
 }

@@ -13,8 +13,9 @@ struct raft;
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds the function 'new', which creates a raft.engine userdata, to the table
-** on top of the stack. */
+/* Adds two fields to the table on top of the stack: the function 'new', which
+** creates a raft.engine userdata, and 'timings', a table of the engine's
+** default timings in microseconds. */
 void binding_engine_open (lua_State *L);
 /* Returns the engine in the userdata at stack index 1. Raises an error if the
 ** engine was closed or has failed an assertion. */

@@ -66,6 +66,19 @@ describe("raft.node: timings", function ()
     bounds.check_timings(o, 1)
     assert.equal(500000, o.check_quorum)
   end)
+
+  it("take their defaults from the engine", function ()
+    local engine = core.timings
+    finally(function ()
+      core.timings = engine
+    end)
+    assert.same({ heartbeat = 50000, election_timeout = 250000,
+      check_quorum = 500000 }, engine)
+    core.timings = { heartbeat = 10, election_timeout = 20, check_quorum = 70 }
+    local o = {}
+    bounds.check_timings(o, 1)
+    assert.equal(70, o.check_quorum)
+  end)
 end)
 
 describe("raft.node and raft.init: limits", function ()

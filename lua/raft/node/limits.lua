@@ -2,10 +2,9 @@
 --
 -- limits.lua - checks the timings and limits among the options of a member.
 --
--- core/raft/raft.h explains the timings, core/base/limit.h the limits. The
--- defaults of the timings are repeated here from core/raft/raft.c, because a
--- timing that the user sets must be checked against the timings that keep their
--- defaults.
+-- core/raft/raft.h explains the timings, core/base/limit.h the limits. A
+-- timing that the user sets is checked against the timings that keep their
+-- defaults, which core.timings provides.
 
 local core = require "raft.core"
 local options = require "raft.support.options"
@@ -25,9 +24,6 @@ bounds.TIMINGS = {
   idle_after = { "duration", max = HOUR },
 }
 
-local HEARTBEAT = quantity.duration "50ms"
-local ELECTION = assert(quantity.duration "250ms")
-local QUORUM = assert(quantity.duration "500ms")
 local IDLE_AFTER = quantity.duration "5s"
 
 -- Raises an error for an option whose value conflicts with another option.
@@ -40,14 +36,15 @@ end
 --- Raises unless heartbeat < election_timeout <= check_quorum. The error names
 -- an option that the caller set, not one that has its default value.
 ---@param o table the timings, in microseconds. This function fills in two
---- defaults: check_quorum is twice the election timeout, but at least 500 ms;
---- idle_after is 5 s, but only if 'o' has no timing at all.
+--- defaults: check_quorum is twice the election timeout, but at least the
+--- engine's default; idle_after is 5 s, but only if 'o' has no timing at all.
 ---@param level integer stack level at which to report an error; 1 blames the
 --- caller of the function that calls this one
 function bounds.check_timings(o, level)
   level = level + 3
-  local heartbeat = o.heartbeat or HEARTBEAT
-  local election = o.election_timeout or ELECTION
+  local default = core.timings
+  local heartbeat = o.heartbeat or default.heartbeat
+  local election = o.election_timeout or default.election_timeout
   if heartbeat >= election and o.heartbeat then
     refuse("heartbeat", "less than election_timeout", election, heartbeat,
       level)
@@ -59,7 +56,8 @@ function bounds.check_timings(o, level)
           or o.election_spread or o.check_quorum) then
     o.idle_after = IDLE_AFTER
   end
-  o.check_quorum = o.check_quorum or math.max(QUORUM, 2 * election)
+  o.check_quorum = o.check_quorum
+    or math.max(default.check_quorum, 2 * election)
   if o.check_quorum < election then
     refuse("check_quorum", "at least election_timeout", election,
       o.check_quorum, level)
