@@ -266,7 +266,7 @@ describe("the pages that a child has shared #once", function()
       * 1024
   end
 
-  it("are huge pages again for the next fork", function()
+  it("become huge pages for the next fork", function()
     local major, minor = first_match("/proc/version", "(%d+)%.(%d+)")
     local mode = first_match("/sys/kernel/mm/transparent_hugepage/enabled",
       "%[(%a+)%]")
@@ -276,12 +276,13 @@ describe("the pages that a child has shared #once", function()
         or not (defrag == "always" or defrag:find "madvise") then
       return pending "needs Linux 6.1, and huge pages on request"
     end
-    local machine, before = open { memory = 512 * MIB }, huge_bytes()
+    local machine = open { memory = 512 * MIB }
     apply(machine, "fill", 100000, 1000, "a")
-    assert.is_true(huge_bytes() - before > 40 * MIB)
-    fork(machine)
-    finish(machine)
-    assert.is_true(huge_bytes() - before > 40 * MIB)
+    for _ = 1, 2 do
+      fork(machine)
+      finish(machine)
+      assert.is_true(huge_bytes() > 40 * MIB)
+    end
   end)
 
   it("are copied by commands before the collector restarts", function()

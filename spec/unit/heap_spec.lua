@@ -19,36 +19,6 @@ describe("the heap of a machine", function ()
     assert.equal(0, damaged)
   end)
 
-  it("moves blocks between all kinds of memory", function ()
-    local random, steps = helper.random(), {}
-    for _ = 1, 4000 do
-      add(steps, random:integer(0, 255),
-        random:integer(0, 2 ^ random:integer(6, 16)))
-    end
-    assert.same({ 0, 0 }, { probe.heap(100, steps) })
-    for chunks = 0, 4 do
-      local refused, damaged = probe.heap(chunks, steps)
-      assert.is_true(refused > 0)
-      assert.equal(0, damaged)
-    end
-  end)
-
-  it("does not let neighbours overlap at the edges of a class", function ()
-    local steps, block = {}, 0
-    for power = 9, 14 do
-      for sixteenths = 16, 32 do
-        for _, extra in ipairs { 0, 0, 1, 1 } do
-          block = block + 1
-          add(steps, block, 2 ^ power / 16 * sixteenths + extra)
-        end
-      end
-    end
-    for again = 1, block do -- a resize compares the contents
-      add(steps, again, steps[2 * again])
-    end
-    assert.same({ 0, 0 }, { probe.heap(100, steps) })
-  end)
-
   it("uses empty pages for blocks of another size", function ()
     local steps = {}
     for _, size in ipairs { 500, 0, 400, 0, 300 } do
@@ -61,17 +31,14 @@ describe("the heap of a machine", function ()
 
   it("grows by larger chunks when it is large", function ()
     local steps = {}
-    for block = 1, 17000 do -- 16 small chunks hold only 15,360 blocks
+    for block = 1, 17000 do -- 16 small chunks hold 15,360 blocks
       add(steps, block, 512)
     end
     assert.same({ 0, 0 }, { probe.heap(17, steps) })
   end)
 
   it("shrinks a block without memory, but does not grow it", function ()
-    for chunks, size in pairs { [0] = 40000, [1] = 2000 } do
-      assert.same({ 0, 0 }, { probe.heap(chunks, { 1, size, 1, 100, 1, 50 }) })
-      assert.same({ 1, 0 }, { probe.heap(chunks, { 1, size, 1, 100, 1, 200 }) })
-    end
-    assert.same({ 0, 0 }, { probe.heap(0, { 1, 40000, 1, 2000, 1, 100 }) })
+    assert.same({ 0, 0 }, { probe.heap(0, { 1, 600, 1, 100, 1, 50 }) })
+    assert.same({ 1, 0 }, { probe.heap(0, { 1, 600, 1, 100, 1, 200 }) })
   end)
 end)

@@ -30,15 +30,6 @@ static bool is_observed (const struct lua_machine *self) {
          && self->bytes - self->compact.bytes >= OBSERVED_BYTES;
 }
 
-/* Makes the kernel copy up to 'pages' pages that are copy-on-write since the
-** last fork. Returns true if some may be left. */
-static bool copy_pages (struct lua_machine *self, uint64_t pages) {
-  struct machine_collector *collector = &self->collector;
-  collector->shared_pages
-    -= pages < collector->shared_pages ? pages : collector->shared_pages;
-  return machine_heap_unshare (&self->heap, (size_t)pages);
-}
-
 /* Spreads the copying of copy-on-write pages over the time until the collector
 ** restarts, which it does at the memory use 'restart_at'. For example, if the
 ** memory use has grown by a tenth of the distance to 'restart_at' since the
@@ -46,13 +37,13 @@ static bool copy_pages (struct lua_machine *self, uint64_t pages) {
 static void keep_pace (struct lua_machine *self) {
   struct machine_collector *collector = &self->collector;
   uint64_t from = collector->paced_bytes;
-  if (collector->shared_pages > 0 && from < self->bytes
+  if (self->heap.shared_pages > 0 && from < self->bytes
       && self->bytes < collector->restart_at) {
     double share = (double)(self->bytes - from)
                    / (double)(collector->restart_at - from);
     collector->paced_bytes = self->bytes;
-    (void)copy_pages (self,
-                      1 + (uint64_t)(share * (double)collector->shared_pages));
+    (void)machine_heap_unshare (
+      &self->heap, 1 + (size_t)(share * (double)self->heap.shared_pages));
   }
 }
 
@@ -101,7 +92,7 @@ void machine_collector_hold (struct lua_machine *self) {
   uint64_t due = with_garbage (self, 1);
   uint64_t start = due > self->bytes ? due : self->bytes;
   uint64_t extra = is_observed (self) ? extra_garbage (self, start) : 0;
-  collector->shared_pages = machine_heap_share (&self->heap);
+  machine_heap_share (&self->heap);
   collector->paced_bytes = self->bytes;
   if (extra != 0) {
     collector->restart_at = start + extra;
@@ -111,7 +102,7 @@ void machine_collector_hold (struct lua_machine *self) {
 }
 
 bool machine_collector_unshare (struct lua_machine *self) {
-  if (copy_pages (self, PART_PAGES)) {
+  if (machine_heap_unshare (&self->heap, PART_PAGES)) {
     return true;
   }
   machine_collector_release (self);

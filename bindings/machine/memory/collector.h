@@ -39,9 +39,9 @@ struct machine_collector {
   uint64_t exempt_bytes;
   /* While the collector is stopped, machine_collector_observe writes to shared
   ** pages, so that the kernel copies them. The function writes in proportion to
-  ** the memory that commands allocate. */
-  uint64_t shared_pages; /* pages that are left to copy */
-  uint64_t paced_bytes;  /* the memory use at the last such write */
+  ** the memory that commands allocate. This is the memory use at its last
+  ** write. */
+  uint64_t paced_bytes;
 };
 
 RAFT_HIDDEN_BEGIN

@@ -11,60 +11,44 @@
 **   page                 | struct heap_page | block | block | …   of one size
 **
 ** An empty page can be used for blocks of another size. Chunks are returned to
-** the system when the state is closed.
-**
-** Medium blocks have larger pages, in chunks of their own. The chunks of a
-** large state use the kernel's huge pages, which make a fork about ten times as
-** fast as it is with memory from malloc. */
+** the system when the state is closed. */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_HEAP_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_HEAP_H
 
 #include "bindings/machine/memory/large.h"
 
-#define HEAP_STEP 8 /* sizes and addresses are multiples of this */
-/* The largest small and medium blocks, in bytes. Larger ones come from malloc
-** (large.h). */
-#define HEAP_SMALL_MAX 512
-#define HEAP_MEDIUM_MAX 32768
-/* Block sizes are rounded up to one of these many sizes: 64 small ones, and 16
-** for each doubling of the medium sizes. */
-#define HEAP_CLASSES (64 + 6 * 16)
+#define HEAP_STEP 8        /* sizes and addresses are multiples of this */
+#define HEAP_SMALL_MAX 512 /* in bytes; larger blocks come from malloc */
 /* Only freed blocks of at least this many bytes are kept readable for a
 ** snapshot (machine_heap_keep). */
 #define HEAP_KEPT_MIN 128
 
-enum heap_kind { HEAP_SMALL, HEAP_MEDIUM, HEAP_LARGE };
-
-/* The chunks for either the small or the medium blocks. */
-struct heap_arena {
-  struct heap_page *chunks; /* the first page of each chunk, newest first */
-  struct heap_page *empty;  /* pages that were used and are empty again */
-  size_t bytes;             /* total size of all chunks */
-  size_t unused;            /* never-used bytes at the newest chunk's end */
-  /* The chunk in which machine_heap_unshare continues, or NULL. */
-  struct heap_page *shared;
-  size_t shared_at; /* offset in that chunk */
-};
-
 /* A zeroed struct is a valid, empty heap. */
 struct machine_heap {
-  /* For each size class, the list of pages that have a free block. */
-  struct heap_page *pages[HEAP_CLASSES];
-  struct heap_arena arenas[HEAP_LARGE]; /* indexed by enum heap_kind */
-  struct large_blocks large;
-  /* Number of blocks whose size suggests the wrong heap_kind. Such a block
-  ** results when Lua shrinks a block and there is no memory to move it. */
+  /* The lists of pages that have a free block, indexed by block size /
+  ** HEAP_STEP. List 0 holds the empty pages. */
+  struct heap_page *pages[HEAP_SMALL_MAX / HEAP_STEP + 1];
+  struct heap_page *chunks; /* the first page of each chunk, newest first */
+  size_t bytes;             /* total size of all chunks */
+  size_t unused; /* never-used pages at the end of the newest chunk */
+  /* Number of small blocks that came from malloc. Such a block results when Lua
+  ** shrinks a large block and there is no memory to move it into one of this
+  ** heap's pages. */
   size_t strays;
+  struct large_blocks large;
+  /* The chunk in which machine_heap_unshare continues, or NULL. */
+  struct heap_page *shared;
+  size_t shared_at;         /* offset in that chunk */
+  size_t shared_pages;      /* pages that it has yet to write to, at most */
   /* Counts the calls of machine_heap_keep. Each page and large block records
   ** the count at its allocation. A snapshot cannot point into memory that is
   ** newer than itself, so such memory is freed without delay. */
   uint32_t epoch;
   bool is_keeping;
   /* Lists of the blocks that Lua has freed but a snapshot may still read (see
-  ** machine_heap_keep), by heap_kind. They are linked through their first
-  ** bytes. */
-  void *kept[HEAP_LARGE + 1];
+  ** machine_heap_keep). They are linked through their first bytes. */
+  void *kept_small, *kept_large;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -85,12 +69,12 @@ void machine_heap_abandon (struct machine_heap *heap);
 
 /* Call this function after a fork, to prepare machine_heap_unshare. After a
 ** fork, the first write to each system page (SYSTEM_PAGE_BYTES) causes a page
-** fault, even once the child has ended. Returns the number of system pages that
-** machine_heap_unshare has to write to. */
-size_t machine_heap_share (struct machine_heap *heap);
+** fault, even once the child has ended. */
+void machine_heap_share (struct machine_heap *heap);
 /* Writes to up to 'pages' system pages that have been copy-on-write since the
 ** last fork. This spreads out the page faults, which would otherwise all occur
-** in one garbage collection step. Returns true if it should be called again. */
+** in one garbage collection step. Stops early after it has copied a huge page.
+** Returns true if it should be called again. */
 bool machine_heap_unshare (struct machine_heap *heap, size_t pages);
 
 /* Keeps the existing blocks of at least HEAP_KEPT_MIN bytes readable after they
