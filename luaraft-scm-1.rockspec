@@ -205,6 +205,7 @@ build = {
     ["raft.cli.lint"] = "lua/raft/cli/lint.lua",
     ["raft.cli.parsers"] = "lua/raft/cli/parsers.lua",
     ["raft.cli.recover"] = "lua/raft/cli/recover.lua",
+    ["raft.cli.serve"] = "lua/raft/cli/serve.lua",
     ["raft.cli.sim"] = "lua/raft/cli/sim.lua",
     ["raft.cli.sim.jobs"] = "lua/raft/cli/sim/jobs.lua",
     ["raft.cli.sim.result"] = "lua/raft/cli/sim/result.lua",

@@ -15,9 +15,8 @@
 --   130  interrupted by Ctrl-C; serve, sim and chaos end normally on Ctrl-C
 
 local arguments = require("raft.cli.arguments")
-local diverged = require("raft.cli.diverged")
 local json = require("raft.support.json")
-local log = require("raft.node.log")
+local parsers = require("raft.cli.parsers")
 local prints = require("raft.support.prints")
 local shell = require("raft.support.shell")
 local limits = require("raft.support.limits")
@@ -88,17 +87,9 @@ local function answered(console, what, ok, result, code)
   return cli.OK
 end
 
-local function members_by_id(list)
-  local members = {}
-  for _, member in ipairs(list) do
-    members[member.id] = member.address
-  end
-  return members
-end
-
 function commands.init(raft, console, given)
   local ok, message, code = raft.init {
-    id = given.id, dir = given.dir, members = members_by_id(given.members),
+    id = given.id, dir = given.dir, members = parsers.by_id(given.members),
     name = given.name,
   }
   if not ok then
@@ -114,67 +105,12 @@ end
 ---@return integer exit_code
 function commands.move(raft, console, given)
   local ok, message, code = raft.move { dir = given.dir,
-    addresses = members_by_id(given.addresses) }
+    addresses = parsers.by_id(given.addresses) }
   return ok and cli.OK or failed(console, "move", message, code)
 end
 
 function commands.serve(raft, console, given, words)
-  if (given.upgrade or given.repair) and not given.machine then
-    console.err(("luaraft: serve: --%s needs the machine's file\n"):format(
-      given.upgrade and "upgrade" or "repair"))
-    return cli.USAGE
-  end
-  if given.tls_allow_plain and not given.tls then
-    console.err("luaraft: serve: --tls-allow-plain needs --tls\n")
-    return cli.USAGE
-  end
-  local refusal = diverged.refusal(given)
-  if refusal then
-    failed(console, "serve", refusal, "diverged")
-    console.err(diverged.hint(given, words))
-    return cli.DIVERGED
-  end
-  local timings = given.timings or {}
-  local node, message, code = raft.node {
-    dir = given.dir, machine = given.machine, listen = given.listen,
-    addresses = given.addresses and members_by_id(given.addresses),
-    format = tonumber(given.format),
-    tls = given.tls, tls_allow_plain = given.tls_allow_plain,
-    insecure = given.insecure or nil, memory = given.memory,
-    http = given.http, http_hosts = given.http_hosts,
-    http_token_file = given.http_token_file,
-    sandbox = not given.no_sandbox, upgrade = given.upgrade,
-    repair = given.repair,
-    machine_options = given.machine_options and given.machine_options.value,
-    limits = given.limits, heartbeat = timings.heartbeat,
-    election_timeout = timings.election_timeout,
-    election_spread = timings.election_spread,
-    check_quorum = timings.check_quorum, idle_after = timings.idle_after,
-    replace_state = given.replace_state or nil,
-    on_log = log.writer(given.log, console.err),
-  }
-  if not node then
-    local exit_code = failed(console, "serve", message, code)
-    return code == "machine" and cli.USAGE or exit_code
-  end
-  diverged.forget(given)
-  if given.log == "json" then
-    console.err(json.encode { kind = "serve.listening",
-      address = node:address() } .. "\n")
-  else
-    console.err(("luaraft serve: listening at %s\n"):format(node:address()))
-  end
-  local ok
-  ok, message, code = node:run()
-  if not ok then
-    local exit_code = failed(console, "serve", message, code)
-    if code == "diverged" then
-      diverged.record(given, tostring(message))
-      console.err(diverged.hint(given, words))
-    end
-    return exit_code
-  end
-  return cli.OK
+  return require("raft.cli.serve").run(raft, console, given, failed, words)
 end
 
 -- Calls fn(client) and closes the client afterwards, also after an error.

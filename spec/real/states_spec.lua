@@ -120,14 +120,18 @@ describe("real: states of members", function()
     assert.is_true(tonumber(last) >= status.last)
 
     local err
-    local function serve()
+    local function serve(file)
       local code, _
-      code, _, err = cluster:luaraft("serve %s --dir %s", MACHINE,
+      code, _, err = cluster:luaraft("serve %s --dir %s", file or MACHINE,
         cluster:dir_of(wrong))
       assert.matches("the state differs from that of a majority", err)
       return code
     end
     assert.equal(1, serve()) -- without further commands, it stops again
+    assert.equal(7, serve "")
+    local edited = cluster:dir_of(wrong) .. ".lua" -- the log has the code
+    assert.equal(0, (Cluster.sh(("sed 1d %s > %s"):format(MACHINE, edited))))
+    assert.equal(7, serve(edited))
     assert.equal(7, serve())
     assert.not_matches("listening", err)
     assert.equal(0, (Cluster.sh(assert(err:match "\n  (rm [^\n]*)"))))

@@ -8,7 +8,7 @@
 -- the file "diverged" to the directory of a member that stops because it
 -- diverged. The file contains a line with the reason, followed by the machine's
 -- source. While the file exists, `luaraft serve` refuses to start the member,
--- unless --replace-state is given or the machine's source has changed, which
+-- unless --replace-state is given or the member would run changed code, which
 -- may have fixed the bug.
 
 local output = require("raft.support.output")
@@ -47,11 +47,28 @@ function diverged.forget(given)
   os.remove(path_of(given))
 end
 
+-- Returns whether the member's log contains the machine's code. The member then
+-- ignores the machine's file.
+---@param node raft.Node
+---@return boolean
+local function has_version(node)
+  local ok, status = node:status()
+  return ok == true and (status.machine_version or 0) > 0
+end
+
+--- Call this function before the member is opened, and again with the opened
+--- member, because only that knows whether a changed file has any effect.
 ---@param given table the options of serve
+---@param node raft.Node?
 ---@return string? message why the member must not start
-function diverged.refusal(given)
-  local reason, text = read(path_of(given)):match("^([^\n]*)\n(.*)")
-  if reason and not given.replace_state and text == read(given.machine) then
+function diverged.refusal(given, node)
+  local reason, before = read(path_of(given)):match("^([^\n]*)\n(.*)")
+  if not reason or given.replace_state then
+    return nil
+  end
+  local now = read(given.machine)
+  if before == "" or now == "" or now == before
+      or node and has_version(node) then
     return "not started, because at its last run " .. reason
   end
   return nil

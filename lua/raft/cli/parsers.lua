@@ -244,4 +244,15 @@ function parsers.seed(text)
   return range, message
 end
 
+--- Converts a parsed list of members to the form that raft.init takes.
+---@param list { id: integer, address: string }[]
+---@return table<integer, string> addresses by id
+function parsers.by_id(list)
+  local members = {}
+  for _, member in ipairs(list) do
+    members[member.id] = member.address
+  end
+  return members
+end
+
 return parsers

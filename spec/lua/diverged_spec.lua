@@ -1,0 +1,49 @@
+-- SPDX-License-Identifier: MIT
+--
+-- When luaraft serve starts a member again that has stopped as diverged.
+
+local Cluster = require "spec.real.cluster"
+local diverged = require "raft.cli.diverged"
+
+describe("the file diverged", function()
+  local dir, file
+
+  local function write(text)
+    local out = assert(io.open(file, "w"))
+    out:write(text)
+    out:close()
+  end
+
+  local function node_of(version)
+    return { status = function()
+      return true, { machine_version = version }
+    end }
+  end
+
+  before_each(function()
+    dir = Cluster.folder()
+    file = dir .. "/machine.lua"
+    write "return 1"
+  end)
+
+  after_each(function()
+    Cluster.sh("rm -r " .. dir)
+  end)
+
+  it("allows a start only with a changed file that takes effect", function()
+    local given = { dir = dir, machine = file }
+    diverged.record(given, "it differed")
+    assert.matches("it differed", diverged.refusal(given, node_of(0)))
+    assert.is_string(diverged.refusal({ dir = dir }, node_of(0)))
+    write "return 2"
+    assert.is_nil(diverged.refusal(given))
+    assert.is_nil(diverged.refusal(given, node_of(0)))
+    assert.is_string(diverged.refusal(given, node_of(1)))
+  end)
+
+  it("takes no file for changed if the last start had none", function()
+    diverged.record({ dir = dir }, "it differed")
+    assert.is_string(diverged.refusal { dir = dir, machine = file })
+    assert.is_nil(diverged.refusal { dir = dir, replace_state = true })
+  end)
+end)
