@@ -144,7 +144,7 @@ local function check_rows(rows)
         problem = ("'%s' in the row of %s has no row"):format(name, row.path)
       elseif other.order >= row.order
         and module_of(name) ~= module_of(row.path) then
-        problem = ("%s may not depend on %s, which stands below it")
+        problem = ("%s may not depend on %s, whose table row comes later")
           :format(row.path, name)
       end
       found[#found + 1] = problem

@@ -11,7 +11,9 @@
 -- an incomplete type everywhere else, and the compiler refuses to look into it.
 -- Directories below may read the struct, and must call functions to change it.
 -- This file checks that code in those subdirectories does not assign through a
--- pointer to the struct, or take a non-const address of a field.
+-- pointer to the struct, or take a non-const address of a field. The check
+-- reads text, so it misses an array field that is passed to a function other
+-- than memset, memcpy and their like.
 
 local source = require "scripts.rules.source"
 
@@ -60,11 +62,16 @@ local function is_written(after)
     or after:find("^%+%+") or after:find("^%-%-")
 end
 
+-- Functions that write to their first argument.
+local WRITERS = { memcpy = true, memmove = true, memset = true, snprintf = true,
+  strcpy = true, raft_copy_bytes = true, raft_zero = true }
+
 -- Whether the text before "variable->field" can change the field, as ++ or
 -- taking a non-const address does.
 local function is_exposed(before)
   local statement = before:match("[^;{}]*$")
   return before:find("%+%+%s*$") or before:find("%-%-%s*$")
+    or WRITERS[before:match("([%w_]+) %(%s*$")]
     or (before:find("[^&]&%s*$") and not statement:find("%f[%w]const%f[%W]"))
 end
 
@@ -93,7 +100,8 @@ local function check_writes(file, variable, name, directory, found)
     if not first then
       return
     end
-    local after = bare:sub(last + 1, last + 200):gsub("^[%w_%.%[%]%s]*", "")
+    local after = bare:sub(last + 1, last + 200):gsub("%b[]", "")
+      :gsub("^[%w_%.%s]*", "")
     if not after:find("^%->") -- the field points to a different struct
       and (is_written(after)
         or is_exposed(bare:sub(math.max(1, first - 400), first - 1))) then
@@ -106,6 +114,17 @@ local function check_writes(file, variable, name, directory, found)
   end
 end
 
+-- Iterates over the pointers to structs that C code declares. Each step returns
+-- the names of the struct and of the variable.
+local function pointers(text)
+  local bare = source.bare_c(text):gsub("%*const ", "*")
+  repeat -- turns "struct s *a, *b" into two declarations
+    local count
+    bare, count = bare:gsub("(struct [%w_]+ )(%*[^,;(){}]*),%s*%*", "%1%2; %1*")
+  until count == 0
+  return bare:gmatch("struct ([%w_]+) %*([%w_]+)")
+end
+
 --- Reports code that changes a struct owned by another directory.
 -- @param files all files of the project, each with its 'path' and 'text'
 function owner.check(files)
@@ -116,8 +135,7 @@ function owner.check(files)
     end
     local seen = {}
     local is_core = file.path:find("^core/.*%.[ch]$")
-    for name, variable in (is_core and source.bare_c(file.text) or "")
-      :gsub("%*const ", "*"):gmatch("struct ([%w_]+) %*([%w_]+)") do
+    for name, variable in pointers(is_core and file.text or "") do
       local directory = structs[name]
       if directory and directory ~= directory_of(file.path)
         and not seen[variable] then

@@ -45,6 +45,8 @@ describe("tidy: owners of state", function ()
       "(*it).count = 1;", "(it)->count = 1;", "it[0].count = 1;",
       "*it = *other;", "memset (it, 0, 8);", "raft_zero (it, sizeof *it);",
       "struct thing *const same = it; same->count = 1;",
+      "it->list[x + 1].count = 0;", "memset (it->list, 0, 4);",
+      "struct thing *a = it, *b = a; b->count = 0;",
     } do
       assert.equal("", check("core/a/a.c", body(statement)))
       assert.is_truthy(check("core/a/b/b.c", body(statement))

@@ -270,7 +270,7 @@ describe("tidy: includes", function ()
     local files = { ["core/a/a.c"] = '#include "b/b.h"\n',
       ["core/b/b.h"] = "" }
     assert.equal("docs/architecture.md:1: core/a may not depend on core/b, "
-      .. "which stands below it",
+      .. "whose table row comes later",
       dependencies(files, "| `core/a` | | b |\n| `core/b` | | |\n"))
     assert.equal("",
       dependencies(files, "| `core/b` | | |\n| `core/a` | | b |\n"))
