@@ -141,6 +141,7 @@ local INIT = {
   limits = { "table" },
   members = { "members", required = true },
   name = { "string", default = "raft" },
+  nodes = { alias = "members" },
 }
 
 --- raft.node: starts a member and waits until it has read its log and listens.
@@ -198,9 +199,8 @@ end
 
 --- raft.init: makes the directory of a member, once, before its first start.
 --
---   assert(raft.init { id = 1, dir = "data/1", name = "orders", members = {
---     [1] = "127.0.0.1:7101", [2] = "127.0.0.1:7102",
---     [3] = "127.0.0.1:7103" } })
+--   assert(raft.init { id = 1, dir = "data/1", name = "orders",
+--     members = { "10.0.0.1:7100", "10.0.0.2:7100", "10.0.0.3:7100" } })
 --
 ---@param given raft.init.Options
 ---@return true?

@@ -76,6 +76,12 @@ describe("an earlier name means the same:", function ()
     end, "are the same: expected one of them")
   end)
 
+  it("nodes and members, of raft.init", function ()
+    assert.error_matches(function ()
+      raft.init { id = 1, dir = "d", nodes = "1=a:1", members = "1=b:1" }
+    end, "are the same: expected one of them")
+  end)
+
   it("nodes and members, of chaos runs", function ()
     assert.error_matches(function ()
       require("raft.chaos").run(raft.scenario { run = function () end },
@@ -252,7 +258,7 @@ describe("luaraft: an earlier flag means the same:", function ()
     assert.same(run("snapshot", "d"), run("snapshot", "--dir", "d"))
     assert.same({ 1, "", { { "d", true } } }, run("wal", "d", "verify"))
     for _, words in ipairs { { "wal", "--dir", "d", "verify" },
-      { "wal", "verify", "--dir", "d" } } do
+      { "wal", "verify", "--dir", "d" }, { "wal", "verify", "d" } } do
       assert.same({ 1, "", { { "d", true } } }, run(unpack(words)))
     end
     assert.same({ 1, "", { { "d", false } } }, run("wal", "--dir", "d"))

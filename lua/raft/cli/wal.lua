@@ -149,6 +149,9 @@ local VERBS = { list = true, verify = true, dump = true }
 ---@return string? message
 local function read_words(given)
   local words = { given.place, given.verb }
+  if VERBS[words[1]] and words[2] and not VERBS[words[2]] then
+    words = { words[2], words[1] } -- the verb may come first
+  end
   given.dir = given.dir or table.remove(words, 1)
   given.verb = words[1] or "list"
   if not given.dir or VERBS[given.dir] and not core.file_look(given.dir) then
