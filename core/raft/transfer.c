@@ -65,10 +65,11 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
 }
 
 /* Returns how long a leader with a stall or a full disk waits to see whether
-** followers report the same problem. That is normally the election timeout, as
-** lengthened for slow links. The shorter, configured timeout is enough if a
-** majority has stored an entry that the leader is still writing, since that
-** proves that the followers' disks are faster. */
+** followers report the same problem. The leader normally waits one election
+** timeout, including the time that is added for slow links. But a majority may
+** have stored an entry that the leader is still writing. That proves that the
+** followers' disks are faster, so the leader then waits without that added
+** time. */
 static raft_time transfer_patience_us (const struct raft *raft) {
   return raft->commit > raft->log.stable ? raft->options.election_us
                                          : raft_election_us (raft);

@@ -267,8 +267,8 @@ struct raft_slice replica_entry (const struct replica *replica,
                                  raft_index index);
 
 /* Creates the directory of one of the cluster's initial members. 'value' is the
-** whole configuration, 'id' one of its members. Calls 'done' once. Errors (also
-** passed to 'done'): those of wal_init, RAFT_EINVALID, explained in *detail. */
+** whole configuration, 'id' one of its members. Calls 'done' once, on failure
+** with the error and its text. Errors: RAFT_EINVALID, and those of wal_init. */
 struct wire_configuration;
 int replica_init (const struct wal_options *options, raft_id id,
                   const struct wire_configuration *value,
@@ -276,8 +276,8 @@ int replica_init (const struct wal_options *options, raft_id id,
                                 const struct raft_detail *detail));
 
 /* Creates the directory of a member that joins later. 'first' is the cluster's
-** first log entry (copied), 'id' a new id. Errors (also passed to 'done'):
-** those of wal_init, RAFT_EMALFORMED, RAFT_EINVALID, explained in *detail. */
+** first log entry (copied), 'id' a new id. Calls 'done' like replica_init.
+** Errors: RAFT_EMALFORMED, and those of replica_init. */
 int replica_join (const struct wal_options *options, raft_id id,
                   struct raft_slice first,
                   void (*done) (void *owner, int status,

@@ -41,7 +41,8 @@ static raft_time clock_wall (struct port_clock *clock) {
 /* Returns a random number for a member, if the option 'bits_by_time' is set.
 ** The number depends on the time, not on how many numbers the member drew
 ** before. So removing an event while minimising a failed run does not change
-** the later numbers. Several draws in one microsecond still differ. */
+** the later numbers. If a member asks several times within one microsecond,
+** the counter 'drawn' makes the results differ. */
 static uint64_t bits_by_time (struct sim_member *member, uint32_t scope) {
   struct simulation *sim = member->sim;
   struct sim_subject subject = sim_subject_of (SIM_SUBJECT_PROCESS, scope,
