@@ -6,8 +6,8 @@
 ** code; an upgrade uses two. The "instance" is the object that the machine's
 ** new() returned. Names such as snapshot() and restore() are methods of the
 ** instance. A "request" is a struct machine_request (port/machine.h). A machine
-** "halts", and fails all later requests, after an error that other members
-** might not get. */
+** "halts" after an error that other members might not get, such as running out
+** of memory. A halted machine fails all later requests. */
 
 #ifndef RAFT_BINDINGS_MACHINE_STATE_H
 #define RAFT_BINDINGS_MACHINE_STATE_H
@@ -99,9 +99,9 @@ struct lua_machine {
   /* The last child process forked for a snapshot failed, so the next snapshot
   ** is taken without forking. */
   bool has_lost_child;
-  /* The processor time that it last took to copy a large state for a snapshot,
-  ** and the size of the Lua objects then. They are used to predict the next
-  ** such pause, and are 0 before the first copy. */
+  /* The processor time that the last copy of a large state for a snapshot took,
+  ** and the size of the Lua objects at that time. Both are 0 before the first
+  ** copy. They predict how long the next copy will pause the machine. */
   raft_time copy_us;
   uint64_t copy_bytes;
   /* Number of commands to skip before the machine's metatables are next

@@ -24,7 +24,9 @@ struct parts_operation {
   enum check_action action;
 };
 
-/* The ranges that one part occupies in the arrays 'members' and 'events'. */
+/* The ranges that one part occupies in the arrays 'members' and 'events' of
+** struct check_parts, each as a first index and a count. The "members" of a
+** part are its operations. */
 struct parts_range {
   uint32_t members;
   uint32_t member_count;

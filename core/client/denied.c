@@ -5,8 +5,10 @@
 ** With TLS 1.3 a client sends requests before it learns that its certificate is
 ** refused. The member has read none of these requests, so those attempts
 ** certainly had no effect. A single refusal may only mean that one member has
-** outdated certificate files, so calls fail early only when the certificate
-** check has failed with every endpoint. */
+** outdated certificate files, so the client tries the other endpoints (member
+** addresses). Calls fail before their deadline only when the certificate check
+** has failed with every endpoint. The exception is a call to one particular
+** endpoint (CLIENT_INVOKE), which fails as soon as the check fails there. */
 
 #include "client/inside.h"
 

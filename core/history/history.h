@@ -61,7 +61,7 @@ struct history {
   size_t running_capacity;
   bool has_ages;
   struct history_clock {
-    bool is_missing; /* an event has no time */
+    bool is_missing; /* at least one event has no time */
     double first;    /* the earliest time, or HISTORY_NO_TIME */
     double last;     /* the latest time */
     double back;     /* the largest backward jump in time */
@@ -91,9 +91,9 @@ RAFT_HIDDEN_BEGIN
 void history_init (struct history *history, struct raft_memory *memory);
 void history_free (struct history *history);
 
-/* Adds an event. Errors: RAFT_ENOMEM; RAFT_EMALFORMED with *detail if a process
-** calls an operation while another is pending, or ends an operation that it has
-** not called. */
+/* Adds an event. Fails with RAFT_EMALFORMED if a process calls an operation
+** while another is pending, or ends an operation that it has not called.
+** *detail then explains the mistake. Other errors: RAFT_ENOMEM. */
 int history_add (struct history *history, const struct history_event *event,
                  struct raft_detail *detail);
 

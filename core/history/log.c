@@ -160,8 +160,8 @@ int reader_read_line (struct reader *reader) {
   return parse_expected (parse, from, "PROCESS :TYPE :F VALUE in each line");
 }
 
-/* Reads a log line from a separate buffer instead of the input text. Errors are
-** reported at position 'at' of the input text. */
+/* Parses 'line', a log line that was copied out of a JSON record. Errors are
+** reported at position 'at' of the input text, where the record is. */
 static int read_other_line (struct reader *reader,
                             const struct raft_buffer *line, size_t at) {
   struct parse *parse = &reader->parse;
@@ -183,9 +183,9 @@ static int read_other_line (struct reader *reader,
   return status;
 }
 
-/* The record's "message" field is in reader->values, which parsing may
-** reallocate, so this function parses a copy. Only the first line of a message
-** can describe an operation. */
+/* Parses the "message" field of a Logstash record as a log line. Only the first
+** line of a message can describe an operation. This function copies that line,
+** because the field is in reader->values, which parsing may reallocate. */
 int reader_read_record (struct reader *reader,
                         const struct reader_event *record) {
   struct wire_cursor cursor = { reader->values.data,

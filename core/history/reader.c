@@ -226,7 +226,8 @@ static int read_next (struct reader *reader) {
 }
 
 /* Returns the size of the text, without an incomplete byte-order mark at its
-** end. */
+** end. The parser skips only complete marks, so these last bytes have to wait
+** for more input. */
 static size_t whole_size (const struct raft_buffer *text) {
   size_t size = text->size;
   if (size >= 1 && text->data[size - 1] == 0xef) {

@@ -55,8 +55,9 @@ struct machine_entry {
 
 /* The result of one command. */
 struct machine_result {
-  /* 0, or RAFT_EAPPLY_FAILED if the machine raised an error. Then the result
-  ** is the error message as a MessagePack string, the same on every member. */
+  /* 0, or RAFT_EAPPLY_FAILED if the machine raised an error. The result of a
+  ** failed command is the error message as a MessagePack string, which is the
+  ** same on every member. */
   int status;
   size_t offset; /* offset of the encoded result in the request's 'bytes' */
   size_t size;
@@ -164,7 +165,9 @@ struct machine_request {
   /* PREPARE: the member's thread sets this flag to cancel the running request.
   ** The machine then stops soon, even if its code is in an endless loop. */
   _Atomic bool is_cancelled;
-  uint64_t hash;            /* OPEN: hash of the source; DIGEST: of the state */
+  /* OPEN sets this to the hash of the machine's source code, and DIGEST to the
+  ** hash of its state. */
+  uint64_t hash;
   struct machine_state_request state; /* SNAPSHOT, PULL, DIGEST */
   char vm[16];              /* OPEN: "Lua 5.4", "LuaJIT", "C" */
   char message[256];        /* explains 'status' if that is not 0 */

@@ -118,10 +118,11 @@ void raft_idle_send_heartbeat (struct raft *raft) {
   maybe_pause (raft);
 }
 
-/* Handles a follower's result after the leader has announced a pause. A result
-** that does not confirm the pause wakes the leader, unless the result answers a
-** heartbeat from before the announcement. During a pause even such an old
-** result wakes the leader, because its sender has just become reachable
+/* Handles a follower's AppendEntries result after the leader has announced a
+** pause. A result that does not confirm the pause wakes the leader. While the
+** leader still waits for confirmations, this does not apply to answers to
+** heartbeats from before the announcement. Once the pause has begun, even such
+** an old answer wakes the leader, because its sender has just become reachable
 ** again. */
 static void on_result (struct raft *raft,
                        const struct raft_message_append_result *result) {

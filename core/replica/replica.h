@@ -41,8 +41,8 @@ struct replica;
 /* Maximum number of other members, including removed ones. */
 #define REPLICA_PEERS_MAX (RAFT_MEMBERS_MAX * 3)
 
-/* A number that the runtime adds to the status page. The member reads 'numbers'
-** anew for each status request. */
+/* A number, or an array of numbers, that the runtime adds to the status page.
+** The member reads 'numbers' anew for each status request. */
 struct replica_extra {
   const char *key;
   const uint64_t *numbers;
@@ -266,17 +266,18 @@ const char *replica_address_of (const struct replica *replica, raft_id id);
 struct raft_slice replica_entry (const struct replica *replica,
                                  raft_index index);
 
-/* Creates the directory of one of the cluster's initial members. 'value' is the
-** whole configuration, 'id' one of its members. Calls 'done' once, on failure
-** with the error and its text. Errors: RAFT_EINVALID, and those of wal_init. */
 struct wire_configuration;
+/* Creates the directory of member 'id' of the cluster's initial configuration,
+** 'value'. Always calls 'done' once. After a failure, 'done' receives the error
+** and its explanation. Errors: RAFT_EINVALID, and those of wal_init. */
 int replica_init (const struct wal_options *options, raft_id id,
                   const struct wire_configuration *value,
                   void (*done) (void *owner, int status,
                                 const struct raft_detail *detail));
 
-/* Creates the directory of a member that joins later. 'first' is the cluster's
-** first log entry (copied), 'id' a new id. Calls 'done' like replica_init.
+/* Creates the directory of a member that joins later, with the unused id 'id'.
+** 'first' is the cluster's first log entry, which this function copies. Calls
+** 'done' like replica_init.
 ** Errors: RAFT_EMALFORMED, and those of replica_init. */
 int replica_join (const struct wal_options *options, raft_id id,
                   struct raft_slice first,

@@ -3,6 +3,9 @@
 ** session.c - the session table: which commands of which clients were applied
 ** (Diss. 6.3).
 **
+** A "record" stores one applied command's sequence number and result. A "batch"
+** is a group of commands that the machine applies in one request.
+**
 ** All records and sessions are allocated from pools that exist as long as the
 ** table. The member holds pointers to records while the machine applies a
 ** batch. A record that is dropped during that time is therefore kept in the
@@ -410,10 +413,11 @@ static struct session_record *record_new (struct session_table *table,
   return record;
 }
 
-/* Drops results with a sequence number below 'first', which the client has
-** received. The records are dropped only from the front of the list, and at
-** most SESSION_ACKNOWLEDGED_MAX per call. Keeping a record longer costs memory
-** but is safe. */
+/* Drops the records with a sequence number below 'first', because the client
+** has received their results. Goes through the session's records in the order
+** in which they were applied, and stops at the first that is still needed, or
+** after SESSION_ACKNOWLEDGED_MAX. Keeping a record longer costs memory but is
+** safe. */
 static void session_acknowledge (struct session_table *table,
                                  struct session *session, uint64_t first) {
   if (first > session->first_unacknowledged) {

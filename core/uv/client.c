@@ -285,10 +285,9 @@ static bool is_due (struct real_client *caller) {
   return timeout_within (caller, 1) == 0;
 }
 
-/* Makes the event loop's descriptor readable. That costs two system calls and a
-** loop iteration, so this is done only if the application may be polling the
-** descriptor, that is, after the application has called
-** real_client_descriptor. */
+/* Makes the event loop's descriptor readable, so that an application that polls
+** it runs the client again. This costs two system calls and a loop iteration,
+** so it is skipped until the application has called real_client_descriptor. */
 static void wake_host (struct real_client *caller) {
   if (caller->is_watched) {
     (void)uv_async_send (&caller->wake);

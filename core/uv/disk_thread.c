@@ -56,9 +56,9 @@ void real_disk_measure (struct real_disk *disk) {
   }
 }
 
-/* Returns whether 'job' is a write and 'next' syncs the same file. The event
-** loop is then woken only after the sync, because nothing may rely on the data
-** until it is durable. */
+/* Returns whether 'job' is a write and 'next' syncs the same file. If so, the
+** worker wakes the event loop only after the sync. The write's completion can
+** wait, because nothing may rely on the data until it is durable. */
 static bool can_wait (const void *job, const void *next) {
   const struct fs_request *done = job;
   const struct fs_request *sync = next;
@@ -67,9 +67,9 @@ static bool can_wait (const void *job, const void *next) {
 }
 
 /* Returns whether a job is expected to be quick enough to run on the event
-** loop's thread. Small writes are, and so is a sync that is submitted right
-** after its write (the job 'previous'), as the log's syncs are. Other syncs may
-** have much more data to flush. */
+** loop's thread. A small write counts as quick. So does a sync that directly
+** follows a write to the same file (the job 'previous'), which is how the log
+** syncs. Other syncs may have much more data to flush. */
 static bool is_short (void *owner, const void *job, const void *previous) {
   const struct fs_request *request = job;
   uint64_t size = 0;

@@ -3,10 +3,10 @@
 ** engine.c - the member's thread: its event loop, start and end.
 **
 **   wait ─► data, completions, timers ─► member ─► end of the iteration:
-**           append proposals, handle notices, send, set the timer
+**           append proposals, handle a start or stop, send, set the timer
 **
-** Where the system allows it, this thread gets a higher priority than those of
-** the disk and the state machine, so that they do not delay heartbeats.
+** Where the system allows it, this thread gets a higher priority than the disk
+** and state machine threads, so that those threads do not delay heartbeats.
 **
 ** The member closes in this order: stop accepting connections, fail waiting
 ** requests, finish the current sync or abandon it after a time limit, join the

@@ -28,9 +28,10 @@ void real_loop_time_change_thread (struct real_loop_time *loop_time) {
   loop_time->unsampled = 0;
 }
 
-/* Reads the thread's processor time and updates 'longest_cpu'. The time used
-** since the last reading may span several iterations, so it is capped at
-** 'worked', the duration of this iteration without waiting. */
+/* Updates 'longest_cpu', the most processor time that one iteration has used.
+** The thread's processor time since the last reading may span several
+** iterations. So it is capped at 'worked', the duration of this iteration
+** without the time spent waiting for events. */
 static void sample_cpu (struct real_loop_time *loop_time, uint64_t worked) {
   uint64_t cpu = cpu_time ();
   uint64_t used = cpu - loop_time->cpu;

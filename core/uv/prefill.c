@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
 ** prefill.c - writes zeros beyond the end of a file's data, to speed up later
-** syncs. */
+** syncs. On ext4 and XFS, the first write to a preallocated block makes the
+** next sync write metadata too. With zeros written ahead, one sync does that
+** for many appends; see prefill.h. */
 
 #include "uv/prefill.h"
 

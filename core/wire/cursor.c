@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** cursor.c - decodes values in place.
+** cursor.c - decodes MessagePack values without copying their bytes.
 **
 ** Does not allocate, does not recurse and never reads outside of the given
 ** bytes, because input from a disk or a network may be invalid. */

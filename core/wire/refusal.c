@@ -44,8 +44,8 @@ static int code_of (uint64_t number) {
            : RAFT_EUNSUPPORTED;
 }
 
-/* Copies the text, truncated if too long, with unprintable characters
-** replaced. */
+/* Copies the peer's explanation of the refusal to *why. Truncates a text that
+** is too long, and replaces unprintable characters with '?'. */
 static void read_why (struct wire_view text, struct raft_detail *why) {
   size_t size = text.size < sizeof why->text - 1 ? text.size
                                                  : sizeof why->text - 1;

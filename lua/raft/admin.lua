@@ -228,8 +228,8 @@ function Admin:transfer(id)
 end
 
 ---@class raft.admin.StepDown
----@field with_leader boolean? the result is a table, as for admin:transfer.
---- Asking who leads after the step-down costs one more request.
+---@field with_leader boolean? if true, the result is a table that names the new
+--- leader, if known, as admin:transfer does. This costs one more request.
 
 local STEP_DOWN = { with_leader = { "boolean" } }
 
@@ -328,9 +328,9 @@ function Admin:upgrade(given)
   return require("raft.upgrade.version").upgrade(request, o)
 end
 
--- Asks the member at the address 'at' to confirm that no member has ever had
--- this id. A follower that lacks the latest configuration may wrongly accept a
--- used id, but the leader will then refuse to add the member.
+-- Checks that no member has ever had this id, according to the status of the
+-- member at the address 'at'. If that member lacks the latest configuration, a
+-- used id may pass, but the leader will then refuse to add the new member.
 ---@return true?
 ---@return string? message
 ---@return string? code

@@ -169,7 +169,8 @@ local PHRASES = { "place" .. "holder", "not " .. "implemented",
 local FOLDERS = { "/ho" .. "me/", "/wo" .. "rk/", "/Us" .. "ers/",
   "/ro" .. "ot/" }
 
--- The plain search comes first, because it is much faster than the pattern.
+-- Tests whether 'line' contains 'word' as a whole word. A plain substring
+-- search comes first, because it is much faster than the pattern match.
 local function has_word(line, word)
   return line:find(word, 1, true) and line:find("%f[%w]" .. word .. "%f[^%w]")
 end

@@ -2,9 +2,9 @@
 **
 ** http.c - libFuzzer target: bodies, headers and parameters of HTTP requests.
 **
-** If the JSON parser accepts the input, it must produce a valid MessagePack
-** value. The parser must also accept the JSON string that
-** http_json_write_text makes of any input. */
+** If the JSON parser accepts the input, the parser must produce a valid
+** MessagePack value. The target also encodes each input as a JSON string, with
+** http_json_write_text, and the parser must accept that string. */
 
 #include <stdlib.h>
 

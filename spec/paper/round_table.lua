@@ -38,10 +38,10 @@ end
 local round_table = { MS = MS }
 
 --- Creates a test cluster with options.members voters. options.logs and
--- options.terms give the initial log (a list of terms) and the current term,
--- both by member id.
--- options.watch(engine, event) is called before each step. The function that it
--- returns is called with the effects after the step.
+-- options.terms map a member's id to its initial log (a list of terms) and to
+-- its current term.
+-- options.watch(engine, event) is called before each step of an engine. It
+-- returns a function, which is called after the step with the step's effects.
 function round_table.new(options)
   local self = setmetatable({
     now = 1000 * MS, wire = {}, members = {}, count = options.members,
@@ -382,7 +382,7 @@ function Table:configure(id, value, expected)
     size = 100, checksum = 7, expected = expected })
 end
 
---- Requests a leadership transfer to 'member'. If nil, the leader chooses.
+--- Asks leader 'id' to transfer leadership to 'member' (nil: it chooses one).
 function Table:transfer(id, member)
   return self:step(id, { kind = "transfer", member = member })
 end

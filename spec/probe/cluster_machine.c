@@ -18,7 +18,7 @@
 void raft_probe_cluster_machine (lua_State *L);
 
 void raft_probe_cluster_machine (lua_State *L) {
-  (void)L; /* replica.c calls cluster_machine_add_methods */
+  (void)L; /* nothing to add here: replica.c registers the Lua methods */
 }
 
 void cluster_machine_clear (struct cluster_member *member) {
@@ -151,9 +151,9 @@ static void pull_piece (struct cluster_member *member,
   (void)raft_buffer_append (&request->bytes,
                             member->image.data + member->image_at, size);
   request->hash = member->image_hash;
-  /* Pretend that restoring the snapshot gives a state whose hash is image_hash
-  ** / 10. Hashes that differ only in their last decimal digit then become
-  ** equal. */
+  /* Pretend that a test restore of the snapshot drops the last decimal digit of
+  ** the state's hash. Members whose hashes differ only in that digit thus act
+  ** like members with equal states that are encoded differently. */
   request->state.restored_hash
     = request->state.must_normalise ? member->image_hash / 10 : 0;
   request->state.evidence = evidence_of (member);
@@ -215,8 +215,9 @@ int cluster_snapshot (struct cluster *cluster, raft_id id) {
   return status;
 }
 
-/* Answers MACHINE_OPEN with the hash of the source and with a code map
-** (wire/machine_version.h), in which the source serves as the file's name. */
+/* Answers MACHINE_OPEN for a machine whose source text a spec has set
+** (cluster:set_source). Reports the hash of that text, and a map of the code
+** (wire/machine_version.h) that has the text in its field "name". */
 static void report_source (const struct cluster_member *member,
                            struct machine_request *request) {
   size_t size = strlen (member->source);

@@ -155,7 +155,8 @@ function Runs:read(name)
   return text
 end
 
---- Cleans up. A background run has ended once its shell has written run.code.
+--- Kills a background run that has not ended, and removes the folder. A run has
+-- ended once its shell has written the exit code to the file run.code.
 function Runs:close()
   local pid = self:read "run.pid"
   if pid and not self:read "run.code" then

@@ -149,9 +149,10 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
---- Adds defaults to one member's raft.node 'options' that keep the leader from
--- changing. Only a member for which 'leads' is true starts elections. Neither
--- silent followers nor a slow sync make it give up leadership. @return options
+--- Keeps the leader from changing, by adding defaults to one member's raft.node
+-- 'options'. The member starts elections only if 'leads' is true. As leader, it
+-- does not step down because of silent followers or a slow sync.
+-- @return options
 function Cluster.make_steady(options, leads)
   local limits = { sync_stall = "1h" }
   for name, value in pairs(options.limits or {}) do
@@ -380,11 +381,10 @@ function Cluster:ready()
   return leader.id, leader
 end
 
---- Closes the last client that has a session, and waits until all members have
--- applied the entry that ends the session. client:close() alone does not wait
--- for that entry. An unused session may remain: if the leader is slow to
--- answer, the client repeats its request for a session, and each request opens
--- one.
+--- Closes 'client', which must be the last client that has a session. Unlike
+-- client:close(), also waits until all members have applied the entry that ends
+-- the session. An unused session may remain: if the leader is slow to answer,
+-- the client repeats its request for a session, and each request opens one.
 function Cluster:close_last(client)
   local before = select(2, self:ready()).sessions
   client:close()

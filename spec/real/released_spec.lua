@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests how a member frees removed files and cached entries.
+-- Tests how a member frees the disk space of the files that it removes, and the
+-- memory of the log entries that it has applied.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

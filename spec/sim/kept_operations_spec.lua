@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests the list of operations after the simulator has dropped the oldest.
+-- The simulator keeps only the latest client operations. Tests that
+-- cluster:operations() is still correct after older ones have been dropped.
 
 local sim = require "raft.sim"
 

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests raft_hash and raft_violated_invariant, which must notice changes to the
--- engine's state. The specs change one field at a time, in the states of a run
--- that uses every part of the engine.
+-- engine's state. The specs run a cluster that uses every part of the engine.
+-- In the engine states that this run reaches, they change one field at a time.
 
 local probe = require("raft.probe")
 local round_table = require("spec.paper.round_table")

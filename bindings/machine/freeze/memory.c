@@ -4,7 +4,8 @@
 **
 ** fork() succeeds even if memory is short, because pages are copied lazily. If
 ** memory runs out later, the OOM killer kills a process, or possibly every
-** process in the container.
+** process in the container. Callers therefore check the spare memory before
+** they fork.
 ** Sources: proc(5), cgroups(7). */
 
 #include <stdio.h>
@@ -14,7 +15,10 @@
 
 #define TEXT_BYTES 1024 /* maximum size of a line or a path */
 
-/* The names of the files of a control group, in cgroup v2 and v1. */
+/* Where to find a control group's memory figures, in cgroup v2 and v1. 'line'
+** identifies the group's line in /proc/self/cgroup, and 'mount' is the
+** directory of all groups. 'limit' and 'used' are files in a group's directory,
+** and 'cache' is a key in its file memory.stat. */
 static const struct hierarchy {
   const char *line, *mount, *limit, *used, *cache;
 } hierarchies[] = {
@@ -63,8 +67,8 @@ static uint64_t spare_in (const char *group, const struct hierarchy *names) {
   return used < limit ? limit - used : 0;
 }
 
-/* Lowers *spare to what the control group of this process and its ancestors
-** allow. */
+/* Lowers *spare to the least memory that is left in this process's control
+** group or in any group above it. */
 static void limit_by (const char *root, const struct hierarchy *names,
                       uint64_t *spare) {
   char line[TEXT_BYTES], group[TEXT_BYTES];

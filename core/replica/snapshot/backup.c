@@ -62,7 +62,8 @@ static void end (struct replica_backup *backup) {
 
 /* ---- requests ---------------------------------------------------------- */
 
-/* Finds a backup in 'state' with no pending request. Index 0 matches any. */
+/* Returns a backup of the snapshot 'index' that is in 'state' and is not busy
+** with a request, or NULL. An 'index' of 0 matches any snapshot. */
 static struct replica_backup *find (struct replica *replica,
                                     enum replica_backup_state state,
                                     raft_index index) {

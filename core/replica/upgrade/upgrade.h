@@ -7,7 +7,7 @@
 ** (inside.h).
 **
 **   log        … │ u: VERSION 3                  │ u+1: SWITCH yes │ …
-**   leader       │ holds all proposals           │ once members are ready
+**   leader       │ holds back all proposals      │ once members are ready
 **   member    v2 │ converts a copy, and reports  │ drops v2        │ v3
 **
 ** Rule: the leader decides whether an upgrade succeeds, and logs that decision.
@@ -41,8 +41,8 @@ void replica_upgrade_free (struct replica *replica);
 bool replica_process_upgrade (struct replica *replica);
 void replica_on_upgrade_report (struct replica *replica, raft_id from,
                                 const struct wire_upgrade_report *report);
-/* Answers the waiting operator and cancels any conversion, because the member
-** is stopping or closing. */
+/* Called when the member stops or closes. Cancels any conversion, and fails an
+** operator's upgrade request if one is pending. */
 void replica_upgrade_fail (struct replica *replica);
 /* Returns whether the machine runs the right code to apply 'next', the next
 ** committed entry. If not, the caller must try again later. */

@@ -23,10 +23,12 @@ static uint64_t chain_of (uint64_t chain, const struct machine_entry *entry,
   return raft_mix (chain);
 }
 
-/* Records in *applied an entry that no member has applied before. Checks that a
-** client has sent the entry's command, that the client was not told that the
-** command had no effect, and that the command is not applied more often than
-** requested. */
+/* Records in *applied an entry that no member has applied before. Reports a
+** violation in these cases:
+** - The entry's time is not later than that of the previous command.
+** - No client has sent the command.
+** - The command is applied more often than it was requested.
+** - The client was told that the command had no effect. */
 static void add_applied (struct simulation *sim,
                          const struct machine_entry *entry,
                          struct check_applied *applied) {

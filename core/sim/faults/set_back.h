@@ -2,9 +2,10 @@
 **
 ** set_back.h - members that restart with an older copy of their disk.
 **
-** Invariant: a member that was rolled back handles no message if a running,
-** connected member knows of log data that the rollback has removed. Members
-** that were not rolled back never stop with RAFT_EROLLED_BACK. */
+** Such a member is "set back", or "rolled back". The simulator checks two
+** invariants. If a running, connected member knows of log data that a rollback
+** has removed, the rolled-back member must handle no message. A member that was
+** not rolled back must never stop with RAFT_EROLLED_BACK. */
 
 #ifndef RAFT_SIM_FAULTS_SET_BACK_H
 #define RAFT_SIM_FAULTS_SET_BACK_H

@@ -28,8 +28,9 @@ enum sim_member_state {
   SIM_MEMBER_STOPPED  /* stopped by itself, or failed to open */
 };
 
-/* What a member is expected to remember about how much of its log another
-** member has synced. Used to check that disk rollbacks are detected. */
+/* A member's messages say how much of its own log it has synced. This struct
+** holds what the receiver is expected to remember of that. The simulator uses
+** it to check that disk rollbacks are detected. */
 struct sim_known {
   /* the other member's newest log batch, as reported in its messages */
   uint64_t batch;
@@ -60,7 +61,7 @@ struct sim_member {
   /* a fault was injected, so the checks allow the process to stop or to fail to
   ** open its log */
   bool is_excused;
-  /* the replica has accepted the message that was delivered last */
+  /* the last message delivered to the replica has reached its engine */
   bool has_taken;
   bool has_opened; /* the replica has opened its log during the current event */
   /* the count of process starts, which identifies the current process */

@@ -119,8 +119,9 @@ local function near_faults(run, first, moment)
   return lines[1] and lines or { "    none" }
 end
 
--- The summary shows one trace record per member: the latest that is a role
--- change or has one of these log levels.
+-- For each member, the summary shows the last important trace record up to the
+-- failure. A record is important if it is a role change or has one of these log
+-- levels.
 local IMPORTANT = { error = true, warn = true }
 
 local function important_records(run, moment)

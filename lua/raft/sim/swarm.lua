@@ -14,9 +14,10 @@ local MS = 1000
 
 local swarm = {}
 
--- The three tables below give the range of each random option. The first has
--- the maximum rates in permille, the second the maximum fault weights, and the
--- third the limits as { name, lowest, highest }.
+-- The three tables below give the range of each random option. CHANCES has the
+-- maximum rates in permille. FAULTS has each fault's maximum weight, that is,
+-- its frequency relative to other faults. LIMITS has the members' limits, as
+-- { name, lowest, highest }.
 local CHANCES = {
   { "loss", 40 }, { "duplicate", 60 }, { "reorder", 100 }, { "corrupt", 4 },
   { "tail", 20 }, { "slow_sync", 10 }, { "slow_apply", 10 },
@@ -150,9 +151,9 @@ function swarm.add_uses(given, seed)
   draw_uses(random.new(seed), drawn)
   local mixed = laid_over(drawn, given)
   mixed.limits = laid_over(drawn.limits, given.limits)
-  -- The option obey makes a run end with a test that a leadership transfer
-  -- succeeds. It must be off with priorities, because the preferred member
-  -- would take the leadership back.
+  -- The option 'obey' ends a run by testing that a leadership transfer
+  -- succeeds. That option must be off if members have priorities, because the
+  -- preferred member would take the leadership back.
   if mixed.priorities == 1 then
     mixed.heal, mixed.obey = drawn.heal, drawn.obey
   end

@@ -6,11 +6,13 @@
 --   member 2 ─► 127.1.2.3:40001 ("2>1") ─► member 1
 --   any member ─► 127.1.2.3:40001 (a shared port) ─► member 1
 --
--- The proxy listens on one port for each ordered pair of members. If a service
--- has only one address for each member, there is a shared port per member
--- instead; the proxy then identifies the sender by the process that owns the
--- socket (chaos/service/owner.lua), and connections from unknown processes are
--- closed. A cut link delays bytes until it is mended and, like TCP, loses none.
+-- The proxy listens on one port for each ordered pair of members. Some services
+-- require that all peers reach a member at the same address. For those, the
+-- proxy has one shared port per member instead. On a shared port it identifies
+-- the sender by the process that owns the socket (chaos/service/owner.lua), and
+-- closes connections from unknown processes.
+--
+-- A cut link delays bytes until it is mended and, like TCP, loses none.
 -- A reset closes the connections between two members, in both directions.
 
 local wire = require "raft.chaos.service.wire"
