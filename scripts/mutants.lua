@@ -2,12 +2,12 @@
 --
 -- mutants.lua - searches for known bugs by simulation, for scripts/mutants.
 --
--- For each bug it prints the check that failed, the number of runs, the
--- seconds, and the number of actions and faults in the shortest failing run.
--- The simulations are the general profiles of raft/sim/profiles.lua; none was
--- written for a bug. A bug that the simulations cannot find is listed with the
--- spec that finds it. The parameter 'given' holds the options of the command
--- line.
+-- For each bug the script prints the check that failed, the number of runs and
+-- seconds that the search took, and the number of actions and faults in the
+-- shortest failing run. The simulations use the general profiles of
+-- raft/sim/profiles.lua; no profile was written for a particular bug. A bug
+-- that the simulations cannot find is listed with the spec that finds it. In
+-- all functions, the parameter 'given' holds the command-line options.
 
 local core = require "raft.core"
 local keep = require "scripts.mutants_keep"
@@ -167,10 +167,11 @@ local function add_cost(found, runs, started)
   return found
 end
 
--- Runs simulations until a check fails, or up to the limit: given.runs, or
--- given.seconds if it is set. If 'hint' names a simulator profile, only that
--- profile runs. Returns a table like that of attempt(), with the number of runs
--- in 'seeds'. Its field 'check' is nil if no check failed.
+-- Runs simulations until a check fails. Gives up after given.seconds if that is
+-- set, and otherwise after given.runs runs. If 'hint' names a simulator
+-- profile, only that profile runs. Returns a table like that of attempt(),
+-- whose field 'seeds' is the number of runs. Its field 'check' is nil if no
+-- check failed.
 local function search(bug, given, hint)
   local started, runs = os.clock(), 0
   local seed = (hint and FIRST_SEEDS[bug] or 1) - 1
@@ -215,7 +216,7 @@ end
 
 local lines = {}
 
--- Prints the line of one bug.
+-- Prints the result for one bug as a line, and adds that line to 'lines'.
 local function show(number, bug, what, found)
   local line
   if found then

@@ -144,8 +144,9 @@ local function copy_with(list, at, value)
   return copy
 end
 
--- Runs the property on recorded random numbers. Returns the property's error
--- and the numbers that it used, or nil if the property holds.
+-- Calls property(random) with a generator that replays the choices in 'record'.
+-- Returns the error that the call raised and the choices that it used, or nil
+-- if the call raised no error.
 local function fails(property, record)
   local random = new_random(nil, record)
   local ok, problem = pcall(property, random)

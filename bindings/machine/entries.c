@@ -16,7 +16,8 @@ enum entries_stack {
   /* The strings "__gc", "__mode" and "__close" start at this index. */
   STACK_REFUSED = MACHINE_SLOT_COUNT + 1,
   STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
-  STACK_APPLY, /* the apply() that entries_job.takes_entry describes */
+  /* The apply() for which entries_job.takes_entry was last computed. */
+  STACK_APPLY,
   STACK_TOP = STACK_APPLY
 };
 
@@ -184,7 +185,7 @@ static void fail_entry (struct entries_job *entries) {
   struct machine_job *job = &entries->job;
   struct raft_buffer *bytes = &job->request->bytes;
   int status = machine_protected_call (job, machine_body_message);
-  /* Converting the error to a string has raised another error. */
+  /* If converting the error to a string raised another error, use 'plain'. */
   if (status == RAFT_EAPPLY_FAILED) {
     job->offset = bytes->size;
     status = wire_value_string (bytes, plain, sizeof plain - 1);

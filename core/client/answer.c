@@ -56,9 +56,10 @@ static void on_not_leader (struct client *client,
     hint = CLIENT_NO_ENDPOINT; /* this read does not need the leader */
   } else if (hint != CLIENT_NO_ENDPOINT
              && client->endpoints[hint].silent_until > client->now) {
-    /* The member names a leader that has stopped responding, and may not have
-    ** noticed that yet. The client keeps asking the member that answered, and
-    ** checks in the background whether the leader responds again. */
+    /* The leader that the member names has stopped responding to this client.
+    ** The member may not have noticed the failure yet. The client keeps asking
+    ** that member, and checks in the background whether the leader responds
+    ** again. */
     client_probe (client, hint);
     hint = CLIENT_NO_ENDPOINT;
   } else if (client->target == endpoint) {
@@ -154,8 +155,9 @@ static void try_elsewhere (struct client *client,
   client_retry (client, request, pause);
 }
 
-/* Ends a call whose last attempt was refused. The outcome is still unknown: an
-** earlier attempt was neither answered nor refused, and may be applied. */
+/* Ends a call with RAFT_EUNKNOWN although its last attempt was refused. An
+** earlier attempt has no definite outcome, so the command may have been
+** applied, or may be applied later. */
 static void finish_in_doubt (struct client *client,
                              struct client_call *request,
                              const struct wire_rpc *rpc) {

@@ -83,9 +83,10 @@ static int compare_times (const void *left, const void *right) {
   return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Fills 'list' with the events and the times to sort them by. An event gets at
-** least the time of the previous event of its process, so that sorting keeps
-** the events of each process in order. */
+/* Fills 'list' with the events and the times to sort them by. If an event's
+** time is before that of the previous event of the same process (client), the
+** later time is used. Sorting thus keeps the events of each process in
+** order. */
 static void list_times (struct history *history, struct timed_event *list) {
   size_t i;
   for (i = 0; i < history->processes.count; i++) {

@@ -81,10 +81,11 @@ void raft_progress_sent (struct raft_progress *progress, raft_index last,
   window_add (progress, last, bytes);
 }
 
-/* Marks the pending disk read for this follower as outdated, so that the
-** entries that it loads are discarded. The read stays pending, so no new read
-** starts until the outdated one has finished. Otherwise each late
-** acknowledgement could start another read. */
+/* If entries are being read from disk for this follower, marks that read as
+** outdated, so that the entries are discarded when they arrive. The read still
+** counts as pending, which keeps a new read from starting before it has
+** finished. Otherwise every late acknowledgement could start one more
+** concurrent read. */
 static void load_mark_outdated (struct raft_progress *progress) {
   progress->load_is_outdated = progress->load_ticket != 0;
 }
@@ -104,8 +105,8 @@ bool raft_progress_on_ack (struct raft_progress *progress,
     return news;
   }
   if (progress->mode == RAFT_SNAPSHOT && match + 1 < progress->next) {
-    /* The result only answers a heartbeat: the snapshot is not installed
-    ** yet. */
+    /* This acknowledgement only answers a heartbeat. The follower has not
+    ** installed the snapshot yet. */
     return news;
   }
   /* The follower has responded, so the leader may send the next AppendEntries.
@@ -124,7 +125,7 @@ bool raft_progress_on_reject (struct raft_progress *progress,
                               raft_index rejected, raft_index hint) {
   raft_index next = hint + 1 < rejected ? hint + 1 : rejected;
   if (rejected <= progress->match || progress->mode == RAFT_SNAPSHOT) {
-    return false; /* superseded by an acknowledgement or a snapshot */
+    return false; /* an acknowledgement or snapshot outdates the rejection */
   }
   if (progress->mode == RAFT_PROBE && rejected != progress->next - 1) {
     return false;

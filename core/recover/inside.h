@@ -11,6 +11,11 @@
 **                                                          │ 'into' given
 **   done ◄─ unmarked ◄─ closed ◄─ last entry ◄─ snapshot ◄─ marked, created
 **
+** The upper row reads the old directory, and ends in rescue_looked. The lower
+** row runs only if options.into names a new directory. That directory is
+** "marked" as unfinished by an extra file until the snapshot and all entries
+** are copied and its log is closed.
+**
 ** Rule: at most one request to the old directory is pending at a time. An error
 **       that occurs in the meantime is recorded, and handled when that request
 **       completes. */

@@ -17,8 +17,9 @@ struct replica_probes {
   /* The total duration of those 'syncs' syncs. */
   raft_time synced_us;
   raft_time sync_us;     /* mean duration of the most recent syncs */
-  /* Number of consecutive checks in which this member's clock was far from the
-  ** clocks of the majority, or the log's timestamps were far ahead of them. */
+  /* Number of consecutive checks that found a wrong clock. Either this member's
+  ** clock was far from the clocks of the majority, or the log's timestamps were
+  ** far ahead of those clocks. */
   unsigned wrong_clocks;
   bool has_to_wake;      /* see replica_wake_soon */
 };

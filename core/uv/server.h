@@ -42,7 +42,7 @@ struct real_server_options {
   ** process loses them as a power failure would. */
   bool hold_unsynced;
   bool is_controlled;      /* read fault commands from standard input */
-  /* Accept members that run another Lua VM. */
+  /* Accept members whose Lua VM differs from this member's. */
   bool mixed_vm;
   /* Ignore the local state and wait for the leader's snapshot. */
   bool replaces_state;
@@ -79,9 +79,10 @@ int real_server_start (struct real_server **server,
                        const struct real_server_options *options);
 
 /* Waits until the member has recovered its log and is listening, or has failed.
-** Errors: those of replica_options.opened, RAFT_EADDRESS_IN_USE, RAFT_EDENIED
-** (a non-loopback address without TLS or 'insecure', or unusable certificates),
-** RAFT_EINVALID (no usable address to listen at). */
+** Returns any error from opening the member (see replica_options.opened). Other
+** errors: RAFT_EADDRESS_IN_USE, RAFT_EDENIED (a non-loopback address without
+** TLS or 'insecure', or unusable certificates), RAFT_EINVALID (no usable
+** address to listen at). */
 int real_server_await (struct real_server *server,
                        struct raft_detail *detail);
 

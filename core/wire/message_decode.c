@@ -210,9 +210,9 @@ static int read_salt (struct message_reader *reader, uint64_t *salt) {
   return RAFT_OK;
 }
 
-/* Returns whether the data is a complete block of the snapshot. Only the last
-** block may be shorter. A message that only offers the snapshot has no data and
-** block number 0. */
+/* Returns whether the message's data has the right size for its block of the
+** snapshot. Every block but the last has WIRE_SNAPSHOT_BLOCK bytes. A message
+** that only offers the snapshot has no data and block number 0. */
 static bool block_fits (const struct wire_snapshot *snapshot) {
   uint64_t before = snapshot->block * WIRE_SNAPSHOT_BLOCK;
   uint64_t left = snapshot->size - before;

@@ -185,7 +185,7 @@ describe("the status of members #once", function ()
 
   it("metrics are written to a file atomically and repeatedly", function ()
     local path = cluster.dir .. "/raft.prom"
-    -- Remove the metrics file once, to check that --every writes it again.
+    -- Remove the file after reading it, to check that --every writes it again.
     local code, text = Cluster.sh(([[
       %s scripts/luaraft metrics --to %s --file %s --every 100ms & it=$!
       for i in 1 2; do

@@ -87,8 +87,8 @@ describe("client: timeouts", function()
 
     -- Runs for up to 'ms' milliseconds, while followers redirect the client to
     -- 'leader'. Returns the method of the first request that 'leader' receives.
-    -- The member 'silent' never responds: what the client does to it is only
-    -- recorded in 'to_silent'.
+    -- The member 'silent' never responds. The client's actions towards that
+    -- member, such as connecting or sending, are listed in 'to_silent'.
     local function redirect(leader, ms)
       for _ = 1, ms do
         runtime.client:advance(1000)

@@ -55,8 +55,8 @@ describe("helper.check", function ()
     end)
     assert.is_false(ok)
     assert.matches("seed=%d+", said)
-    -- The three choices make random:indexes return one index, from its second
-    -- range (0 to 1000), with the value 17.
+    -- The choices are the random numbers that random:indexes draws. They mean:
+    -- return one index, use the second range (0 to 1000), and take 17 from it.
     assert.matches("smallest choices {1, 1, 17}", said)
     assert.matches("the sum is 17", said)
   end)

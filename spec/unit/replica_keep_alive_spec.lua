@@ -60,7 +60,8 @@ describe("replica: keep-alives", function ()
       local counts = counted(made)
       assert.equal(1, counts["1 unknown"])
       assert.is_nil(counts["1 result"])
-      -- The client on connection 2 did not request keep-alives.
+      -- The client on connection 2 did not request keep-alives, so it does not
+      -- get the early answer "unknown".
       assert.is_nil(counts["2 unknown"])
       harness.cut_off(made, leader, false)
       made:run(2e6)

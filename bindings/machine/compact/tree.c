@@ -132,7 +132,7 @@ static void rotate (struct tree_node *parent, unsigned at,
                     other);
 }
 
-/* Rebalances the two children of the record at 'at'. The smaller child takes a
+/* Rebalances the two children beside record 'at'. The smaller child takes a
 ** record from its sibling. Children of equal size are merged instead; callers
 ** must ensure that both then have NODE_MIN records, so that the result fits in
 ** one node. Returns false if out of memory. */
@@ -273,9 +273,10 @@ void tree_clear (struct tree *tree) {
   *tree = (struct tree){ .memory = tree->memory };
 }
 
-/* Descends to the leftmost leaf. At each level, the reader takes its own
-** references to the node's records and children, and releases the node. Each
-** record can then be freed as soon as it has been read. */
+/* Descends from 'node' to its leftmost leaf. At each level, the reader takes
+** its own references to the node's records and children, and releases the node.
+** The node would otherwise keep all its records allocated; this way each record
+** can be freed as soon as it has been read. */
 static void descend (struct tree_reader *reader, struct tree_node *node) {
   while (node != NULL) {
     struct tree_node *first = tree_node_retain (tree_node_child (node, 0));

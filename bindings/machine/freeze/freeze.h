@@ -44,7 +44,8 @@ void machine_snapshot_drop (struct lua_machine *self);
 void machine_snapshot_status (struct lua_machine *self,
                               struct machine_request *request, int status);
 /* Moves the value that machine_set_slot stored in the Lua registry to the stack
-** index 'slot'. From there, machine_protected_call passes it to later calls. */
+** index 'slot'. Later calls through machine_protected_call receive the value
+** that is at this index. */
 void machine_fetch_slot (struct lua_machine *self, int slot);
 
 RAFT_HIDDEN_END

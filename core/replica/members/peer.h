@@ -28,11 +28,11 @@ enum replica_link { LINK_NONE, LINK_UP, LINK_ENDED, LINK_GONE, LINK_SILENT };
 struct replica_peer {
   raft_id member;
   uint64_t incarnation;
-  /* PEER_WRITING: the log write that stores 'incarnation'. */
+  /* In state PEER_WRITING: ticket of the write that logs 'incarnation'. */
   uint64_t wal_ticket;
   enum replica_peer_state state;
   enum replica_link link; /* the last state that the runtime reported */
-  enum replica_link reported; /* the last state that the engine got */
+  enum replica_link reported; /* the last state passed on to the engine */
   bool has_accepted;     /* the peer accepted this process's greeting */
   /* The peer's protocol and features. All 0 until it has greeted this
   ** process. */
@@ -42,7 +42,8 @@ struct replica_peer {
   /* The random number that identifies the peer's most recently connected
   ** process; 0: unknown. */
   uint64_t start;
-  /* We have told the peer our last durable log write since the link came up. */
+  /* True if, since the link came up, we have sent the peer our position, which
+  ** identifies our last durable log write. */
   bool has_position;
   /* The hash of the peer's machine code when we last warned that this hash
   ** differs from ours, or 0. We warn only once per hash. */
@@ -59,8 +60,9 @@ struct replica_peers {
   bool has_work;
   uint64_t written;      /* durable writes that the engine did not request */
   /* Ticket of the pending write that empties the log when a snapshot is
-  ** installed; 0: none. The ticket is kept here because the engine counts
-  ** neither this write nor the writes of incarnations. */
+  ** installed; 0: none. The engine does not request this write, nor the writes
+  ** of incarnations. replica_peer_engine_ticket must subtract both kinds, so
+  ** this ticket is kept with the peers. */
   uint64_t reset_ticket;
   struct replica_peer list[REPLICA_PEERS_MAX];
 };

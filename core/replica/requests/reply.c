@@ -67,9 +67,9 @@ void replica_answer_value (struct replica *replica,
                                 result));
 }
 
-/* Avoids copying the result by writing the response header into the space
-** reserved in front of it. If result.block is shared, with another answer or
-** with a snapshot of the sessions, the result is copied instead. */
+/* Writes the response header into the space reserved in front of the result, so
+** that the result need not be copied. If another answer or a snapshot of the
+** sessions shares result.block, this function copies the result instead. */
 void replica_answer_kept (struct replica *replica,
                           const struct replica_caller *caller,
                           struct raft_slice result) {

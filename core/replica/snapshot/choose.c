@@ -94,11 +94,12 @@ static void begins_too_late (struct replica *replica) {
 }
 
 /* Returns why the member cannot run while it waits for a leader's snapshot, or
-** NULL if it can. That takes four conditions. The member knows a committed
-** configuration to fall back on if later ones are truncated. Another voter
-** exists, which could send the snapshot. The member knows its last log term,
-** either from an entry or, if the log holds none, from 'base_term'. And the
-** member's protocol features include the message that requests a snapshot. */
+** NULL if it can. It can run if four conditions hold. First, it knows a
+** committed configuration to fall back on if later ones are truncated. Second,
+** another voter exists, which could send the snapshot. Third, the member knows
+** its last log term, either from an entry or, if the log holds none, from
+** 'base_term'. Fourth, its protocol features include the message that requests
+** a snapshot. */
 static const char *obstacle_to_waiting (const struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
   raft_index committed = log->base_index > 0 ? log->base_index : 1;
@@ -197,9 +198,10 @@ static int check_snapshot (const struct replica *replica,
                       (unsigned long long)head->identity.member);
   }
   /* The log does not record which code applied the entries before version 1 of
-  ** the machine's code. Replaying them could give different results. So the
-  ** member refuses a snapshot from before that version if the member has also
-  ** written a snapshot at or after that version. */
+  ** the machine's code, so replaying those entries could give different
+  ** results. A snapshot from before version 1 would need such a replay. The
+  ** member refuses that snapshot if it has also written one at or after
+  ** version 1. */
   if (head->index < version && version <= replica_opening_newest (replica)) {
     return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
                       "the machine", name);
@@ -322,7 +324,8 @@ static void read_names (struct replica *replica) {
   }
 }
 
-/* If the directory cannot be listed, opening the log fails and reports it. */
+/* Ignores a failure to list the directory. Opening the log will then fail too,
+** and report the error. */
 static void on_listed (struct fs_request *request) {
   struct replica *replica = request->owner;
   struct replica_opening *opening = &replica->snapshots->opening;

@@ -138,10 +138,10 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
   if (sim->options.checks == 0) {
     return; /* 'is_open' stays false, so no check is run */
   }
-  /* A member whose disk was emptied or rolled back must never take part again.
-  ** So the checker keeps its copy of the member's old log, whose entries still
-  ** count in the check that a commit had a majority. The checker does not look
-  ** at the new log. */
+  /* A member whose disk was emptied or rolled back must never take part again,
+  ** so the checker does not look at its new log. The checker keeps its copy of
+  ** the member's old log. Those entries still count when it checks that a
+  ** majority stored each committed entry. */
   if (member->is_wiped) {
     return;
   }
@@ -340,9 +340,9 @@ static void check_bounds (struct simulation *sim, struct sim_member *member,
   const struct sim_counters *counters = &sim->counters;
   /* Compute 'most', an upper bound on the log length. Besides its no-op, a new
   ** leader may append an AGREED entry, which enables protocol features, and a
-  ** VERSION entry with the machine's initial code. An admin request ('orders')
-  ** may be an upgrade, which takes two entries. Any entry may be followed by a
-  ** SNAPSHOT entry. */
+  ** VERSION entry with the machine's initial code. Each admin request
+  ** (counters->orders) may be an upgrade, which takes two entries. Any entry
+  ** may be followed by a SNAPSHOT entry, which doubles the bound. */
   bool is_format_2 = sim->options.format >= 2;
   uint64_t most = 1 + counters->requests + counters->configurations
                   + counters->leaders * (sim->options.features != 0 ? 2 : 1);

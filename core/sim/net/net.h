@@ -43,7 +43,7 @@ struct sim_connection {
   uint32_t client;
   unsigned endpoint;
   raft_id member;
-  uint64_t process;      /* number of the member's process */
+  uint64_t process;      /* sim_member.process when the client connected */
   bool is_dead;          /* a message was lost, so no later message arrives */
   /* arrival time of the latest reply that was not reordered */
   raft_time arrived;
@@ -108,12 +108,14 @@ void sim_net_reset (struct sim_net *net, raft_id from, raft_id to);
 /* Ends the links and connections of a process, and notifies the other ends. */
 void sim_net_on_process_end (struct sim_net *net, raft_id member);
 
-/* Handles an event of a link at a member. */
+/* Handles an event on one of the member's links, such as the arrival of a
+** message or a greeting, or the end of the link. */
 void sim_net_handle (struct sim_net *net, struct sim_member *member,
                      struct sim_event *event);
 
-/* To be called when an event is dropped. If the event is a connection attempt,
-** its sender is notified of the failure. */
+/* Call this for an event that its member will never handle, for example because
+** the process has ended. If the event is a connection attempt, this function
+** tells the sender that the attempt has failed. */
 void sim_net_drop (struct sim_net *net, const struct sim_event *event);
 
 /* ---- clients (connection.c) -------------------------------------------- */

@@ -213,9 +213,9 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
   if (ioctl (real_stream_descriptor (stream), SIOCOUTQ, &in_kernel) != 0) {
     in_kernel = 0;
   }
-  /* libuv is asked how much of the pending write is left. flying.bytes would be
-  ** too high, because it includes bytes that the kernel has already
-  ** accepted. */
+  /* Ask libuv how much of the pending write is left. The size of the whole
+  ** write (flying.bytes) would count some bytes twice, because the kernel may
+  ** already have accepted them. */
   *waiting = stream->queued.bytes + (uint64_t)in_kernel
              + uv_stream_get_write_queue_size (
                  (const uv_stream_t *)&stream->tcp);

@@ -37,10 +37,10 @@ struct tls_files {
 RAFT_HIDDEN_BEGIN
 
 /* Finds the certificate files of 'member', or of a client if 'member' is 0.
-** 'path' is a folder, or a certificate in it. For a client and a folder, the
-** function picks the folder's client-NAME.crt, and fails if there are several.
-** If there is none, the function falls back to tls.crt and then to a member's
-** certificate.
+** 'path' is a folder, or a certificate in it. If a client gives a folder, the
+** function picks the folder's client-NAME.crt, and fails if there are several
+** such files. If there is none, the function falls back to tls.crt and then to
+** a member's certificate.
 ** Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);

@@ -63,8 +63,9 @@ void wal_contents_free (struct wal_contents *contents) {
   wal_contents_init (contents, contents->memory);
 }
 
-/* If one array cannot grow, the arrays that have already grown keep their new
-** capacity. */
+/* Grows an array of 'contents' to hold 'needed' elements, unless 'status'
+** already holds an error. A failure does not shrink the arrays that earlier
+** uses of this macro have grown. */
 #define RESERVE(contents, array, capacity, needed, status)                   \
   if ((status) == RAFT_OK) {                                                 \
     void *grown = (contents)->array;                                         \
@@ -171,7 +172,8 @@ void wal_contents_shorten (struct wal_contents *contents, raft_index index) {
   contents->last_index = index;
 }
 
-/* Returns how many elements of 'places' are in segments before 'segment'. */
+/* Returns how many of the batches in contents->places are in segments before
+** 'segment'. */
 static size_t places_before (const struct wal_contents *contents,
                              uint64_t segment) {
   size_t low = 0, high = contents->place_count;
@@ -293,12 +295,12 @@ bool wal_contents_start (struct wal_contents *contents,
   return true;
 }
 
-/* Example: process A wrote batches 2 to 40, process B wrote 41 to 60, and
-** process C wrote the rest. The result is false for the position "batch 45,
-** written by A": B continued the log at 41, so A's batch 45 was lost. For a
-** process D that is not in 'starts', the result is false from batch 2 on. It is
-** true for batch 1, because D may have run before the oldest process that is
-** still listed. */
+/* Example: contents->starts records that process A wrote batches 2 to 40,
+** process B wrote 41 to 60, and process C wrote the rest. The result is false
+** for the position "batch 45, written by A": B continued the log at 41, so A's
+** batch 45 was lost. For a process D that is not in that list, the result is
+** false from batch 2 on. It is true for batch 1, because D may have run before
+** A, the oldest process that is still listed. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last) {

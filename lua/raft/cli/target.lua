@@ -34,8 +34,8 @@ function target.add(command, read)
   read.tls(command)
 end
 
---- Translates old spellings of options, and checks that the options name one
--- target.
+--- Translates old spellings of options, and checks that exactly one of --dir
+-- and --to is given.
 ---@param given table the options of any subcommand
 ---@return string? mistake
 function target.check(given)

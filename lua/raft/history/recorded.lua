@@ -18,8 +18,8 @@ local History = history.History
 local LAZY = { operations = true, list = true, running = true }
 
 -- Copies an operation from the history's C representation into a Lua table.
--- 'has_map' is set if the output was a map, even if it looks like a list in Lua
--- because its keys are 1, 2, …
+-- into.has_map is set if the operation's output was a map in the file. The Lua
+-- table alone cannot show this: a map with the keys 1, 2, … looks like a list.
 local function copy(record, number, into)
   into.number = number
   into.f, into.key, into.input, into.outcome, into.output, into.process,

@@ -62,8 +62,8 @@ local READS = { linear = "read", stale = "stale", lease = "lease",
 
 -- ---- calls -----------------------------------------------------------------
 
--- Converts a finished call, as raft.core reports it, to the results of a call:
--- true and the result; or nil, message, code and detail.
+-- Converts raft.core's record of a finished call to the list of values that
+-- Call:try returns: true and the result, or else nil, message, code and detail.
 local function results_of(done)
   if done.ok then
     local result

@@ -2,8 +2,9 @@
 --
 -- members.lua - reductions of a schedule to fewer members and clients.
 --
--- The remaining members are renumbered without gaps; clients keep their
--- numbers. See cut.lua for the definition of a reduction.
+-- A reduction is a function that takes a schedule and returns a smaller copy
+-- (see cut.lua). After a reduction, the remaining members are renumbered
+-- without gaps; clients keep their numbers.
 
 local cut = require "raft.shrink.cut"
 
@@ -79,8 +80,9 @@ local function drop_member(schedule, gone)
   return copy
 end
 
---- Returns functions that each remove members from a schedule. Pairs of members
---- are tried first, so that an odd cluster size stays odd.
+--- Returns functions that each remove one or two members from a schedule. Those
+-- that remove two come first in the list, so that an odd cluster size stays odd
+-- if possible.
 ---@param schedule Schedule
 ---@return function[]
 function members.fewer_members(schedule)

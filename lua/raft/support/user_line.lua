@@ -61,7 +61,7 @@ function user_line.raise(message)
 end
 
 -- Returns whether a message begins with a source location inside luaraft. Lua
--- shortens long file names at the beginning:
+-- may have replaced the start of a long file name by "...", as in
 -- "...tree/share/lua/5.1/raft/scenario.lua:62: ".
 local function begins_with_ours(text)
   local folder = text:match("^([^\n]-/)[^/\n]*:%d+: ")
@@ -96,9 +96,9 @@ local function without_ours(thread, text)
   return text
 end
 
--- Returns the "file.lua:12: " at the beginning of a text, or nil. A match with
--- an earlier ": " in it is rejected, so that the network address in "connect:
--- 10.0.0.1:7000: refused" is not taken for a source location.
+-- Returns the "file.lua:12: " at the beginning of a text, or nil. The file name
+-- must not contain ": ". Otherwise the network address in
+-- "connect: 10.0.0.1:7000: refused" would be taken for a source location.
 local function place_before(text)
   local place = text:match("^[^\n]-:%d+: ")
   return place and not place:find(": .") and place or nil
@@ -123,10 +123,10 @@ function user_line.explain(thread, text, fallback)
   return (text:gsub("[\r\n]+", " "))
 end
 
--- Maps each wrapper to its object. Keys and values are both weak, and the
--- closures in the wrapper's metatable keep the object alive. Lua 5.1 has no
--- ephemeron tables, so with strong values it would never collect an object that
--- refers to its own wrapper.
+-- Maps each wrapper made by user_line.wrap to the object that it wraps. Keys
+-- and values are both weak. Lua 5.1 has no ephemeron tables, so with strong
+-- values it would never collect an object that refers to its own wrapper. While
+-- a wrapper exists, the closures in its metatable keep the object alive.
 local objects = setmetatable({}, { __mode = "kv" })
 
 --- Returns the object behind a wrapper from user_line.wrap. Any other value is

@@ -6,8 +6,9 @@
 -- then measures how long the new code takes to convert the final state. The
 -- second replay switches to the new code at an earlier entry, the fork. The
 -- answers of the two replays to the commands after the fork are compared.
--- A migration need not accept a past state, which may even be empty. If it
--- fails at the fork, the second replay is repeated with half as many commands.
+-- The new code need not be able to convert the state at the fork, which is old
+-- and may even be empty. If that conversion fails, the second replay is
+-- repeated with a later fork, which leaves half as many commands to compare.
 --
 --   log     snapshot ───────────── fork ───────────── last
 --   old     ●──────────────────────────────────────────● converted, timed
@@ -74,8 +75,8 @@ local function each_entry(run, after, last, fn)
   need(run.directory:each({ from = after + 1, to = last, raw = true }, fn))
 end
 
--- Scans the log for the machine's first version, the latest commands of the
--- active version, and the snapshots from which a replay can start.
+-- Scans the log for the machine's first version and for the latest commands of
+-- the active version. Sets run.first, run.starts and run.fork.
 ---@param run raft.upgrade.Run
 local function survey(run)
   local log, most = run.directory.log, run.given.commands or rehearsal.COMMANDS
@@ -237,8 +238,10 @@ local function convert_past(run, code, first)
   return nil, failure
 end
 
--- Returns a replay with the new code that stands before as many of the commands
--- as possible, or nil if no past state that was tried can be converted.
+-- Returns a replay that has switched to the new code at the fork. The fork is
+-- first placed before all of 'commands', then before the last half of them, and
+-- so on, until the state there can be converted. Returns nil if no conversion
+-- succeeds.
 ---@param run raft.upgrade.Run
 ---@param code string
 ---@param commands { index: integer, time: integer }[]

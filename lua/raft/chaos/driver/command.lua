@@ -12,10 +12,12 @@
 -- The user gives one shell command for each operation of the workload: get,
 -- set, cas, add. In these commands, {id}, {host}, {port}, {dir}, {key}, {value}
 -- and {new} (of cas) are replaced by values that are quoted for the shell.
--- {value} and {new} are encoded by chaos/driver/values.lua, so the string "7"
--- keeps its quotes. If a command exits with 0, its output is the answer. The
--- exit code in the option 'refused' says that nothing was done; the client then
--- tries another member. After any other exit code the outcome is unknown.
+-- {value} and {new} are encoded by chaos/driver/values.lua. For example, the
+-- service receives the string "7" with its double quotes, which distinguish it
+-- from the number 7. If a command exits with 0, its output is the answer. If it
+-- exits with the code given in the option 'refused', it must have had no
+-- effect; the client then tries another member. After any other exit code the
+-- outcome is unknown.
 
 local core = require "raft.core"
 local options = require "raft.support.options"
@@ -30,9 +32,10 @@ local SCHEMA = {
   start = { "string", required = true },
 }
 
--- Quotes a value for the shell. A command line passes through fill() twice, so
--- empty quotes are inserted after each "{" to keep the second pass from
--- expanding text such as "{dir}" inside the value.
+-- Quotes a value for the shell. fill() runs twice on a command line: first for
+-- the operation's arguments, then for the member's host, port and so on. The
+-- second pass must not expand text such as "{dir}" inside an argument, so empty
+-- quotes are inserted after each "{".
 local function quoted(value)
   return (shell.quoted(tostring(value)):gsub("{", "{''"))
 end
