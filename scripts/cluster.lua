@@ -23,8 +23,8 @@ local shell = require("raft.support.shell")
 ---@field asked table<integer, number> by member id: when to request the next
 --- status; nil while a request is in flight
 ---@field lives table<integer, integer> how often each member was killed, paused
---- or isolated; serves to ignore a status that was requested before such a
---- fault
+--- or isolated. A status is ignored if this count has changed since the status
+--- was requested.
 ---@field watcher raft.Client for status requests
 local Cluster = {}
 Cluster.__index = Cluster

@@ -32,8 +32,8 @@ struct plan_operation {
   ** order of returns, or CHECK_NONE. */
   uint32_t previous_equal;
   /* The next two fields are indexes into plan.lists. When this operation's
-  ** return is the next event, the search starts there, and so skips operations
-  ** that have already returned. */
+  ** return is the next event, the search reads the lists from these indexes on,
+  ** and so skips operations that have already returned. */
   /* where to start in the component's list 'closed' */
   uint32_t oldest;
   /* where to start in the component's list 'reads' */
@@ -49,9 +49,9 @@ struct plan_component {
   uint32_t open, open_end;
   /* operations with action CHECK_READ, in order of their returns */
   uint32_t reads, reads_end;
-  /* The viewers are the operations that compare the state with 'first':
-  ** CHECK_READ, CHECK_DIFFERS and CHECK_SWAP. They are sorted by their returns,
-  ** and viewers that never return come last. */
+  /* The viewers are the operations that compare the state with their first
+  ** argument: CHECK_READ, CHECK_DIFFERS and CHECK_SWAP. They are sorted by
+  ** their returns, and viewers that never return come last. */
   uint32_t viewers, viewers_end;
   /* Summarises the component's actions, so that visible.c knows how it may
   ** prune the search. The value is CHECK_WRITE if operations only compare or
@@ -59,9 +59,10 @@ struct plan_component {
   ** also appends, or CHECK_INSERT if there are also inserts. Any other mix of
   ** actions gives CHECK_STEP. */
   enum check_action kind;
-  /* CHECK_INSERT or CHECK_ADD if all changes of the state use that action, so
-  ** that their order does not matter. CHECK_ACTIONS if no operation changes the
-  ** state, and CHECK_STEP in all other cases. */
+  /* Says how operations change the state. The value is CHECK_INSERT or
+  ** CHECK_ADD if all changes use that action, so that their order does not
+  ** matter. It is CHECK_ACTIONS if no operation changes the state, and
+  ** CHECK_STEP in all other cases. */
   enum check_action change;
 };
 

@@ -81,9 +81,9 @@ static int encode_propose (struct client *client,
   uint64_t first = client_first_unacknowledged (client);
   propose.session = request->session;
   propose.sequence = request->sequence;
-  /* 'first' refers to the client's current session. A request of an older
-  ** session therefore gives its own sequence number as the first unacknowledged
-  ** one. */
+  /* 'first' is a sequence number of the client's current session, and means
+  ** nothing in an older session. A request of an older session therefore sends
+  ** its own sequence number instead. */
   propose.first_unacknowledged
     = request->session == 0 ? 0
       : request->session == client->session && first < request->sequence

@@ -44,8 +44,8 @@ struct fault_call {
   int status;
   bool is_last;
   struct held_file *file;      /* for OPEN, CREATE and RENAME */
-  /* The data of a write, or for a read, the unsynced writes that are laid over
-  ** its result. The call owns this list. */
+  /* For a write, its data. For a read, the unsynced writes that merge_held
+  ** copies into the result. The call owns this list. */
   struct held_write *writes;
   size_t start;                /* size of the result buffer before a read */
   char name[HELD_NAME_BYTES];       /* file name in the wrapped disk */

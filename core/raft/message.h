@@ -26,11 +26,11 @@ enum raft_entry_kind {
   /* Makes all members take a snapshot and compare their states. */
   RAFT_ENTRY_SNAPSHOT = 128
 };
-/* A member may skip an entry whose kind it does not know if the number of that
-** kind is at least this value. It must understand all lower kinds. */
+/* A member must understand every entry kind below this number. It may skip an
+** entry of an unknown kind from this number upwards. */
 #define RAFT_ENTRY_MUST_UNDERSTAND 128
 
-/* The metadata of a log entry. The engine never sees its payload. */
+/* The metadata of a log entry. The engine never sees an entry's payload. */
 struct raft_entry {
   raft_term term;
   uint64_t checksum; /* checksum of the payload */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** stall.h - how long disk and machine have been busy: the state of stall.c. */
+** stall.h - the state of stall.c, which detects that the disk or the machine is
+** too slow (a "stall"). */
 
 #ifndef RAFT_REPLICA_STALL_H
 #define RAFT_REPLICA_STALL_H
@@ -23,7 +24,7 @@ struct replica_stall {
   raft_time sync_check;
   /* Age of the oldest unapplied commit at the last check. */
   raft_time apply_age;
-  /* Whether applying is stalled, and whether a disk sync is. */
+  /* is_apply: the machine is stalled. is_sync: a disk sync is stalled. */
   bool is_apply;
   bool is_sync;
   bool is_reported;          /* the engine knows of the stall */

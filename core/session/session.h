@@ -230,8 +230,8 @@ const uint8_t *replica_session_result (const struct session_record *record);
 /* Returns the record's result if it is stored in a separate block, and an empty
 ** slice otherwise. Does not add a reference to the block. */
 struct raft_slice replica_session_large (const struct session_record *record);
-/* Records the status and size of a result without its bytes. This is all that a
-** snapshot contains if the member that wrote it had lost the result. */
+/* Records the status and size of a result without its bytes. A snapshot has
+** only these two if the member that wrote the snapshot had lost the result. */
 void replica_session_keep_lost (struct session_table *table,
                                 struct session_record *record, int status,
                                 size_t size);
@@ -250,7 +250,7 @@ static inline bool replica_session_is_swept (
 
 /* If the stored results exceed their size limit, expires the least recently
 ** used session and returns its id. Returns 0 once the results are within the
-** limit. Call this function until then. */
+** limit. Call this function repeatedly until it returns 0. */
 uint64_t replica_session_trim (struct session_table *table);
 
 /* Returns a hash of the sessions and their records, so that tests can compare

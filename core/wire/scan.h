@@ -26,7 +26,7 @@ struct wire_scan_limits {
 struct wire_scan {
   struct wire_scan_limits limits;
   uint64_t seen;     /* bytes of the object scanned so far */
-  uint64_t skip;     /* bytes of the current string or number left */
+  uint64_t skip;     /* bytes left in the current string or number */
   uint64_t elements; /* number of values started */
   /* The sum of the counts in 'open'. It lets the scan refuse an oversized
   ** object before all its values have arrived. */
@@ -35,8 +35,8 @@ struct wire_scan {
   /* For each open container, the number of values that are still to be read. */
   uint64_t open[WIRE_DEPTH_MAX];
   uint32_t depth;  /* number of open containers */
-  uint8_t head;    /* first byte of the value with that length field */
-  uint8_t missing; /* bytes of that length field still to be read */
+  uint8_t head;    /* first byte of the value that 'length' belongs to */
+  uint8_t missing; /* bytes of the length field still to be read */
   int status;      /* 0, or the error that ended the scan */
 };
 

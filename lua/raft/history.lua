@@ -108,8 +108,8 @@ local function conclude(self, operation, event)
   self.running[operation.process] = nil
 end
 
--- Exported for history/file.lua. Unlike the methods below, these two functions
--- do not validate an event, so that module must.
+-- Unlike the methods below, these two functions do not validate an event. Their
+-- caller must validate it.
 history.begin, history.conclude = begin, conclude
 
 --- Records the invocation of an operation.
@@ -223,8 +223,9 @@ function History.bytes(_)
   return 0
 end
 
---- Iterates over all operations. An operation's table may lack timestamps and
---- the fields 'call' and 'finish', and is valid only until the next iteration.
+--- Iterates over all operations. For a history read from a file, an operation's
+--- table may lack timestamps and the fields 'call' and 'finish', and the next
+--- iteration overwrites that table.
 ---@return fun(): (integer?, table?) next returns a number and its operation
 function History:each()
   local number = 0
@@ -240,8 +241,8 @@ end
 --- 'input' and 'output'. 'outcome' is "ok", "fail" (it had no effect), "info"
 --- (it may or may not have taken effect), or nil if the operation has
 --- not ended. 'call' and 'finish' are the indexes of its invocation and
---- completion in history:events(). An operation that was read from a file also
---- has its 'line' there.
+--- completion in history:events(). If the operation was read from a file,
+--- 'line' is its line number in that file.
 ---@param number integer from 1
 ---@return table
 function History:operation(number)
@@ -261,7 +262,7 @@ end
 --- Reads a history from a file: JSON, EDN, or a Jepsen log.
 ---@param path string "-": the standard input
 ---@param given { bytes: integer?, progress: fun(bytes_read: integer)? }?
----  bytes: limit of memory
+---  'bytes' limits the memory that the history may use
 ---@return History?
 ---@return string? message "FILE:LINE: expected …, got …"
 ---@return string? code "malformed", "io" or "too_large"

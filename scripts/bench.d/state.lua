@@ -99,9 +99,9 @@ report("pull", "snapshot read")
 report("apply", "changed meanwhile")
 set_all()
 report("apply", "changed afterwards")
--- A second fork can take longer than the first: this script now holds the
--- pieces, and kernels before 6.1 cannot rejoin the huge pages that the writes
--- after the first fork have split.
+-- A second fork can take longer than the first, for two reasons. The process is
+-- larger, because this script now holds the pieces. And the writes after the
+-- first fork have split huge pages, which kernels before 6.1 cannot rejoin.
 timed("snapshot", true)
 report("snapshot", "next snapshot begun")
 timed("restore", pieces)

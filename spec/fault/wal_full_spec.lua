@@ -215,7 +215,8 @@ describe("wal: a vote on a full disk", function ()
     return log, disk
   end
 
-  -- Damages the batch that stored the vote, and returns the result of opening.
+  -- Damages the batch that stored the vote, then tries to open the log, and
+  -- returns the result.
   local function open_damaged(disk, options)
     local name = harness.segment(1)
     for _, batch in ipairs(probe.wal_scan(disk:contents(name)).batches) do

@@ -9,8 +9,9 @@ local helper = require "spec.helper"
 local history = require "raft.history"
 
 -- Writes a history of 'count' operations as JSON lines. Five clients use 'keys'
--- registers and never write the same value twice. The read with the number
--- 'stale' returns a value that was overwritten long before.
+-- registers and never write the same value twice. Operations are numbered from
+-- 1, and the odd ones are reads. Operation number 'stale', if given, reads a
+-- value that was overwritten long before.
 local function write(path, count, keys, stale)
   local file = assert(io.open(path, "w"))
   local random = helper.random(7)

@@ -224,8 +224,8 @@ describe("raft.recover: a server that still answers", function ()
 
   it("is refused once if its cluster was already recovered",
     function ()
-      -- A cluster from an earlier recovery answers first at the address of the
-      -- survivor (member 1), and then at the address of member 2.
+      -- A cluster from an earlier recovery is running. In the first pass it has
+      -- the address of the survivor (member 1), in the second that of member 2.
       for _, id in ipairs { "1", "2" } do
         answers = { [id] = { status = { cluster = "c9", name = "told" },
           first_entry = first_entry(77) } }

@@ -3,8 +3,8 @@
 ** cluster_machine.h - the state machine of the test cluster: it counts
 ** commands.
 **
-** The result of a command is the number of commands applied so far. Some
-** strings as commands have special results:
+** The result of a command is the number of commands applied so far. A command
+** that is a string with one of these prefixes has a special result:
 **   "fail…"   an error with the command as its message
 **   "who…"    the name of the client that sent the command
 **   "big…"    a string of 1,000 bytes for each byte of the command

@@ -127,8 +127,8 @@ describe("raft_chunk", function ()
     for i = 1, 1000 do
       store:cut(1 + i % 64, ("x"):rep(100))
     end
-    -- Only 64 slices of 100 bytes are live at once, so they span at most two
-    -- blocks of 16 KiB.
+    -- The 1000 slices of 100 bytes fill a little more than six blocks of
+    -- 16 KiB, and each block needs one allocation.
     assert.is_true(store:memory().calls <= 1000 * 100 / 16384 + 2)
   end)
 

@@ -18,11 +18,12 @@ struct map_userdata {
   struct compact_map map;
 };
 
-/* Each new map is reported to the garbage collector as this much extra growth.
-** Lua 5.3 and 5.4 count garbage that awaits its finalizer as live data when
-** they schedule the next cycle. Without the extra growth, each cycle would
-** therefore leave more discarded maps than the one before. This amount does not
-** count towards the machine's memory limit. */
+/* The garbage collector is told that each new map is this much larger than it
+** really is, so that the collector runs sooner. Lua 5.3 and 5.4 count garbage
+** that awaits its finalizer as live data when they schedule the next cycle.
+** Without the extra bytes, each cycle would therefore leave more discarded maps
+** than the one before. The extra bytes do not count towards the machine's
+** memory limit. */
 #define FINALIZER_BYTES (4 * sizeof (struct map_userdata))
 
 /* ---- memory ------------------------------------------------------------ */

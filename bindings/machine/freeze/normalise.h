@@ -3,8 +3,9 @@
 ** normalise.h - computes 'restored_hash' (port/state.h) for a snapshot that was
 ** taken without a child process.
 **
-** That is the hash of the state after a test restore of the snapshot. Members
-** compare this hash, because a machine may save equal states differently. */
+** A machine may save equal states as different bytes. So the snapshot is
+** restored as a test and saved again. 'restored_hash' is the hash of the
+** result, and members compare that hash. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_NORMALISE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_NORMALISE_H

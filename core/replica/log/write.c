@@ -87,9 +87,9 @@ void replica_log_on_voted (void *owner, uint64_t ticket) {
   replica_leave (replica);
 }
 
-/* After a failed write the member must not continue: it may have relied on
-** state that is lost (ATC'20, "Can Applications Recover from fsync
-** Failures?"). */
+/* After a failed write the member must not continue: it may already have acted
+** on data that the disk has now lost (ATC'20, "Can Applications Recover from
+** fsync Failures?"). */
 void replica_log_on_failed (void *owner, int status,
                             const struct raft_detail *detail) {
   struct replica *replica = owner;

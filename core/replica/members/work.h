@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether peers and configurations may have pending work.
+** work.h - tests whether the code in this directory may have work to do.
 **
 ** Each replica_PART_may_work is a cheap test: if it is false,
 ** replica_process_PART has nothing to do. replica/pending.c has the full

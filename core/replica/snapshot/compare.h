@@ -3,8 +3,8 @@
 ** compare.h - all members take a snapshot when they apply a SNAPSHOT entry
 ** (mark.c), and then compare the hashes of their states (compare.c). Unequal
 ** hashes prove that the states differ only if the hashes are "reliable", that
-** is, independent of how a machine happens to save its state. For this
-** directory only. */
+** is, independent of how a machine happens to save its state. Only files
+** in this directory may include this header. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_COMPARE_H
 #define RAFT_REPLICA_SNAPSHOT_COMPARE_H
@@ -27,8 +27,10 @@ struct replica_marks {
   /* A member has asked for a comparison, so the leader proposes a SNAPSHOT
   ** entry regardless of the size of the log. */
   bool is_wanted;
-  raft_term term;     /* term of the pending SNAPSHOT entry */
-  raft_time again_at; /* no proposal before this time */
+  /* The term in which this member appended a SNAPSHOT entry that it has not
+  ** applied yet; 0: none. */
+  raft_term term;
+  raft_time again_at; /* no SNAPSHOT entry is proposed before this time */
 };
 
 /* Number of hashes kept per member. Several are needed because members finish
@@ -65,9 +67,9 @@ RAFT_HIDDEN_BEGIN
 /* ---- mark.c ----------------------------------------------------------- */
 bool replica_process_marks (struct replica *replica);
 raft_time replica_marks_deadline (const struct replica *replica);
-/* Returns how many bytes of entries this member may apply after its last
-** snapshot. At that amount it takes a snapshot even without a SNAPSHOT
-** entry. */
+/* Returns a threshold in bytes. Once the entries applied since this member's
+** last snapshot reach that size, the member takes a snapshot even without a
+** SNAPSHOT entry. */
 uint64_t replica_marks_threshold (const struct replica *replica);
 /* Returns whether a cluster-wide snapshot is due at the applied index. */
 bool replica_mark_is_due (const struct replica *replica);

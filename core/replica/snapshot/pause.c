@@ -114,9 +114,9 @@ static void transfer (struct replica *replica, raft_id successor) {
 }
 
 /* Returns whether the leader must stop looking for a successor and propose the
-** SNAPSHOT entry. The leader must do so before the log has grown by 1.75 times
-** snapshot_bytes: followers then take snapshots without such an entry, and
-** those snapshots are not compared. */
+** SNAPSHOT entry. The search ends after SEARCH_US, or once the log has grown by
+** 1.5 times snapshot_bytes. This leaves a margin: at 1.75 times, followers take
+** snapshots without such an entry, and those snapshots are not compared. */
 static bool is_overdue (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return replica->now >= replica->snapshots->pause.search_until
@@ -142,11 +142,11 @@ bool replica_pause_avoid (struct replica *replica) {
 
 /* ---- requests during the transfer -------------------------------------- */
 
-/* Returns whether a leadership transfer is likely to be due to a snapshot.
-** Messages do not give the reason, so the member assumes that the leader's
-** snapshot pause is similar to its own. The member compares its own estimate
-** with only half of snapshot_pause_us, the longest pause that a leader accepts,
-** because the leader's estimate may be higher. */
+/* Returns whether the leader probably transfers leadership to avoid snapshot
+** pauses. A leader does so if it expects a pause longer than snapshot_pause_us.
+** Messages do not give the reason for a transfer, so this member judges by its
+** own expected pause. Half of the limit is enough, because the leader may
+** expect a longer pause than this member does. */
 static bool expects_transfers (const struct replica *replica) {
   return replica->snapshots->pause.expected_us
          > replica->options.limits.snapshot_pause_us / 2;

@@ -96,9 +96,9 @@ int replica_forward_start (struct replica *replica,
     (void)replica_first_obstacle (replica, why);
     return RAFT_EUNSUPPORTED;
   }
-  /* The leader may use up the request's timeout three times: while it waits
-  ** until the upgrade can start, while it tries the new code (preflight.c), and
-  ** while the members convert their states. */
+  /* Three phases on the leader may each take the request's whole timeout:
+  ** waiting until the upgrade can start, trying the new code (preflight.c), and
+  ** waiting for the members to convert their states. */
   *forward = (struct upgrade_forward){
     .is_pending = true, .caller = request->caller, .term = replica->term,
     .deadline = replica->now + 3 * request->timeout_us + APPLY_US

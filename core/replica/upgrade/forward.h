@@ -2,7 +2,7 @@
 **
 ** forward.h - a follower forwards an operator's request to upgrade the
 ** machine's code to the leader, and passes the leader's answer back to the
-** operator. For this directory only. */
+** operator. Only files in this directory may include this header. */
 
 #ifndef RAFT_REPLICA_UPGRADE_FORWARD_H
 #define RAFT_REPLICA_UPGRADE_FORWARD_H

@@ -191,8 +191,8 @@ static void check_read (struct simulation *sim,
 
 /* Checks that a refused command is never applied, provided that it was
 ** submitted only once. The check is skipped if the network has duplicated a
-** message of this client meanwhile, because the copy may be applied after the
-** original was refused. */
+** message of this client since the operation began, because the copy may be
+** applied after the original was refused. */
 static void check_refused (struct simulation *sim,
                            const struct sim_client *client,
                            const struct sim_operation *operation) {

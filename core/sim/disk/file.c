@@ -99,8 +99,8 @@ void sim_file_begin (struct sim_file *file) {
   file->request_start = file->change_count;
 }
 
-/* Returns the record of the current request's unsynced change to 'sector', and
-** creates it if necessary. */
+/* Returns the unsynced change that the current disk request makes to 'sector'.
+** Adds an empty change if the request has not written that sector yet. */
 static struct sim_change *change_of (struct sim_file *file,
                                      uint64_t sector) {
   struct sim_change *change;

@@ -18,7 +18,8 @@
 #include "wire/scan.h"
 
 #define FLIPPED_BITS_MAX 3
-/* range of the random number from which the flipped bits are derived */
+/* Upper bound of the random number that selects which bits of a corrupted
+** message are flipped. */
 #define FLIPS_MAX 1000000
 
 static struct sim_member *member_of (struct port_net *port) {
@@ -290,9 +291,9 @@ void sim_net_port (struct port_net *port) {
 /* ---- delivering messages ----------------------------------------------- */
 
 /* As a real server does, checks that the bytes are exactly one complete
-** MessagePack value within the limits. The scan is skipped unless the message
-** has flipped bits (event->reason is 1) or is too large, because net_send has
-** already decoded the envelope of the intact message. */
+** MessagePack value within the limits. Only a message that has flipped bits
+** (event->reason is 1) or is too large is scanned. Other messages need no scan,
+** because net_send has already decoded their envelopes. */
 static int check_format (const struct sim_event *event) {
   struct wire_scan_limits limits = { 16 * RAFT_MIB, 1024 * 1024,
                                      WIRE_DEPTH_MAX };

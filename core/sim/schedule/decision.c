@@ -27,9 +27,10 @@ struct sim_subject sim_next_subject (struct simulation *sim,
                                      uint32_t scope) {
   uint32_t *count;
   raft_assert (kind < SIM_SUBJECT_KINDS && scope < SIM_SCOPES_MAX);
-  /* The index puts the counters for one kind of message from one sender to all
-  ** its receivers (16 consecutive scopes) next to each other. A message to all
-  ** members then touches only one or two cache lines. */
+  /* The links from one sender to its receivers are 16 consecutive scopes
+  ** (sim_scope_pair). For each kind of message, the index keeps the counters of
+  ** these links next to each other. A message to all members then touches only
+  ** one or two cache lines. */
   count = &sim->decisions.counts[(scope / 16 * SIM_SUBJECT_KINDS + kind) * 16
                                  + scope % 16];
   (*count)++;
@@ -82,9 +83,10 @@ uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
   return value;
 }
 
-/* Returns 0 for most messages, and an additional delay for 'tail' permille of
-** them (an option of the run). The delay follows a Pareto distribution that is
-** cut off at 'tail_us': doubling a delay halves its probability. */
+/* Returns an additional delay for a few messages, and 0 for the others. The
+** option 'tail' is the share of delayed messages, in permille. The delay
+** follows a Pareto distribution that is cut off at 'tail_us': a delay above 2d
+** is half as likely as a delay above d. */
 static raft_time tail_of (const struct simulation *sim, uint64_t bits) {
   const struct sim_options *options = &sim->options;
   if (options->tail == 0 || sim->is_settling

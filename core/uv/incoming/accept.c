@@ -21,9 +21,9 @@
 
 /* ---- slots -------------------------------------------------------------- */
 
-/* Sets the limits on the number of connections. They leave enough descriptors
-** free that clients can never keep the log from opening a file, or keep members
-** and admins from connecting. */
+/* Sets the limits on the number of connections. The limits keep some
+** descriptors free. So however many clients connect, the log can still open
+** files, and members and admins can still connect. */
 int real_connections_init (struct real_server *server) {
   struct rlimit files;
   uint64_t clients = server->options.limits.connections;

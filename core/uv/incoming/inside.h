@@ -8,7 +8,7 @@
 **   handler.c     HTTP, as the alternative to rpc.c
 **   connection.c  sending and closing
 **
-** A connection is "new" until incoming_admit accepts it as that of a member or
+** A connection is "new" until incoming_admit accepts its peer as a member or
 ** client. admission.h describes the limits for new connections. */
 
 #ifndef RAFT_UV_INCOMING_INSIDE_H
@@ -34,7 +34,10 @@ struct real_connection {
   const struct real_handler *handler; /* set only for ROLE_HTTP */
   void *state;                        /* the handler's state */
   unsigned reserved;    /* descriptors reserved in addition to the socket */
-  unsigned places;      /* what this connection adds to server->client_count */
+  /* How much this connection counts towards the limit on clients
+  ** (server->client_count). A client counts 1, plus 1 for each descriptor that
+  ** it reserves. */
+  unsigned places;
   /* Points to the server's counter (of TLS or of plain connections) in which
   ** this connection is counted, or is NULL. */
   uint64_t *counter;
@@ -43,7 +46,7 @@ struct real_connection {
   bool is_dirty;
   bool is_shaking_hands;
   bool must_close;       /* too much unsent data: close immediately */
-  bool closed_by_member; /* close after all data is sent */
+  bool closed_by_member; /* we hang up: close after all data is sent */
   bool is_removed;       /* the remote member was removed */
   bool is_detached;      /* closing: the local member no longer uses it */
 };

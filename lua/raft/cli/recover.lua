@@ -3,8 +3,10 @@
 -- recover.lua - the subcommand luaraft recover: its options and output.
 -- raft/recover.lua does the work.
 --
--- Without --into nothing is changed. With --into, the command describes the new
--- directory on stdout as JSON, and explains on stderr which writes may be lost.
+-- The command compares the logs of the survivors, the members that remain after
+-- a majority is lost. Without --into it changes nothing. With --into, it makes
+-- the first data directory of a new cluster. It describes that directory on
+-- stdout as JSON, and explains on stderr which writes may be lost.
 --
 -- Ctrl-C lets the current step of the recovery finish. The command then exits
 -- with 130 and leaves no new directory. After the last step, Ctrl-C is ignored.

@@ -2,9 +2,9 @@
 --
 -- limits.lua - checks the timings and limits among the options of a member.
 --
--- core/raft/raft.h explains the timings, core/base/limit.h the limits. A
--- timing that the user sets is checked against the timings that keep their
--- defaults, which core.timings provides.
+-- core/raft/raft.h explains the timings, core/base/limit.h the limits. The
+-- timings must be consistent with each other. For a timing that the user does
+-- not set, the check uses the default from core.timings.
 
 local core = require "raft.core"
 local options = require "raft.support.options"
@@ -35,9 +35,9 @@ end
 
 --- Raises unless heartbeat < election_timeout <= check_quorum. The error names
 -- an option that the caller set, not one that has its default value.
----@param o table the timings, in microseconds. This function fills in two
---- defaults: check_quorum is twice the election timeout, but at least the
---- engine's default; idle_after is 5 s, but only if 'o' has no timing at all.
+---@param o table the timings, in microseconds. If check_quorum is missing, this
+--- function sets it to twice the election timeout or to the engine's default,
+--- whichever is longer. If all timings are missing, it sets idle_after to 5 s.
 ---@param level integer stack level at which to report an error; 1 blames the
 --- caller of the function that calls this one
 function bounds.check_timings(o, level)

@@ -308,10 +308,10 @@ local function request_snapshot(self, id, obstacle)
 end
 
 --- Asks a member to take a snapshot of its machine, without waiting. When the
---- snapshot is complete, cluster:status(id).snapshot_index has grown. If the
---- member is still opening its log or has yet to apply a new entry, the request
---- is delayed until the member is ready, and dropped if that takes more than
---- ten seconds.
+--- snapshot is complete, cluster:status(id).snapshot_index has grown. The
+--- request is delayed while the member is opening its log or does not answer.
+--- It is also delayed while the member lags behind the leader and has applied
+--- nothing since its last snapshot. After ten seconds it is dropped.
 ---@param id integer
 ---@return true? is_asked nil: the member is not running, or has nothing new to
 --- save

@@ -60,7 +60,7 @@ end
 --- Tries to reproduce the failure with all random decisions (lost messages,
 --- delays, …) removed from the schedule. If that does not work, removes only
 --- the decisions that are delays.
----@param seeds integer how many other seeds are tried
+---@param seeds integer how many other seeds to try for each smaller schedule
 function Shrinker:calm_down(seeds)
   for _, is_dropped in ipairs { is_decision, function (row)
     return row[1] == "delay"

@@ -7,7 +7,8 @@ local web = require "spec.real.http.web"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
--- From version 1 on, libmicrohttpd rejects more requests itself, without JSON.
+-- From version 1 on, libmicrohttpd itself rejects some malformed requests. Its
+-- response has status 400, but not our JSON body with the code "malformed".
 local BAD_FORM = web.run { "pkg-config", "--atleast-version=1",
   "libmicrohttpd" } and "400" or "400 malformed"
 

@@ -44,8 +44,8 @@ end
 
 --- For each operation of a counterexample, finds the client call in the trace
 --- and sets call.marked, so that reports highlight it. The calls are matched by
---- start and end time. On real processes the history's timestamps lie slightly
---- outside those of the call, so the closest match is used.
+--- start and end time. On real processes an operation begins slightly before
+--- its call and ends slightly after it, so the closest match is used.
 ---@param run Run
 ---@param counterexample table
 function views.mark(run, counterexample)
