@@ -22,12 +22,14 @@ struct timed_turn {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds two functions to the table on top of the stack. patience (seconds)
-** limits the processor time of one uninterrupted run of user code; 0 removes
-** the limit. last_words (descriptor, exit_code, before, after) sets how the
-** process ends when it exceeds the limit. The process then exits with
-** 'exit_code', after an error message has been written to 'descriptor', between
-** the texts 'before' and 'after'. */
+/* Adds two Lua functions to the table on top of the stack.
+**
+** patience (seconds) limits the processor time of one uninterrupted run of user
+** code; 0 removes the limit.
+**
+** last_words (descriptor, exit_code, before, after) sets how the process ends
+** when it exceeds the limit. The process writes the text 'before', an error
+** message and the text 'after' to 'descriptor', and exits with 'exit_code'. */
 void binding_time_limit_open (lua_State *L);
 /* Starts timing a turn, which is one uninterrupted run of user code. Returns
 ** the previous turn. To resume timing the previous turn, pass that turn to this

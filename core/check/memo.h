@@ -52,9 +52,9 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 void memo_free (struct memo *memo);
 
-/* Records the search node 'words' as visited, and sets *entry to the stored
-** copy. The search reached the node by applying 'operation' to 'parent'. If
-** every step from this node is also possible from a node that was visited
+/* Records the configuration 'words' as visited, and sets *entry to the stored
+** copy. The search reached it by applying 'operation' to 'parent'. If every
+** step from this configuration is also possible from one that was visited
 ** earlier, stores nothing and sets *entry to NULL. Returns RAFT_OK or
 ** RAFT_ENOMEM. */
 int memo_add (struct memo *memo, const uint64_t *words,

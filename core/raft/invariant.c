@@ -94,8 +94,8 @@ static bool holds_only_leader_leads (const struct raft *raft) {
 }
 
 /* A follower waits for the result of a READ message (read_context != 0) if and
-** only if it has waiting reads. While it has, it knows the leader. A leader
-** never waits for such a result. */
+** only if it has waiting reads. A follower with waiting reads knows the leader.
+** A leader never waits for such a result. */
 static bool holds_reads_wait (const struct raft *raft) {
   return raft->role == RAFT_LEADER
          ? raft->read_context == 0

@@ -30,11 +30,11 @@ void raft_reset_election (struct raft *raft) {
                                + raft_priority_pause (raft));
 }
 
-/* Sets the time for the next pre-vote. If the leader's process has ended, the
-** member repeats its request soon, because voters that have not noticed the
-** failure yet will grant the pre-vote once they do. These quick retries end one
-** election timeout after the last contact with the leader, to avoid needless
-** messages if there is no majority. */
+/* Sets the time for the next pre-vote. If the leader's process has ended, that
+** time is soon. The reason is that voters refuse the pre-vote until they too
+** have noticed the failure. These quick retries end one election timeout after
+** the last contact with the leader, to avoid needless messages if there is no
+** majority. */
 static void role_await_pre_votes (struct raft *raft) {
   raft_time pause = raft->options.heartbeat_us / 2;
   raft_reset_election (raft);

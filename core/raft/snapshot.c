@@ -2,13 +2,13 @@
 **
 ** snapshot.c - snapshots on the leader and on followers (Paper 7).
 **
-** Entries that a durable snapshot covers are removed from the log. The newest
-** of them (limit retained_entries) stay, so that a follower that is slightly
-** behind does not need the snapshot. A follower that needs removed entries gets
-** the snapshot. If its log contains the last entry of the snapshot, the log is
-** correct up to there and is kept. Otherwise the snapshot replaces the whole
-** log. The term of the snapshot's last entry never replaces the member's
-** current term (WRaft#118.4).
+** Entries that a durable snapshot covers are removed from the log, except for
+** the newest ones; the limit retained_entries says how many. So a follower that
+** is slightly behind does not need the snapshot. A follower that needs removed
+** entries gets the snapshot. If its log contains the last entry of the
+** snapshot, the log is correct up to there and is kept. Otherwise the snapshot
+** replaces the whole log. The term of the snapshot's last entry never replaces
+** the member's current term (WRaft#118.4).
 **
 ** While a snapshot is being installed, the member does not apply entries or
 ** start elections, and it does not append to a log that will be replaced.
@@ -83,9 +83,10 @@ void raft_on_sent (struct raft *raft, const struct raft_event *event) {
 
 /* ---- installing a snapshot ---------------------------------------------- */
 
-/* Returns whether the log contains the last entry of the snapshot. At the log's
-** base index the terms are not compared. The local term may be unknown there,
-** but that entry is committed and so must match. */
+/* Returns whether the log contains the last entry of the snapshot. If the
+** snapshot ends at the log's base index, the result is true whatever the terms.
+** The log may not know the term of the entry at its base, but that entry is
+** committed and so must match. */
 static bool install_is_in_log (const struct raft *raft,
                                const struct raft_snapshot *value) {
   raft_term term;

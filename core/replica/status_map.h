@@ -41,8 +41,8 @@ void map_numbers (struct status_map *map, const char *key,
 void map_text (struct status_map *map, const char *key, const char *text);
 /* Adds a hash as 16 hex digits, because a double cannot hold 64 bits. */
 void map_hash (struct status_map *map, const char *key, uint64_t hash);
-/* Appends the map to 'out' and frees its memory. Errors: RAFT_ENOMEM, and
-** 'out' is unchanged. */
+/* Appends the map to 'out' and frees the map's memory. If memory ran out, now
+** or earlier, returns RAFT_ENOMEM and leaves 'out' unchanged. */
 int map_end (struct status_map *map, struct raft_buffer *out);
 
 RAFT_HIDDEN_END

@@ -52,11 +52,12 @@ int replica_keys_reserve (struct session_table *table,
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
                                            struct session_record **record);
-/* Adds the next key prepared by replica_keys_reserve without checking for a
-** duplicate, and returns its record. */
+/* Adds the next of the keys that replica_keys_reserve has prepared, and returns
+** its record. Does not check whether the key is already known. */
 struct session_record *replica_keys_add (struct session_table *table);
 /* Stores the result of a command in the record of its idempotency key, so that
-** retries get the same result. The result is lost if memory runs out. */
+** retries get the same result. If memory runs out, the record keeps only the
+** result's status and size. */
 void replica_keys_keep (struct session_table *table,
                         struct session_record *record, int status,
                         struct wire_view result);

@@ -9,8 +9,8 @@
 
 #include "base/panic.h"
 
-/* An event that is kept for reuse keeps its buffer only up to this size.
-** Otherwise large messages could in time leave a large buffer in every
+/* When an event is recycled, its buffer is freed if it exceeds this size.
+** Otherwise large messages could eventually leave a large buffer in every
 ** event. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024)
 

@@ -236,8 +236,9 @@ static int read_members (struct configuration_reader *reader) {
   return check_sets (reader->value, reader->detail);
 }
 
-/* Reads the highest id ever used. This id is encoded only if it is above the
-** ids of all members, so that equal configurations have equal encodings. */
+/* Reads the highest member id that the cluster has ever used. This id is
+** encoded only if it is above the ids of all current members, so that equal
+** configurations have equal encodings. */
 static int read_used (struct configuration_reader *reader) {
   struct wire_configuration *value = reader->value;
   if (!read_key (&reader->cursor, "used")

@@ -56,7 +56,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- file in 'machine' runs in its place
 ---@field machine_options any? passed to the machine's new()
 ---@field listen string? "host:port"; default: the member's own address
----@field http string? "host:port" of a further port, for HTTP only
+---@field http string? "host:port" of an additional port, for HTTP only
 ---@field http_hosts string? extra allowed Host headers: "a.example,b"
 ---@field http_token_file string? a file with a token for /metrics and the live
 --- page
@@ -382,8 +382,8 @@ end
 --- Stops the member: answers waiting clients, flushes the log and joins the
 -- threads. on_log gets the last records. On a closed node this does nothing.
 ---@return true?
----@return string? message an apply or a sync did not return within
---- limits.close and was abandoned; or the member had stopped before
+---@return string? message why the member had already stopped, or which apply or
+--- sync was abandoned because it did not return within limits.close
 ---@return string? code
 function Node:close()
   if not self.handle then

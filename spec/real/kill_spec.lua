@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Kills members with SIGKILL under load. The kernel's page cache would preserve
--- unsynced writes, so these members keep such writes in their own memory
--- (core/fault/fs.h). A kill then has the effect of a power loss.
+-- Kills members with SIGKILL under load. Unsynced writes normally survive a
+-- kill in the kernel's page cache. These members keep such writes in their own
+-- memory instead (core/fault/fs.h), so a kill has the effect of a power loss.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"

@@ -9,10 +9,11 @@ local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
 
 describe("the runner #tsan", function ()
-  -- Runs the jobs 'first' and 'second' of two workers until the result matches
-  -- 'pattern'. On a busy computer any job can be slow, which moves later jobs
-  -- to the worker's thread. So every attempt must complete the right jobs, but
-  -- only one attempt must also run them on the expected threads.
+  -- Gives the jobs in 'first' to one worker and those in 'second' to another.
+  -- Repeats this until the result matches 'pattern', because on a busy computer
+  -- any job can be slow, which moves later jobs to the worker's thread. Every
+  -- attempt must complete the right jobs, but it is enough if one attempt runs
+  -- them on the expected threads.
   local function assert_order(pattern, first, second)
     local order
     for _ = 1, 200 do

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A member whose log has lost necessary data must refuse to start, and name the
--- damaged file. The simulator's check must_halt has to fail if a known bug lets
--- the member start anyway. Each kind of damage is tried in the first, a middle
--- and the last segment.
+-- damaged file. These specs switch on known bugs that let the member start
+-- anyway, and expect the simulator's check must_halt to fail. Each kind of
+-- damage is tried in the first, a middle and the last segment.
 --
 -- Only the build that scripts/bugs makes has the bugs. In other builds, these
 -- specs only check that the member refuses to start.

@@ -148,8 +148,8 @@ describe("sim: an upgrade", function ()
   it("is refused if only a minority has converted in time", function ()
     open()
     for _, id in ipairs(cluster:others(leader)) do
-      -- The followers learn only after 200 ms that the upgrade entry is
-      -- committed, which is past the timeout of 150 ms.
+      -- The followers need 200 ms to learn that the upgrade entry is committed,
+      -- but the upgrade times out after 150 ms.
       cluster:slow_link(leader, id, 100 * MS)
     end
     assert_refused(".* timeout of 150 ms %(member [^" .. leader .. "]", "third",

@@ -96,8 +96,9 @@ void replica_reads_move (struct replica_reads *reads, uint32_t slot,
 /* Frees a read's slot and its query, without answering the client. */
 void replica_reads_end (struct replica_reads *reads, uint32_t slot);
 
-/* Convert a slot to the read's id for the engine, and back. The id of a
-** finished read converts to slot 0. */
+/* replica_reads_id returns the id by which the engine knows the read in 'slot'.
+** replica_reads_of_id returns the slot for an id, or 0 if the read has
+** finished. */
 uint64_t replica_reads_id (const struct replica_reads *reads, uint32_t slot);
 uint32_t replica_reads_of_id (const struct replica_reads *reads, uint64_t id);
 /* Returns the number of pending reads. */

@@ -48,14 +48,17 @@ struct replica_restore {
   bool is_machine_fault;    /* the machine caused 'status', not the file */
   struct raft_detail detail;
   void (*done) (struct replica *replica, int status);
-  void (*restored) (struct replica *replica); /* callback after restoring */
+  /* The callback that was passed to replica_restore_machine. */
+  void (*restored) (struct replica *replica);
 };
 
 /* ---- choosing a snapshot at startup ------------------------------------ */
 
 struct replica_opening {
   raft_index listed[WAL_SNAPSHOTS_LISTED]; /* snapshot indexes, ascending */
-  size_t count;             /* snapshots from listed[count] on were tried */
+  /* The first 'count' snapshots in 'listed' have not been tried yet. They are
+  ** tried from the newest (the last) to the oldest. */
+  size_t count;
   /* Index of the newest snapshot, damaged or not. The log may lack the entries
   ** that it covers. */
   raft_index newest;
@@ -249,8 +252,8 @@ void replica_receive_free (struct replica *replica);
 /* ---- install.c -------------------------------------------------------- */
 void replica_install_start (struct replica *replica);
 /* Empties the log so that it continues after a snapshot; 'meta' is the
-** snapshot's metadata. The caller fills in term, vote, 'first' and reset_term
-** of 'write'. Errors: RAFT_ENOMEM. */
+** snapshot's metadata. The caller must first set the term, the vote, 'first'
+** and 'reset_term' in *write. Errors: RAFT_ENOMEM. */
 int replica_reset_log (struct replica *replica, struct wal_write *write,
                        const struct replica_meta *meta);
 bool replica_process_install (struct replica *replica);

@@ -152,10 +152,10 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
 }
 
 /* Returns whether the machine has to be restored from the snapshot of 'index'.
-** A machine that keeps its state in its own files usually need not be. But a
-** restore is needed if the machine converted those files for an upgrade right
-** after this snapshot: the upgrade may yet be rejected, so the unconverted
-** state is needed. */
+** A machine that keeps its state in its own files needs no restore if those
+** files already include 'index'. The exception is a machine that converted its
+** files for an upgrade right after this snapshot. The upgrade may yet be
+** rejected, so the member needs the unconverted state. */
 static bool lacks_state (const struct replica *replica, raft_index index) {
   return replica_machine_needs (
     replica, replica_machine_is_ahead (replica) ? index + 1 : index);

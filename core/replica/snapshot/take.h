@@ -14,7 +14,8 @@
 
 enum replica_take_state {
   TAKE_IDLE,
-  /* Sessions are encoded over several loop iterations; applying is paused. */
+  /* The client sessions are being encoded, over several loop iterations.
+  ** Meanwhile the member applies no entries. */
   TAKE_ENCODING,
   TAKE_MACHINE,   /* waits for the machine to start or to return bytes */
   TAKE_WRITING,   /* snapshot bytes are being written to the file */

@@ -130,7 +130,8 @@ struct sim_coverage {
   raft_term snapshot_transfer_term;
   uint64_t counts[SIM_COVERED_COUNT];
   uint64_t moves[SIM_ROLES][SIM_ROLES][RAFT_REASON_COUNT];
-  /* terms[i] is the term of leader i in which peers[i] was recorded */
+  /* peers[i][j] is what member i, as the leader of term terms[i], had stored
+  ** about its follower j. */
   raft_term terms[16];
   struct sim_coverage_peer peers[16][16];
   bool is_full[16];

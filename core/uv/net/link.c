@@ -92,9 +92,9 @@ void real_link_connect_now (struct real_server *server, raft_id member,
     address = "";
   }
   if (strcmp (address, link->greeted) != 0) {
-    /* Save the address from the other member's greeting, because that member
-    ** sends a greeting only once per connection. If our current attempt to
-    ** connect fails, the next attempt uses this address. */
+    /* The other member announced 'address' in its greeting, which it sends only
+    ** once per connection. Save the address for our next attempt to connect, in
+    ** case the current attempt fails. */
     memcpy (link->greeted, address, strlen (address) + 1);
     link->uses_greeted = address[0] != '\0' && link->state == LINK_WAITING;
   }

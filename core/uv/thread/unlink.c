@@ -24,9 +24,12 @@
 /* How many removed files may wait for the background thread to free their
 ** blocks. Beyond the limit, a file's blocks are freed at once. Huge files have
 ** a higher limit, because freeing them at once would delay log syncs the most.
-** A snapshot of a large state removes dozens of log segments at a time. Linux
-** limits the descriptors in the sockets of one user to RLIMIT_NOFILE (unix(7)),
-** and several members must fit into the usual 1024. */
+**
+** The limits cannot be much lower, because a snapshot of a large state removes
+** dozens of log segments at a time. They cannot be much higher, because each
+** waiting file is a descriptor queued in a socket (see below). Linux allows one
+** user only RLIMIT_NOFILE such descriptors (unix(7)), usually 1024, and that
+** user may run several members. */
 #define WAITING_MAX 96u
 #define WAITING_HUGE_MAX 100u
 
@@ -158,8 +161,8 @@ static bool ensure_thread (struct real_unlinker *unlinker, int directory) {
   return unlinker->started_by == getpid ();
 }
 
-/* Closes the descriptor. If the queue refuses the file, that frees its blocks
-** at once. */
+/* Queues the file for the background thread, and closes the descriptor 'file'.
+** If the file could not be queued, closing it frees its blocks at once. */
 static void pass_to_thread (struct real_unlinker *unlinker, int file) {
   unlinker->waiting++;
   if (!send_file (unlinker->queue[1], file)) {

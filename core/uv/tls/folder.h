@@ -29,7 +29,7 @@ RAFT_HIDDEN_BEGIN
 /* Reads and checks the certificate files at 'path' (see tls_files_find), for
 ** 'member' of the cluster named 'cluster'. A client passes 0 for 'member' and
 ** NULL for 'cluster'.
-** Errors: RAFT_EDENIED, RAFT_ENOMEM, explained in *why. */
+** Errors: RAFT_EDENIED, RAFT_ENOMEM. On an error, *why gets the message. */
 int tls_folder_open (struct tls_folder **folder, const char *path,
                      const char *cluster, raft_id member,
                      struct raft_detail *why);

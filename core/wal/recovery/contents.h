@@ -68,9 +68,9 @@ struct wal_contents {
   /* The most recent process starts, oldest first. */
   struct wal_start starts[WAL_STARTS_MAX];
   size_t start_count;
-  /* The number of a batch that this log has lost, although the member
-  ** 'retired_by' knows that it was synced. Such a loss shows that the directory
-  ** was replaced by an older copy, so recovery refuses to open the log. */
+  /* The number of a batch that is missing from this log, although the peer
+  ** 'retired_by' knows that this member once synced it. The directory must have
+  ** been replaced by an older copy, so recovery refuses to open the log. */
   uint64_t retired_batch;
   raft_id retired_by; /* 0: the log may be used */
   /* Whether 'runs', the terms of the entries, is kept up to date. Only recovery
@@ -113,9 +113,9 @@ int wal_contents_reserve (struct wal_contents *contents,
 ** 'term' (0: unknown). */
 void wal_contents_reset (struct wal_contents *contents, raft_index index,
                          raft_term term);
-/* Applies a truncation that keeps only the entries up to 'index', where 'index'
-** is below base_index because the segment with that index was already removed.
-** Drops all entries and lowers base_index to 'index'. */
+/* Replays a truncation of the entries after 'index', for an 'index' below
+** base_index. This case occurs if the segment that held 'index' has since been
+** removed. Drops all entries and lowers base_index to 'index'. */
 void wal_contents_shorten (struct wal_contents *contents, raft_index index);
 /* Forgets the entries in all segments before 'segment'. Does not remove any
 ** files. */
@@ -148,9 +148,10 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
 ** batch, or a new start does not begin after the latest one. */
 bool wal_contents_start (struct wal_contents *contents,
                          const struct wal_start *start);
-/* Returns false if the batch that 'position' names (by number and writing
-** process) was certainly never part of this log. Returns true for a batch that
-** is too old to be checked. 'last' is the number of the log's last batch. */
+/* Returns whether this log has or once had the batch at 'position'. A position
+** is a batch number and the start number of the process that wrote the batch.
+** Returns true for a batch that is too old to be checked. 'last' is the number
+** of the log's last batch. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last);

@@ -7,12 +7,14 @@
 --   luaraft-PID-2 ─ eth0 10.77.0.2 ─┼─ br0 10.77.0.254, luaraft-PID-hub:
 --   luaraft-PID-3 ─ eth0 10.77.0.3 ─┘  this thread and its clients
 --
--- The original namespace of this process is named luaraft-PID-home, so that the
--- process can return to it, and is otherwise left alone. A link is cut at the
--- receiver, which drops the packets of the sender. TCP needs both directions,
--- so cutting one direction stops the other after a while, too. Namespace names
--- contain the process id, so that the next run can remove the namespaces that a
--- dead process left behind.
+-- This module gives the original namespace of the process the name
+-- luaraft-PID-home, so that the process can return to it. It changes nothing
+-- else in that namespace. Namespace names contain the process id, so that the
+-- next run can remove the namespaces that a dead process left behind.
+--
+-- A link is cut at the receiver, which drops the packets of the sender. TCP
+-- needs both directions, so cutting one direction stops the other after a
+-- while, too.
 
 local core = require "raft.core"
 local output = require "raft.support.output"

@@ -4,11 +4,11 @@
 --
 -- It reads commands that cause faults from its standard input
 -- (core/uv/faults.h). On its standard output it writes one line per trace
--- record: wall clock time in microseconds, member, term, text and JSON,
--- separated by tabs. A member that exits without being killed writes a last
--- record of the kind "chaos.ended", with its error. If the output cannot be
--- written, the process ends at once, because a run without records cannot be
--- checked.
+-- record, with five fields separated by tabs: wall clock time in microseconds,
+-- member id, term, the record as text, and the record as JSON. A member that
+-- fails to start or stops with an error writes a last record of the kind
+-- "chaos.ended", with that error. If the output cannot be written, the process
+-- ends at once, because a run without records cannot be checked.
 
 local core = require "raft.core"
 local node = require "raft.node"

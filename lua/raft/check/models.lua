@@ -9,9 +9,9 @@
 -- independent. initial(value, ids) returns the first state as bytes; 'ids'
 -- comes from models.new_ids. 'words' maps each operation name, such as "write",
 -- to a function(operation, ids). That function returns an action and its one or
--- two arguments; nil and a message if a value is invalid for the model; or
--- nothing if the operation can be ignored. Failed operations, and reads without
--- an answer, can be ignored.
+-- two arguments. If a value is invalid for the model, it returns nil and a
+-- message. If the operation can be ignored, it returns nothing. Failed
+-- operations, and reads without an answer, can be ignored.
 
 local core = require "raft.core"
 local messages = require "raft.support.messages"

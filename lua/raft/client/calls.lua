@@ -175,7 +175,7 @@ end
 
 --- Waits for a request that was just passed to the C client, and returns its
 -- results as call:wait does. The program never sees the Call of such a request,
--- so after a success the object is kept for a later request.
+-- so after a success the Call object is reused for a later request.
 ---@param client raft.Client
 ---@param number integer? as for calls.track
 ---@param message string?

@@ -87,8 +87,8 @@ local function is_repeated(method, given)
   return count == method.last_count
 end
 
---- Validates the options of a request. An error is reported three stack levels
--- up, at the user's call of the client method.
+--- Validates the options of a request. Invalid options raise an error that
+-- points to the user's call of the client method, three stack levels up.
 ---@param method raft.client.Method
 ---@param given any
 ---@return table checked the validated options; they are cached, so the caller

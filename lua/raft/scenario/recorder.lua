@@ -13,11 +13,11 @@
 -- 'op' has the fields f (the operation's name), key and value of the history's
 -- operation. A history calls each client a "process", as Jepsen does; if the
 -- client has a name such as "final" instead of a number, op.process holds it.
--- op.saw selects the output to record in the history. It is "nothing" for nil,
--- "value" for the operation's input, and absent for the machine's result. If
--- the workload has a method observe(self, f, result), that method computes the
--- output instead. For a stale read, op.age is the maximum age of the data that
--- the read may see, in microseconds (see history:allow_age).
+-- A replay normally records the machine's result as the operation's output. If
+-- op.saw is "nothing", it records nil, and if op.saw is "value", it records
+-- op.value. If the workload has a method observe(self, f, result), that method
+-- computes the output instead. For a stale read, op.age is the maximum age of
+-- the data that the read may see, in microseconds (see history:allow_age).
 --
 -- The Nth call of a client corresponds to its Nth "invoke" row in the schedule,
 -- even if the call was refused. A failed call whose effect is uncertain has the
@@ -72,8 +72,8 @@ end
 
 -- Where the output of an operation in the history can come from: the machine's
 -- answer, nothing (the output is nil), or the operation's own input. For each
--- kind of operation, the recording names the first source that gives the right
--- output for all calls.
+-- operation name, sources_of chooses the first source that reproduces the
+-- outputs which the workload recorded for all successful calls.
 local SOURCES = { "result", "nothing", "value" }
 
 local function is_right(source, operation, result)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- change.lua - parses the parts of a membership change, for admin:set and for
--- luaraft members, which accept the same syntax.
+-- change.lua - parses the parts of a membership change, such as the member
+-- list. The method admin:set and the command `luaraft members` both use it.
 
 local address = require "raft.support.address"
 local list = require "raft.support.list"

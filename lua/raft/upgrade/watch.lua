@@ -18,7 +18,7 @@ local version = require "raft.upgrade.version"
 local watch = {}
 
 local FIRST_PAUSE_US, LONGEST_PAUSE_US = 50 * 1000, 1000 * 1000
--- How long a member may lead without a version before it warns.
+-- How long a leader waits before it warns that the log has no machine version.
 local UNVERSIONED_US = 3 * 1000 * 1000
 local ANSWER_US = 5 * 1000 * 1000
 local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
@@ -150,9 +150,9 @@ local function compare(self, now)
   return text .. ": " .. command_for(given, code, now)
 end
 
--- Warns once if the log stays without a version. Only the leader knows that: a
--- follower may just lack the entry. A member with format = 1 does not warn,
--- because its operator has chosen that.
+-- Warns once if the log stays without a machine version. Only the leader warns,
+-- since a follower may just not have received the entry yet. A member with
+-- format = 1 does not warn: its operator chose a format without versions.
 ---@param self raft.upgrade.Watch
 ---@param status table
 local function check_unversioned(self, status)

@@ -155,12 +155,12 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
-    /* The body is complete. libmicrohttpd keeps calling this function until
-    ** there is a response. If starting the route would suspend the connection,
-    ** start it only in the second of these calls. Had we suspended in the
-    ** first, libmicrohttpd would read the socket again on resuming. If the
-    ** client has shut down its sending side, that read would see an end of
-    ** file, and the response would be dropped. */
+    /* The body is complete, and libmicrohttpd keeps calling this function until
+    ** there is a response. A route that would suspend the connection at once
+    ** starts only in the second call. After a suspension in the first call,
+    ** libmicrohttpd would read the socket again on resuming. If the client has
+    ** shut down its sending side, libmicrohttpd would see an end of file there
+    ** and drop the response. */
     if (connection->is_read || http_connection_can_poll (connection)) {
       request->route->start (connection);
     }
