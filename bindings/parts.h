@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** parts.h - histories that are divided into parts (core/check/parts.h) for Lua.
+** parts.h - lets Lua divide a history into one part per key, so that each part
+** is checked for linearizability on its own (core/check/parts.h).
 **
 ** Lua programs use it through lua/raft/check.lua. */
 

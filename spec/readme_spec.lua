@@ -5,14 +5,15 @@
 -- Lua examples of the pages on testing and on learning Raft, and checks the
 -- links of all pages.
 
--- This spec skips these commands. scripts/test is what runs this spec, and its
--- other stages cover scripts/setup and scripts/demo.
+-- Commands that this spec does not run. scripts/test would run this spec again,
+-- and its other stages already test scripts/setup and scripts/demo.
 local ELSEWHERE = { ["scripts/setup build"] = true,
   ["scripts/setup test"] = true, ["scripts/demo"] = true,
   ["scripts/test"] = true }
 
 -- scripts/test also builds the rock, and passes the rock's directory in the
--- environment variable SPEC_TREE.
+-- environment variable SPEC_TREE. If that variable is set, this spec links to
+-- the existing rock instead of running the command ROCK.
 local ROCK = "scripts/rock 5.4 build/rock"
 local TREE = os.getenv "SPEC_TREE"
 

@@ -125,9 +125,9 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
 
 /* ---- building the upgraded state --------------------------------------- */
 
-/* Pushes the table that describes the old version to migrate(). It holds the
-** version's number, the hash of the old code, and the value that this code
-** declares in its field 'version'. */
+/* Pushes the argument of migrate() that describes the old version. This table
+** holds the version's number, the hash of the old code, and the value that the
+** old code declares in its field 'version'. */
 static void push_from (lua_State *L, const struct lua_machine *from) {
   struct machine_version version = machine_state_version (from);
   struct raft_detail detail = { "" };
@@ -158,8 +158,8 @@ static void migrate (lua_State *L, struct machine_job *job) {
 }
 
 /* Upgrades a machine that keeps its state in its own files. After a crash, only
-** its opened() method can tell which version wrote the files. So the upgrade is
-** refused if opened() reports no version, or does not report the new
+** the machine's opened() method can tell which version wrote the files. So the
+** upgrade is refused if opened() reports no version, or does not report the new
 ** version after migrate(). */
 static void import_files (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;

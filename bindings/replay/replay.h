@@ -17,8 +17,9 @@
 ** admit (entry) takes an encoded log entry, and returns whether the caller must
 ** apply the entry to the machine, and the name of the client that sent the
 ** entry. After applying the entry, the caller passes the encoded result to
-** keep (is_ok, result). hash () returns the hash of all results, or nil if the
-** snapshot's hash does not cover all earlier results. */
+** keep (is_ok, result). hash () returns the running hash of the results. It
+** returns nil if read () has loaded a snapshot whose hash lacks some of the
+** results before that snapshot. */
 
 #ifndef RAFT_BINDINGS_REPLAY_REPLAY_H
 #define RAFT_BINDINGS_REPLAY_REPLAY_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** memo.c - a hash set of the nodes that the search has visited. */
+** memo.c - a hash set of the nodes that the linearizability search has visited.
+** memo.h calls them configurations, and shows their layout. */
 
 #include "check/memo.h"
 
@@ -95,8 +96,9 @@ static struct memo_entry *allocate_entry (struct memo *memo) {
   return entry;
 }
 
-/* Returns whether every never-returning operation that has taken effect in the
-** visited node 'seen' has also taken effect in the new node 'words'. */
+/* Compares only the operations that have a call but no return in the history.
+** Returns whether all of these that have taken effect in the visited node
+** 'seen' have also taken effect in the new node 'words'. */
 static bool uses_no_more (const struct memo *memo, const uint64_t *seen,
                           const uint64_t *words) {
   size_t i;

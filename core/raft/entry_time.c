@@ -22,8 +22,9 @@ static bool differ (const struct raft *raft, raft_time a, raft_time b) {
 }
 
 /* Returns the median wall clock of the voters, leaving out voters that have
-** never reported theirs. Network delay makes a voter's clock appear to be
-** behind, never ahead. */
+** never reported theirs. Another voter's clock is estimated as its last report
+** plus the time since that report arrived. So network delay makes that clock
+** appear to be behind, never ahead. */
 static raft_time majority_clock (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint64_t clocks[RAFT_MEMBERS_MAX];

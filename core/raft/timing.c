@@ -19,9 +19,9 @@
 
 #define ROUND_TRIPS 3
 #define SYNCS 4
-/* The election timeout grows to at most two intercontinental round trips, so
-** that one very slow link cannot delay the replacement of a dead leader
-** further. */
+/* Measurements raise the election timeout to at most this time, about two
+** intercontinental round trips. Without the limit, one very slow link could
+** delay the replacement of a dead leader for longer. */
 #define ELECTION_MAX_US (800 * RAFT_MILLISECOND)
 #define VOTE_MAX_US (60 * RAFT_SECOND)
 /* A member counts as responsive if it answered one of the last four probes. */
@@ -121,8 +121,10 @@ static raft_time ranking_get (const struct ranking *ranking, uint32_t count) {
   return ranking->values[shorter (count, ranking->count) - 1];
 }
 
-/* The election timeout is based on the round trips to a majority plus one
-** voter, because the next election has to succeed without the leader. */
+/* Recomputes the timeouts. The election timeout is based on the round trip
+** within which this member reaches one voter more than a majority. The extra
+** voter is needed because the next election has to succeed without the
+** leader. */
 static void update (struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   struct raft_timing *timing = &raft->timing;
@@ -207,9 +209,9 @@ raft_time raft_check_quorum_us (const struct raft *raft) {
   return longer (raft->options.check_quorum_us, 2 * raft->timing.stretched_us);
 }
 
-/* A leader ignores its own sync time here, because its successor can be elected
-** without the leader's vote. The time for the syncs is added only if it exceeds
-** half of the election timeout. */
+/* Returns the vote timeout. A leader leaves out its own sync time, because its
+** successor can be elected without the leader's vote. The time for the syncs is
+** added only if it exceeds half of the election timeout. */
 raft_time raft_vote_us (const struct raft *raft) {
   raft_time own = raft->role == RAFT_LEADER ? 0 : raft->timing.own.sync_us;
   raft_time syncs = SYNCS * longer (own, raft->timing.sync_us);

@@ -77,7 +77,8 @@ static void vote_request (struct raft *raft, enum raft_message_kind kind,
 static void vote_campaign (struct raft *raft, enum raft_reason reason) {
   raft_become_candidate (raft, reason);
   vote_request (raft, RAFT_MESSAGE_VOTE, RAFT_NEED_ALL, reason);
-  raft->campaign_ticket = raft->log.ticket + 1; /* the write of this step */
+  /* The ticket of the write that will store the new term and the vote. */
+  raft->campaign_ticket = raft->log.ticket + 1;
 }
 
 static void vote_decide (struct raft *raft) {
@@ -98,10 +99,9 @@ static void vote_decide (struct raft *raft) {
   }
 }
 
-/* A member that is not a voter of its latest configuration can still start an
-** election if it is a voter of the previous one and the latest is not
-** committed. It may have the only copy of the latest configuration, and then
-** no other member can win (Diss. 4.2.2). */
+/* A voter that the latest configuration removes may still start an election
+** until that configuration is committed. This member may have the only copy of
+** that configuration, in which case no other member can win (Diss. 4.2.2). */
 static bool vote_may_campaign (const struct raft *raft) {
   const struct raft_membership *membership = &raft->membership;
   return raft_configuration_votes (&membership->latest, raft->options.id)
@@ -126,8 +126,9 @@ static bool vote_is_under_way (const struct raft *raft) {
          && raft->now - raft->term_began < raft_vote_us (raft);
 }
 
-/* Delays this member's election, so that a member that could serve clients
-** sooner can start first. */
+/* Delays this member's election, so that a better candidate can start first: a
+** voter whose measurements show that it could serve clients sooner
+** (successor.c). */
 static void vote_stand_back (struct raft *raft) {
   raft->has_stood_back = true;
   raft->election_deadline = raft_time_after (
@@ -207,9 +208,9 @@ static void vote_answer (struct raft *raft, const struct raft_message *m,
   struct raft_message answer = { .to = m->from };
   if (m->kind == RAFT_MESSAGE_PRE_VOTE) {
     answer.kind = RAFT_MESSAGE_PRE_VOTE_RESULT;
-    /* A granted pre-vote contains the requested term. The voter's own term may
-    ** be older than the candidate's, which would then ignore the answer as
-    ** outdated. */
+    /* A granted pre-vote contains the requested term. If it contained the
+    ** voter's own term, which may be older than the candidate's, the candidate
+    ** could ignore the answer as outdated. */
     if (granted) {
       answer.term = m->term;
     }
@@ -258,9 +259,9 @@ static void on_vote (struct raft *raft, const struct raft_message *m) {
   if (m->term > raft->term) {
     if ((vote_leader_is_alive (raft) || raft_lease_blocks_vote (raft))
         && !m->as.vote.transfer) {
-      /* No answer, and the candidate's term is not adopted. The candidate
-      ** learns about the leader from the next AppendEntries, and the leader
-      ** learns about the higher term when that message is rejected. */
+      /* Do not answer, and do not adopt the candidate's term. The candidate
+      ** learns about the leader from the next AppendEntries. It rejects that
+      ** message, which tells the leader about the higher term. */
       raft_trace_event (raft, VOTE, m->from, 0,
                         raft_lease_blocks_vote (raft) ? RAFT_REASON_LEASE_HELD
                                          : RAFT_REASON_LEADER_ALIVE);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** write_log.c - writes the log of the new directory: the entries of the old
-** one, and a last entry with the new configuration.
+** write_log.c - writes the log of the directory that a recovery creates
+** (recover.h). That log holds the entries of the surviving member's old log,
+** and a last entry with the new configuration.
 **
 ** Rule: only a few batches are queued for the disk at a time, and the old log
 **       is read one segment at a time. So the whole log is never in memory at
@@ -112,10 +113,10 @@ static int persist (struct rescue *rescue, struct wal_write *write,
 /* ---- entries ----------------------------------------------------------- */
 
 /* Fills 'entries' with the log entries from rescue->next up to 'end'
-** (exclusive). They come from the batch at offset 'at' of the segment that was
-** read last, and point into its bytes. If the log was truncated within the
-** batch, an index occurs twice, and the later record wins. Returns false if an
-** entry is missing. */
+** (exclusive). They come from the batch at offset 'at' of the old segment in
+** rescue->bytes, and point into that buffer. If the log was truncated within
+** the batch, an index occurs twice, and the later record wins. Returns false if
+** an entry is missing. */
 static bool note_entries (const struct rescue *rescue, uint64_t at,
                           raft_index end, struct raft_slice *entries) {
   const uint8_t *data = rescue->bytes.data + at;

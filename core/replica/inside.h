@@ -116,9 +116,9 @@ static inline bool replica_is_running (const struct replica *replica) {
 ** replica_leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
-/* A cheaper replica_enter for frequent events, such as heartbeats: the
-** following replica_leave need not check the modules for pending work. A caller
-** that does create such work must call replica_unsettle. */
+/* A cheaper replica_enter for frequent events, such as heartbeats. It lets the
+** matching replica_leave skip checking the member's modules for pending work.
+** So a caller that creates such work must call replica_unsettle. */
 static inline void replica_enter_routine (struct replica *replica) {
   if (replica->depth == 0) {
     replica->now = replica->options.clock->now (replica->options.clock);

@@ -63,8 +63,9 @@ static struct session_link **slot_of (const struct session_slots *slots,
   return slot_at (slots, at < slots->used ? at : at - slots->half);
 }
 
-/* Adds one slot to the table by splitting slot 'used - half'. Elements whose
-** hash now selects the new slot move there. */
+/* Adds slot number 'used' to the table. The elements whose hash selects that
+** slot were kept in slot 'used - half' until now, and move to the new slot.
+** hash_table.h has an example. */
 static void split (struct session_slots *slots) {
   size_t new_at = slots->used;
   struct session_link **old = slot_at (slots, new_at - slots->half);

@@ -97,11 +97,11 @@ void real_server_expire_moved (struct real_server *server) {
   if (options->moved_count == 0 || raft == NULL) {
     return;
   }
-  /* Keep the address overrides (options.moved) until this member's
-  ** configuration is known to be current. An uncommitted configuration may be
-  ** truncated. Also, a member that has not committed an entry of the current
-  ** term may still be catching up, and may receive configurations with old
-  ** addresses. */
+  /* options.moved overrides the addresses in the log. Keep all overrides until
+  ** this member has committed its latest configuration and an entry of the
+  ** current term. An uncommitted configuration may be truncated. Without an
+  ** entry of the current term, the member may still be catching up, and may
+  ** receive configurations with old addresses. */
   raft_get_status (raft, &status);
   if (status.commit < status.configuration_index
       || status.leader == RAFT_ID_NONE

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** spare.c - creates the next segment before it is needed.
+** spare.c - creates the next segment, the "spare", before it is needed.
 **
 ** The next segment is created only once the current segment contains a durable
 ** batch. There is therefore at most one segment without a batch, and it is the
@@ -40,8 +40,9 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment) {
   wal->fs->submit (wal->fs, request);
 }
 
-/* The old segment can be closed even while a read of it is pending, because the
-** disk performs requests in order. */
+/* Makes the spare the current segment, and closes the previous one. Closing is
+** safe even while a read of that segment is pending, because the disk performs
+** requests in order. */
 void wal_spare_use (struct wal *wal) {
   uint64_t fields[1] = { wal->contents.last_index + 1 };
   raft_assert (wal->spare_is_made && wal->writing == NULL);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** head.c - the table of first bytes (MessagePack specification, "Formats"). */
+** head.c - the meaning of each possible first byte of a MessagePack value
+** (MessagePack specification, "Formats"). */
 
 #include "wire/head.h"
 

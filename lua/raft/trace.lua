@@ -17,8 +17,8 @@
 --   }
 --
 -- An outcome is "ok", "fail" (the operation had no effect) or "unknown". An
--- operation without 'to' never had an answer. An operation with marked = true
--- is one of those that show why the history is not linearizable. An operation's
+-- operation without 'to' never had an answer. If the history is not
+-- linearizable, the operations that show why have marked = true. An operation's
 -- 'member' is the member that answered, if known. 'service' is present only if
 -- the run tested another system than luaraft; it lists the leader changes that
 -- the test made. 'logs' shows the members' Raft logs at the time of the note or
@@ -82,9 +82,9 @@ end
 
 -- ---- runs -----------------------------------------------------------------
 
--- Returns the highest id of a member. Members outside the initial configuration
--- count if they have a trace record, or if a message names them as its sender
--- or receiver.
+-- Returns the highest id of a member. 'members' is the size of the initial
+-- configuration. Other members count if they have a trace record, or if a
+-- message names them as its sender or receiver.
 local function highest(members, records)
   for _, record in ipairs(records) do
     members = math.max(members, record.member)

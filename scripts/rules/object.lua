@@ -72,9 +72,9 @@ function object.purity(ring, base)
   return found
 end
 
--- The only global variables allowed are 'current', the thread-local place to
--- which a failed assertion jumps (base/panic.h), and the table of malloc
--- functions, which is never written.
+-- Only two global variables are allowed. 'current' is thread-local, and tells a
+-- failed assertion where to jump (base/panic.h). 'raft_memory_plain' is the
+-- allocator that calls malloc, and is never written.
 local ALLOWED_STATE = set "current raft_memory_plain"
 
 --- Checks that no directory has global or static variables.

@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 
---- table_effects.lua - performs the effects of the engines in round_table.lua.
+--- table_effects.lua - performs the effects, such as "send" or "persist", that
+--- the engines of the test cluster in round_table.lua return.
 --
--- Disks and caches are Lua tables. Sent messages are queued in the list 'wire'.
+-- Each member's disk and its cache of log entries are Lua tables. Sent messages
+-- are queued in the list 'wire'.
 
 local table_effects = {}
 

@@ -15,8 +15,10 @@ struct probe_request;
 
 struct probe_disk {
   struct sim_disk *disk;   /* NULL: closed */
-  struct fault_fs *fault;  /* NULL: requests go directly to the disk */
-  struct fault_disk *trouble; /* the topmost layer, or NULL */
+  /* Optional wrappers that inject faults; NULL if unused. A request passes
+  ** through 'trouble', then through 'fault', and then reaches 'disk'. */
+  struct fault_fs *fault;
+  struct fault_disk *trouble;
   struct probe_clock clock;
   struct probe_request *requests;
   lua_Integer last_id;

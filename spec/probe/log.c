@@ -5,12 +5,13 @@
 ** probe.wal_log (disk, options) creates a log object. Most of its methods wrap
 ** a similarly named function of core/wal, and return error codes by name. The
 ** methods init, open, read and close also perform the disk requests that they
-** cause. After begin_open or persist, the spec must run the disk itself.
+** cause. After begin_open or persist, the spec must make the disk perform the
+** requests.
 **
 ** log:told () returns the state that the log recovered when it opened.
 ** log:events () returns what the log's callbacks have reported since it opened.
-** log:rest () leaves the log idle until its next deadline. log:free () returns
-** the number of leaked bytes.
+** log:rest () advances the clock to the log's next deadline, and performs the
+** resulting disk requests. log:free () returns the number of leaked bytes.
 **
 ** A struct wal_position is passed and returned as two numbers: the start number
 ** of the process that wrote the batch, and the number of the batch. */

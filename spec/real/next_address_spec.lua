@@ -12,7 +12,8 @@ describe("a member that greeted with another address", function ()
     cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     cluster:start(1)
     hello = cluster:greeting(1, 2)
-    -- Append a key and value to the map that ends the encoded greeting.
+    -- Append the field 'address' to the map that ends the encoded greeting, and
+    -- increment the map's element count.
     local other = cluster.host .. ":7103"
     hello = hello:gsub("(hello\145)(.)", function (head, map)
       return head .. string.char(map:byte() + 1)

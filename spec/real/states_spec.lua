@@ -65,8 +65,8 @@ describe("real: states of members", function()
   end
 
   -- Corrupts the leader's state, and saves it in a snapshot that the members do
-  -- not compare. With a comparison, the leader could detect the difference and
-  -- stop before the corrupt state is durable, and a restart would undo the
+  -- not compare. If they compared it, the leader could detect the difference
+  -- and stop before the corrupt state is durable. A restart would then undo the
   -- corruption.
   local function spoil_leader()
     local leader, status
@@ -101,9 +101,9 @@ describe("real: states of members", function()
     start()
     local wrong, status = spoil_leader()
     -- Each large command triggers one state comparison. A busy member may skip
-    -- it, so the command is repeated, but only every 10 s. Many commands would
-    -- make the next leader send a snapshot, which would repair the corrupt
-    -- member.
+    -- it, so the command is repeated, but only every 10 s. After many commands,
+    -- the next leader would have to send the corrupt member a snapshot, which
+    -- would repair that member too early.
     local again_at = 0
     cluster:wait("the leader to stop", function()
       if Cluster.now() > again_at then
@@ -206,7 +206,8 @@ describe("real: states of members", function()
     await_agreement()
     await_agreement() -- ensures that the previous snapshot is durable
     -- After the restart, this member's state has the same meaning but a
-    -- different encoding, because restoring drops the field 'deleted'.
+    -- different encoding, because the machine's restore() drops the field
+    -- 'deleted', which the command "delete" has set.
     restart(third)
     write_until("a difference in form", function()
       return differing(third) == 2

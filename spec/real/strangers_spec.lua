@@ -135,7 +135,8 @@ describe("two real processes with copies of one directory", function ()
     cluster:ready()
     assert.is_true(cluster:is_running(3))
     -- The process that runs on the copied directory may stop before it has
-    -- connected to both peers.
+    -- connected to both peers. So the log of member 3 may lack a peer's
+    -- refusal.
     local log = cluster:log_of(3)
     for peer = 1, 2 do
       assert.is_true(count_of(log, "replica.link_up peer=" .. peer) < 12, log)

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A crash point is a moment just after a change to a disk. Cutting the power at
--- each crash point must expose the known bugs that lose acknowledged writes.
+-- A crash point is a moment just after a change to a disk. For each known bug
+-- that loses acknowledged writes, cutting the power at one of the crash points
+-- must expose the bug.
 
 local crash_points = require "spec.crash_points"
 local probe = require "raft.probe"

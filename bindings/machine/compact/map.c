@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** map.c - the keys, the hash and the encoding of a compact map. */
+** map.c - the keys, the hash and the encoding of a compact map, which stores
+** encoded values outside Lua's tables (map.h). */
 
 #include "bindings/machine/compact/map.h"
 

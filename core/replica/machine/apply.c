@@ -31,9 +31,9 @@
 
 static const uint8_t apply_nil[1] = { 0xc0 };
 
-/* Returns whether an entry must be applied as a batch of its own. That holds
-** for entries that may change the state machine's code and the session limits,
-** or start a snapshot. */
+/* Returns whether an entry must be applied as a batch of its own. VERSION and
+** SWITCH entries must, because they may change the state machine's code and the
+** session limits. So must a SNAPSHOT entry, because it starts a snapshot. */
 static bool is_own_batch (struct raft_slice entry) {
   uint8_t kind = wire_entry_kind (entry.data);
   return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH
@@ -235,9 +235,9 @@ static void keep_result (struct replica *replica,
   struct session_table *sessions = &replica->machine->sessions;
   if (plan->session == 0) {
     /* The command has an idempotency key. The limit key_bytes bounds the memory
-    ** for keys and their results. The leader checks the limit before knowing
-    ** the sizes of the results, so the total can overshoot. Once the total
-    ** reaches twice the limit, results are no longer stored. */
+    ** for keys and their results. The leader checks the limit before it knows
+    ** the sizes of the results, so the memory in use can exceed the limit. Once
+    ** that memory reaches twice the limit, results are no longer stored. */
     if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
       replica_keys_keep (sessions, plan->record, outcome->status,
                          (struct wire_view){ outcome->data, outcome->size });
@@ -290,10 +290,10 @@ void replica_apply_free (struct replica *replica) {
   raft_buffer_free (&apply->request.bytes);
 }
 
-/* Determines the result of one entry. State machine results and refusals are
-** the same on all members, so they are added to the result hash. The stored
-** result of a duplicate is not hashed, because only some members may still have
-** it. */
+/* Determines the result of one entry. The machine's results are the same on all
+** members, and so are the errors with which the session table refuses commands.
+** Both are added to the result hash (result_hash.h). The stored result of a
+** retried command is not hashed, because some members may no longer have it. */
 static void result_of (struct replica *replica, raft_index index,
                        const struct replica_plan *plan,
                        struct apply_outcome *outcome) {

@@ -116,10 +116,10 @@ static void list_voters (const struct replica *replica, raft_id added,
 }
 
 /* Stops this member because its directory is an outdated copy, and logs a
-** RETIRED record that prevents later starts. Without the record, a later start
-** would notice the problem only if the member reached a peer that remembers the
-** lost write. 'missing' is the position of that write, as reported by
-** 'member'. */
+** RETIRED record that prevents later starts. Without the record, the restarted
+** member would notice the problem only if it reached a peer that remembers the
+** lost write. 'missing' is the position of that write, and 'member' is the peer
+** that reported it. */
 static void retire (struct replica *replica, raft_id member,
                     const struct wal_position *missing) {
   raft_id added = replica->members->configuration.used + 1;
@@ -187,10 +187,11 @@ void replica_positions_tell (struct replica *replica,
   }
 }
 
-/* Rejects a message that was sent before its sender's last restart. After
-** restarting, the sender checked its log only for the last of its writes that
-** we knew of. A delayed message from before the restart may depend on a later
-** write, which the sender may have lost unnoticed. */
+/* Rejects a message that was sent before its sender's last restart. After the
+** restart, the sender checked only that its log includes the position that we
+** had recorded for it. A delayed message from before the restart may depend on
+** a write after that position. Nobody would have noticed if the sender had lost
+** that write. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message) {
   const struct replica_peer *peer

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** reads.c - pending reads, in one list per state. */
+** reads.c - pending reads, in one list for each enum read_state. */
 
 #include "replica/requests/reads.h"
 
@@ -9,8 +9,9 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-/* A read's id combines the slot's use count (29 bits) with the slot number (24
-** bits), so it is below 2^53. */
+/* Each read occupies a slot of an array. The read's id combines how often that
+** slot was used (its 'life', 29 bits) with the slot number (24 bits), so the id
+** is below 2^53. */
 #define READS_SLOT_BITS 24
 #define READS_LIFE_MAX (((uint64_t)1 << 29) - 1)
 

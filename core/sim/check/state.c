@@ -2,9 +2,9 @@
 **
 ** state.c - checks that members have equal states after equal commands.
 **
-** When the first member applies a command, the checker may record that member's
-** state: a "sample". When another member reaches the same index, the checker
-** compares that member's state with the sample. The cost of a sample is
+** When a member is the first to apply a command, the checker may record that
+** member's state: a "sample". When another member reaches the same index, the
+** checker compares that member's state with the sample. The cost of a sample is
 ** proportional to the size of the state. Early in a run a sample is taken after
 ** every command. Later, samples are taken at random indexes, and less often as
 ** the state grows. At snapshots, after a restore and at the end of a run, a
@@ -33,9 +33,9 @@
 typedef unsigned long long number;
 
 struct state_member {
-  /* Tells whether the machine has a complete state that can be sampled. If so,
-  ** this field equals sim_member.process, the number of the running process.
-  ** During a restore or an upgrade it is 0. */
+  /* Equals sim_member.process, the number of the running process, if the
+  ** machine has a complete state that can be sampled. It is 0 during a restore
+  ** or an upgrade. */
   uint64_t process;
   uint64_t version;     /* version of the code that runs */
   uint64_t prepared;    /* version of the prepared upgrade */
@@ -223,8 +223,8 @@ static void follow (struct state_member *own, const struct sim_member *member,
   switch (request->status == RAFT_OK ? request->operation : MACHINE_CLOSE) {
     case MACHINE_OPEN:
       *own = (struct state_member){ .version = request->version.number };
-      /* Version 0 means the local machine file, which later becomes version
-      ** 1. */
+      /* Version 0 means that the member runs its local machine file. The log
+      ** later stores that code as version 1, so count it as version 1. */
       own->version += own->version == 0;
       break;
     case MACHINE_PREPARE:

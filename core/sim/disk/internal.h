@@ -37,7 +37,7 @@ struct sim_disk {
   struct sim_plan plans[SIM_DISK_FAULTS];
   struct sim_keep_policy *policy;
   bool lies;           /* syncs have no effect */
-  bool asks_names; /* see sim_disk_asks_names */
+  bool asks_names; /* 'policy' is deciding on a name, not on contents */
   struct sim_disk_counts counts;
 };
 

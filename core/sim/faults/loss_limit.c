@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** loss_limit.c - whether a member may lose data, and whether it reacted
-** correctly. */
+** loss_limit.c - decides whether a fault may destroy a member's data, and
+** checks that the member then starts or refuses to start, as the damage
+** requires. */
 
 #include "sim/faults/loss_limit.h"
 

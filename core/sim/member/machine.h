@@ -24,7 +24,7 @@ struct sim_machine {
   struct machine_request *first;
   struct machine_request *last;
   raft_time busy_until;
-  uint64_t dies_in; /* the Nth request from now on fails; 0: none */
+  uint64_t dies_in; /* 1: the next request fails, 2: the one after; 0: none */
   /* which upgrades run out of memory (enum sim_shortage); survives restarts */
   unsigned shortage;
   /* a fault has removed or renamed the member's local machine file, so the

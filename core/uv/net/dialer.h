@@ -30,7 +30,8 @@ struct real_attempt {
   uv_connect_t connecting;
   struct real_stream stream;
   int refused; /* a libuv error that is not reported yet */
-  /* Bytes that the peer had acknowledged at the last real_dialer_check. */
+  /* Bytes that the peer had acknowledged (in TCP) at the last
+  ** real_dialer_check. */
   uint64_t acknowledged;
 };
 

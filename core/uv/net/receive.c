@@ -9,9 +9,9 @@
 
 #include "uv/net/stream.h"
 
-/* A message's length field is suspected to be corrupt once this many reads,
-** supposedly in the middle of the message, have started with a message header
-** (see has_damaged_length). */
+/* If a message's length field is corrupt, later messages may be read as part of
+** that message. Corruption is suspected once this many socket reads within one
+** message have started with a message header (see has_damaged_length). */
 #define OPENINGS_MAX 16u
 /* A message that arrives at this rate (in bytes per millisecond) or faster is
 ** never suspected of a corrupt length field. Even if the length were corrupt,
@@ -27,9 +27,8 @@
 ** on. */
 static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
                                size_t size, size_t seen) {
-  /* 'on_object' may set 'on_batch' during the loop below. Testing 'on_batch'
-  ** only once keeps the calls of 'on_batch' before and after the loop
-  ** paired. */
+  /* 'on_batch' must be called both before and after the loop, or not at all. It
+  ** is tested only once, because 'on_object' may set it during the loop. */
   bool is_batch = stream->on_batch != NULL;
   size_t start = 0;
   if (is_batch) {

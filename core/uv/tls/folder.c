@@ -36,7 +36,8 @@ struct tls_folder {
   struct credentials current;
   /* The certificate revocation lists, or NULL if their file does not exist. */
   STACK_OF (X509_CRL) *lists;
-  /* tls_files_stamp when the files were last read, to detect changes. */
+  /* The result of tls_files_stamp when the files were last read. A different
+  ** result means that a file has changed. */
   uint64_t stamp;
   time_t read_at;
   bool has_failed;             /* the last attempt to read the files failed */

@@ -48,7 +48,8 @@ void wal_survey_free (struct wal_survey *survey);
 
 /* Starts or restarts the survey. 'first' is the number of the next segment, and
 ** 'covered' is the last index of the newest snapshot. To restart after a
-** damaged or missing segment, pass a 'covered' above all indexes. */
+** damaged or missing segment, pass RAFT_INDEX_MAX as 'covered', so that the
+** entries before segment 'first' are not reported as missing. */
 void wal_survey_begin (struct wal_survey *survey, uint64_t first,
                        raft_index covered);
 

@@ -179,9 +179,9 @@ end
 local HEAD = '"kind":"([^"]+)","level":"([^"]+)","fields":{(.*)}}$'
 local WORDS = { ["true"] = true, ["false"] = false }
 
--- Decodes the JSON of a record. core/base/trace.c writes a flat format, so a
--- record without escapes can be parsed with patterns, which is ten times as
--- fast as json.decode.
+-- Decodes the JSON of a record. core/base/trace.c nests nothing inside
+-- 'fields', so Lua patterns can parse a record that has no backslash escapes.
+-- That is ten times as fast as json.decode.
 local function decode(text)
   local kind, level, body = text:match(HEAD)
   if not kind or body:find("\\", 1, true) then

@@ -91,8 +91,9 @@ local function pieces_of(drive, handle, index)
   end
 end
 
--- Takes a snapshot after the entry 'middle', but applies more commands before
--- reading it. Those commands must not affect the snapshot.
+-- Starts a snapshot of a new instance that has applied the entries up to index
+-- 'middle', but applies more commands before reading the snapshot's bytes.
+-- Those commands must not affect the snapshot.
 ---@return string[]? pieces
 ---@return true? has_none the machine has no snapshots
 local function take_snapshot(drive, middle)
@@ -115,7 +116,8 @@ local function take_snapshot(drive, middle)
   return pieces_of(drive, handle, middle)
 end
 
--- Restores a snapshot into an instance, and applies the remaining entries.
+-- Restores the snapshot of index 'middle' into an instance, and applies the
+-- later entries. Compares each state with that of the first run.
 local function restore(drive, handle, pieces, middle, instance_name)
   local ok, message = handle:restore(pieces)
   if not ok then

@@ -6,7 +6,8 @@ local core = require "raft.core"
 
 local scenario_machine = {}
 
--- Finds a machine by its name, first in the directory of the scenario's file.
+-- Finds a machine by its module or file name. Looks first in 'folder', the
+-- directory of the scenario's file.
 local function find(name, folder)
   local machine = require "raft.machine"
   if folder and name:find("%.lua$") and name:sub(1, 1) ~= "/" then

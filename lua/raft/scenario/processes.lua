@@ -109,7 +109,8 @@ function Processes:wake(process)
   self.ready[#self.ready + 1] = process
 end
 
---- Returns the current coroutine, or terminates it if process:stop was called.
+--- Returns the current process. If process:stop was called for that process,
+--- ends it instead and does not return.
 ---@param where string name of the called function
 ---@return Process
 function Processes:check_stop(where)
@@ -309,7 +310,8 @@ function processes.check_interrupt()
   end
 end
 
---- Checks that an argument is a function. Raises at the user's line.
+--- Checks that an argument is a function. If it is not, raises an error that
+--- names the calling line of the user's code.
 function processes.check_function(where, fn)
   if type(fn) ~= "function" then
     user_line.raise(where .. ": "

@@ -112,8 +112,10 @@ local function check_shared(given, code)
   end
 end
 
--- Returns whether an upgrade would create a version. If not, the leader accepts
--- it whatever version it names, so that an upgrade can be repeated.
+-- Returns whether an upgrade would change the code or the session limits, and
+-- so create a version. The leader accepts an upgrade that changes neither, even
+-- if its option 'replaces' is not the active version. This lets a caller repeat
+-- an upgrade.
 ---@param code string
 ---@param limits table?
 ---@param now raft.upgrade.InForce

@@ -46,9 +46,10 @@ function load.cluster(given)
   return cluster
 end
 
--- Like the load generators of the other systems, this one sends the same value
--- with changing keys. The client encodes a request as soon as it gets it, so
--- the same table can be changed and reused for the next request.
+-- This module sends the same value with changing keys, as do the load
+-- generators for the systems that luaraft is compared with. The client encodes
+-- a request as soon as it gets it, so the same table can be changed and reused
+-- for the next request.
 local keys = {}
 for number = 1, load.KEYS do
   keys[number] = ("key-%08d"):format(number)

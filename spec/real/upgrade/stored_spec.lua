@@ -240,8 +240,8 @@ describe("the directory of a member", function ()
     os.remove(path .. ".hang")
     start(member)
     assert.equal(2, propose(1))
-    -- Kill the member after a successful upgrade and one command, and restart
-    -- it without the newer snapshot.
+    -- Kill the member after a successful upgrade and one command. Delete the
+    -- snapshot that it took at the upgrade, and restart the member.
     assert(ledger.upgrade(cluster, { machine = second }))
     local snapshot = await_snapshot(2)
     assert.equal(21, propose(1))

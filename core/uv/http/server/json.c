@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** json.c - converts between JSON and encoded values. It reuses the JSON parser
-** that was written for the recorded histories of tests. */
+** json.c - converts between JSON and MessagePack values (wire/value.h). It
+** reuses the JSON parser that reads the histories of tests
+** (history/parse.h). */
 
 #include "uv/http/server/json.h"
 

@@ -7,9 +7,9 @@
 -- shape, called a subject. A subject's 'label' names it in messages, and
 -- 'words' are the command-line arguments that select it. 'seed' is its default
 -- seed, and 'start' is the simulated time at which a run begins. 'is_plain' is
--- true if its schedules can be replayed without a scenario file. The subject of
--- a scenario also has the scenario's 'title', 'options' and 'workload', and
--- 'is_scenario' is true.
+-- true if the schedules recorded from the subject's runs can be replayed
+-- without a scenario file. The subject of a scenario also has the scenario's
+-- 'title', 'options' and 'workload', and 'is_scenario' is true.
 --
 -- subject.replay(schedule) repeats a recorded run.
 -- subject.run(seed, watch, record) runs one seed, and records its schedule if
