@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- mutants_keep.lua - saves short schedules that fail with a bug and pass
--- without it. spec/sim/mutants_bugs_spec.lua ("the spec") replays them.
+-- mutants_keep.lua - saves short schedules that fail when a known bug is
+-- switched on, and pass otherwise. spec/sim/mutants_bugs_spec.lua ("the spec")
+-- replays them.
 --
 -- Later changes to luaraft shift the times of messages by some milliseconds. A
 -- schedule that fails only with exact timing would then pass. So this file
@@ -168,9 +169,9 @@ local function with_own_seed(bug, check, best)
   end
 end
 
---- Saves the variant of a schedule that fails most often, or else the original
--- schedule with its own seed. If neither reproduces the failure, the previously
--- saved file is kept.
+--- Saves the variant of a schedule that needs the fewest seeds to fail FAILURES
+-- times. If no variant fails that often, saves the original schedule with its
+-- own seed. If that does not fail either, the previously saved file is kept.
 ---@param bug string
 ---@param check string the check that fails
 ---@param best table the schedule

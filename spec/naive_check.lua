@@ -109,8 +109,8 @@ end }
 
 local LOOKS = { read = true, get = true, dequeue = true, cas = true }
 
--- Returns whether running the operation in 'state' gives its recorded result,
--- and the state after the operation.
+-- Runs the operation in 'state'. Returns two values: whether that gives the
+-- operation's recorded result, and the next state.
 local function explains(model, operation, state)
   local _, next, seen = model.step(state, operation.f, operation.input)
   if operation.outcome ~= "ok" or not LOOKS[operation.f] then

@@ -33,8 +33,8 @@
 **
 ** In the table that status () returns, 'bytes' and 'peak' are the current and
 ** the highest memory use. 'instructions' is the instruction count of the
-** longest call since the previous status (), in steps of 1000. It is 0 when the
-** machine has no limit for instructions. */
+** longest call of the machine's code since the previous status (). The count
+** grows in steps of 1000, and is 0 if the machine has no instruction limit. */
 
 #include <string.h>
 
@@ -312,8 +312,8 @@ static int push_progress (lua_State *L, const struct machine_request *request) {
 }
 
 /* pull () returns the next piece of the snapshot, or "" at the end. For a
-** background snapshot, "" is the end only if the second result is "end". At
-** that end, three more results are valid: the state hash, and the request's
+** background snapshot, "" is the end only if the second result is "end". Only
+** then are the third to fifth results valid: the state hash, and the request's
 ** fields 'evidence' and 'restored_hash' (port/state.h). */
 static int machine_pull (lua_State *L) {
   struct machine_handle *self = check (L);

@@ -4,8 +4,8 @@
 **
 ** A log also contains commands that clients repeated, and commands of expired
 ** sessions. This file skips those commands by the same rules as a member
-** (session/admit.h). Unlike a member, it processes the entries one at a
-** time. */
+** (session/admit.h). A member applies entries in batches, but this file
+** processes them one at a time. */
 
 #include "bindings/replay/replay.h"
 

@@ -93,7 +93,7 @@ static void send_probe (struct client *client, unsigned endpoint) {
 
 /* The time taken to connect serves as an estimate of the round trip. That time
 ** is ignored if client_probe started the connection to an unresponsive member,
-** because connecting may have waited for an outage to end. */
+** because the time may then include the rest of an outage. */
 void client_endpoint_connected (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   at->state = ENDPOINT_CONNECTED;
@@ -158,8 +158,9 @@ unsigned client_target (struct client *client) {
                                               : CLIENT_NO_ENDPOINT;
 }
 
-/* Keeps using the same endpoint, to reuse its connection. The initial endpoint
-** is chosen at random, which spreads clients over all members. */
+/* Requests that any member can answer keep going to the same endpoint, to reuse
+** its connection. The initial endpoint is chosen at random, which spreads
+** clients over all members. */
 unsigned client_reader (struct client *client) {
   if (client->reader == CLIENT_NO_ENDPOINT) {
     client->reader = choose (client, &client->next_reader);

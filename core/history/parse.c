@@ -293,8 +293,9 @@ static int compare_keys (const void *left, const void *right) {
   return a->text == NULL ? -1 : 1;
 }
 
-/* Rewrites the container's elements in the order of 'items', and drops
-** duplicates. Sets *count to the number of remaining elements. */
+/* Rewrites the map or set at offset 'start' of the output. Its elements are
+** written in the order of parse->items, from index 'first' on, and duplicates
+** are dropped. Sets *count to the number of remaining elements. */
 static int arrange (struct parse *parse, size_t start, size_t first,
                     size_t *count) {
   struct raft_buffer *out = parse->out;
@@ -320,8 +321,9 @@ static int arrange (struct parse *parse, size_t start, size_t first,
   return status;
 }
 
-/* Prepares the items from 'first' on for sorting: decodes the key of each into
-** its fields 'text' and 'size', or 'integer'. */
+/* Prepares parse->items, from index 'first' on, for sorting. Stores each item's
+** decoded key in the item: a string in 'text' and 'size', an integer in
+** 'integer'. */
 static void read_keys (struct parse *parse, size_t first) {
   size_t i;
   for (i = first; i < parse->item_count; i++) {

@@ -2,10 +2,10 @@
 **
 ** lease.c - leader leases, for reads without a majority (Diss. 6.4.1).
 **
-** A voter that acknowledges an AppendEntries with a lease does not vote for
-** the duration of the lease, measured by its own clock. While this applies to
-** a majority, no other member can become leader, and the leader can serve
-** reads without contacting any member.
+** An AppendEntries can carry a lease. A voter that acknowledges such a message
+** grants no vote until the lease has ended, as measured by the voter's clock.
+** While a majority is bound in this way, no other member can become leader, and
+** the leader can serve reads without contacting any member.
 **
 ** The leader counts its lease from the time at which it sent the heartbeat that
 ** a majority has acknowledged, because no voter can have received that
@@ -18,9 +18,10 @@
 **   voter            └──│◄──────── lease, by its own clock ────────►│ votes
 **
 ** A voter that restarts no longer knows which leases it has acknowledged. So it
-** refuses to vote for the longer of the lease durations in its last two
-** configurations. For this to work, a leader sends a lease only to followers
-** that have durably stored the configuration that sets the lease's duration.
+** acts as if it had just acknowledged one. As the duration it takes the longer
+** of those in its last two configurations. For this to work, a leader sends a
+** lease only to followers that have durably stored the configuration that sets
+** the lease's duration.
 **
 ** Once a leader has told another member to start an election, the leader has no
 ** lease for the rest of its term. That election may start at any later time,

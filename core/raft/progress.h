@@ -46,8 +46,8 @@ struct raft_progress {
   bool stalled;       /* the follower reports a slow disk or machine */
   bool disk_full;     /* the follower reports that its disk is full */
   raft_time heard;    /* when the last result arrived, or start of the term */
-  /* End of the last heartbeat pause that the follower has confirmed
-  ** (idle.c). */
+  /* An idle leader pauses its heartbeats (idle.c). This is the end of the last
+  ** such pause that the follower has confirmed. */
   raft_time paused_until;
   /* Since when the follower has been healthy enough to become leader
   ** (priority.c); 0 if it is not. */
@@ -60,8 +60,8 @@ struct raft_progress {
   ** carry in the current heartbeat round; 0: none. */
   raft_time lease_us;
   uint64_t lease_round; /* first heartbeat round that carried 'lease_us' */
-  /* When the leader sent the latest heartbeat that carried a lease and that the
-  ** follower has answered; 0: none. */
+  /* Of the heartbeats with a lease that the follower has answered, this is when
+  ** the leader sent the latest; 0: none. */
   raft_time leased;
   /* Identifies the pending log read (LOAD effect) for this follower; 0: none. A
   ** follower has at most one such read at a time. */

@@ -41,8 +41,8 @@
 #include "wal/wal.h"
 #include "wire/configuration.h"
 
-/* Describes the state that a member would have if it started from a
-** directory. */
+/* Describes a data directory or a backup: the state that a member would have if
+** it started from there. */
 struct replica_survivor {
   struct wal_identity identity;
   raft_term term;               /* the current term */
@@ -50,8 +50,8 @@ struct replica_survivor {
   raft_index last_index;
   raft_time last_time;
   raft_index snapshot_index;    /* the newest usable snapshot; 0: none */
-  /* Says why the snapshots are damaged, if none is usable although the log has
-  ** been compacted. The text is empty otherwise. A member with such damage can
+  /* If the log has been compacted but no snapshot is usable, this text
+  ** describes the damage. It is empty otherwise. A member with such damage can
   ** still take part in its cluster, but a new cluster cannot be created from
   ** its directory. */
   struct raft_detail damage;
@@ -84,11 +84,12 @@ struct replica_recover_options {
   void *owner;
   /* Called once, when the recovery ends. On success 'survivor' describes the
   ** new directory, which is durable by then, or the directory 'from' if 'into'
-  ** is NULL. 'survivor' is valid only during the call. Errors, explained in
-  ** *detail: RAFT_ENOT_INITIALISED, RAFT_ELOCKED, RAFT_ECORRUPT (file and
-  ** offset), RAFT_EUNSUPPORTED, RAFT_ENOT_FOUND (the member is not in its own
-  ** configuration); those of wal_init; RAFT_EDISK_FULL, RAFT_EIO,
-  ** RAFT_ENOMEM. */
+  ** is NULL. 'survivor' is valid only during the call. On failure *detail
+  ** explains the error in 'status'.
+  ** Errors: RAFT_ENOT_INITIALISED, RAFT_ELOCKED, RAFT_ECORRUPT (*detail names
+  ** the file and offset), RAFT_EUNSUPPORTED, RAFT_ENOT_FOUND (the member is not
+  ** in its own configuration), RAFT_EDISK_FULL, RAFT_EIO, RAFT_ENOMEM, and the
+  ** errors of wal_init. */
   void (*done) (void *owner, int status,
                 const struct replica_survivor *survivor,
                 const struct raft_detail *detail);

@@ -4,11 +4,12 @@
 ** hashing).
 **
 ** Each stored object embeds a struct session_link. The table knows only hashes,
-** so for a lookup the caller walks the chain of a slot and compares the objects
-** itself.
+** so for a lookup the caller walks a slot's list of objects (its "chain") and
+** compares the objects itself.
 **
-** Invariant: the cost of adding a link does not depend on the size of the
-**            table: at most one chain moves, and the table is never copied.
+** Invariant: the cost of adding an object does not depend on the size of the
+**            table: the objects of at most one slot are redistributed, and the
+**            table is never copied.
 ** Source: W. Litwin, Linear hashing, VLDB 1980.
 **
 ** For example, a table with 6 slots selects a slot by the last three bits of

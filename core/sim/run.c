@@ -175,10 +175,9 @@ static void end_dead_connections (struct simulation *sim, void *argument) {
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };
-  /* Close the client connections that silently lose all messages, before the
-  ** test calls of this phase are sent. A command that is lost on such a
-  ** connection needs a retry. If a clock jump has expired the client's session,
-  ** a retry is unsafe, and the call would fail. */
+  /* A clock jump may have expired a client's session. That client cannot safely
+  ** retry a lost command, so its call would fail. To avoid such a loss, first
+  ** close the client connections that silently drop all messages. */
   if (sim->counters.jumps > 0 && sim->provider == NULL) {
     sim_guarded (sim, end_dead_connections, NULL);
     if (!converge (sim)) {
@@ -221,8 +220,8 @@ struct transfer {
 };
 
 /* Asks the leader to transfer leadership to the next voter. A voter is skipped
-** if it has no state and the leader's luaraft version is too old to send that
-** voter a snapshot on request. Such a voter must refuse the transfer. */
+** if it waits for a snapshot that it cannot request, because the leader's
+** luaraft version is too old. Such a voter would refuse the transfer. */
 static void request_transfer (struct simulation *sim, void *argument) {
   struct transfer *transfer = argument;
   struct sim_member *leader = simulation_leader (sim);

@@ -8,8 +8,8 @@
 **
 ** An flock on the directory itself ensures that only one process uses the
 ** directory at a time. Unlike a lock file, the flock leaves nothing behind if
-** the user names the wrong directory. Only network file systems also need a
-** lock file (remote_lock.h).
+** the user names the wrong directory. On a network file system, a lock file is
+** needed in addition (remote_lock.h).
 **
 ** All operations are POSIX calls relative to the directory's descriptor. They
 ** do not use uv_fs_*, whose thread pool could reorder writes and syncs. */
@@ -45,7 +45,9 @@ struct real_disk {
   /* The request with which real_disk_watch checks that the directory still
   ** exists. watch.done is NULL while no check is running. */
   struct fs_request watch;
-  pid_t locked_by;     /* the process that locked the directory; 0: none */
+  /* The process that took the lock through this struct; 0: none. A forked child
+  ** inherits the struct, but must not release the lock. */
+  pid_t locked_by;
   /* If set, files are opened for reading only, and operations that would change
   ** anything fail with RAFT_EDENIED. */
   bool is_read_only;
@@ -61,8 +63,8 @@ struct real_disk {
   bool is_measuring;
   void *owner;
   /* Called on the event loop's thread for each finished request. The code that
-  ** starts the disk thread sets this callback, which must call request->done,
-  ** and catch any assertion that fails in that call (base/panic.h). */
+  ** starts the disk thread sets this callback. The callback must call
+  ** request->done, and must catch a failed assertion in it (base/panic.h). */
   void (*complete) (void *owner, struct fs_request *request);
 };
 

@@ -31,9 +31,9 @@ struct wal_batch {
   uint64_t last_ticket;
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
-  /* True if wal_position returns this batch's number once the batch is durable.
-  ** False if the batch is empty and repeats the term and vote, or only stores
-  ** what peers have reported. */
+  /* The batch has records of this member, or changes the term or vote. Once
+  ** such a batch is durable, wal_position returns its number. Records of the
+  ** peers' positions do not count. */
   bool is_position;
   bool removes_entries; /* the batch has a TRUNCATE or RESET record */
   struct wal_pending_record *records;
@@ -65,7 +65,7 @@ struct wal_batch_place {
   uint64_t segment;
   uint64_t offset;
   uint64_t salt;
-  bool begins_segment; /* the batch starts with a checkpoint */
+  bool begins_segment; /* the batch starts with a checkpoint (record.h) */
   /* Maximum number of PEER_START and PEER_BATCH records (the positions of
   ** peers) that wal_batch_seal may add. The limit does not apply to the first
   ** batch of a segment, which has these records for all peers. */
@@ -101,8 +101,8 @@ void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
 /* Returns the size of the batch's headers and bodies, without padding. */
 uint64_t wal_batch_used (const struct wal_batch *batch);
 /* These functions return the size of the batch on disk. The second function
-** includes the summary of 'contents' (the checkpoint) that the first batch of a
-** segment needs. */
+** includes the checkpoint: a summary of the log's state, 'contents', with which
+** the first batch of a segment begins. */
 uint64_t wal_batch_size (const struct wal_batch *batch);
 uint64_t wal_batch_size_with_checkpoint (const struct wal_batch *batch,
                                          const struct wal_contents *contents);

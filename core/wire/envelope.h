@@ -20,8 +20,9 @@ struct wire_envelope {
   raft_id from;
   raft_id to;
   struct wire_view body;
-  /* The last log batch that the sender has synced: the random id of the process
-  ** that wrote it, and its number. Both are 0 if they were not sent. */
+  /* The sender's position, which identifies its last synced log batch: the
+  ** random start number of the process that wrote the batch, and the batch's
+  ** number. Both are 0 if the message has no position. */
   uint64_t start;
   uint64_t batch;
 };

@@ -32,17 +32,18 @@ struct crash_run {
   uint64_t moments;
   uint64_t images;
   uint64_t recoveries;
-  uint32_t most_unsynced; /* the peak number of unsynced changes */
+  uint32_t most_unsynced; /* most unsynced disk changes at any power loss */
   bool has_failed;
   struct raft_detail failure;
-  /* states[n] is the expected log after write n; states[0] is the new log. */
+  /* states[n] is the expected log after write n; states[0] is the log as it
+  ** was created. */
   struct scenario_state states[SCENARIO_STATES];
   /* The step that led to each state. */
   struct scenario_step steps[SCENARIO_STATES];
   uint64_t submitted;
 };
 
-/* The model states that count as correct for a log recovered from a disk. */
+/* The expected log states. A recovered log must be in one of them. */
 struct crash_states {
   struct scenario_set set;
   bool may_be_missing; /* the log may not exist yet */

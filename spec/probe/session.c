@@ -16,10 +16,10 @@
 ** duplicate, it also returns the size of the stored result, if any. For a fresh
 ** command, the next batch_end () stores a result of 'size' bytes.
 **
-** probe.meta_sheds (count, size) creates 'count' command results of 'size'
-** bytes that only a snapshot being written refers to, and frees them in steps.
-** It returns a list of how many results remain after each step, and the bytes
-** still allocated at the end. */
+** probe.meta_sheds (count, size) gives a snapshot writer (replica_meta_writer)
+** the only references to 'count' command results of 'size' bytes each. It then
+** frees the writer in steps. It returns a list of how many results remain after
+** each step, and the number of bytes still allocated at the end. */
 
 #include <stdlib.h>
 #include <string.h>

@@ -10,7 +10,7 @@ local page = {}
 
 -- A wrapper that runs luaraft in the checkout, where the manual's machine files
 -- are. It is a script rather than a shell function, so that the pid of a
--- background job is the member's pid.
+-- page's background job ("luaraft serve … &") is the member's pid.
 --
 -- Some pages store the leader's id in a shell variable, and would fail if the
 -- leader then changed. For such a page, the wrapper gives the members longer

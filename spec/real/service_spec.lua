@@ -235,8 +235,8 @@ end }
     return processes.find("sleep\0" .. seconds .. "\0")
   end
 
-  -- Returns a unique sleep duration that identifies a process, and a function
-  -- that checks whether that process exists.
+  -- Returns a random N, by which a process "sleep N" can be recognised, and a
+  -- function that checks whether such a process exists.
   local function new_sleep()
     local seconds = 1000000 + math.random(8000000)
     return seconds, function()

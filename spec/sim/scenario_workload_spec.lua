@@ -235,8 +235,8 @@ describe("a recorded run with stale reads", function()
         row.op.age = nil
       end
     end
-    -- Without their maximum age, the reads must be linearizable. The replay
-    -- then fails, which shows that some of them did return old values.
+    -- Reads without a maximum age are checked for linearizability. This replay
+    -- fails that check, which shows that some reads did return old values.
     assert.is_false(scenario:of_schedule(result.schedule):run().ok)
   end)
 end)

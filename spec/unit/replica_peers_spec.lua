@@ -196,7 +196,7 @@ describe("replica: results that differ", function ()
 
   it("name the first differing entry, anywhere in an interval", function ()
     for index = 5, 9 do
-      -- The faulty member is first the leader, then a follower.
+      -- The member that diverges is the leader (behind = 0) or a follower (1).
       for behind = 0, 1 do
         local made, leader = skewed(3, function (made, leader)
           made:skew((leader + behind - 1) % 3 + 1, index)

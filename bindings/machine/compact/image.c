@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** image.c - decodes a snapshot directly into compact maps.
+** image.c - decodes a snapshot directly into compact maps (map.h).
 **
 ** A state that fits the memory limit as compact maps might exceed that limit if
 ** the state were first decoded into Lua tables. The encoding does not record
-** which tables were compact, so snapshot() is first called on a new, empty
-** instance. Wherever that result (the "pattern") has a compact map, the decoder
-** creates a compact map too. */
+** which tables were compact, so this file first calls snapshot() on a new,
+** empty instance of the machine. The result is called the "pattern". Wherever
+** the pattern has a compact map, the decoder creates a compact map too. */
 
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"

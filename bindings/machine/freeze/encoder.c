@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** encoder.c - hashes a copy (copy.h) and encodes it canonically, in steps.
+** encoder.c - hashes the flat copy of a Lua value (copy.h), and encodes that
+** copy as canonical MessagePack, in small steps.
 **
 ** Keys are sorted with an incremental heapsort. Each step pushes one key onto
 ** the heap or pops one from it, so no step has to sort a whole table. */
@@ -115,8 +116,8 @@ static void add_pair (const struct raft_buffer *copy, struct level *level) {
 /* ---- writing ----------------------------------------------------------- */
 
 /* Adds the hash of a finished value to the hash of the enclosing table. If that
-** was the table's last value, the table is finished too, and the step is
-** repeated one level up. */
+** was the table's last value, the table is finished too, and its own hash is
+** added to its parent's in the same way. */
 static void end_value (struct copy_encoder *encoder, uint64_t hash) {
   for (; encoder->depth > 0; encoder->depth--) {
     struct level *level = &encoder->levels[encoder->depth - 1];
@@ -181,7 +182,7 @@ static int write_pair (struct copy_encoder *encoder, struct level *level,
     status = wire_value_integer (out, pair.number);
     level->key_hash = value_hash_scalar (out->data + start, out->size - start);
     if (level->table.is_array) {
-      out->size = start; /* the index was encoded only to be hashed */
+      out->size = start; /* an array's key is hashed, but not written */
     }
   }
   return status != RAFT_OK ? status : begin_value (encoder, pair.value, out);

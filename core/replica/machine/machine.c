@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** machine.c - opens and closes a member's state machine, updates the module's
-** state after a snapshot is restored, and reports the module's status. */
+** machine.c - opens and closes a member's state machine, and reports its
+** status. After a snapshot is restored, this file also updates what the member
+** keeps beside the machine, such as the sessions and the applied index. */
 
 #include "replica/machine/machine.h"
 
@@ -267,9 +268,9 @@ void replica_machine_adopt (struct replica *replica,
   machine->digest.is_partial = meta->is_hash_partial;
   replica_versions_adopt (replica, meta->machine);
   if (meta->machine.size == 0) {
-    /* The limit on the number of sessions is normally stored with a code
+    /* The limit on the number of sessions is normally stored with a machine
     ** version. This snapshot has no version, so the limit in this member's
-    ** options applies, and that may have been lowered since the snapshot. */
+    ** options applies. That limit may have been lowered since the snapshot. */
     replica_machine_expire_excess (replica);
   }
 }

@@ -37,7 +37,7 @@ struct replica_proposal {
   uint64_t sequence;
   /* The lowest sequence number whose result the client still needs. */
   uint64_t first_unacknowledged;
-  uint64_t checksum;
+  uint64_t checksum; /* checksum of the payload */
   /* Offset in 'payloads' of the command, client name and idempotency key. */
   size_t offset;
   uint32_t size;       /* bytes of the payload */
@@ -101,7 +101,7 @@ int replica_calls_propose (struct replica_calls *calls,
                            const struct replica_caller *caller,
                            const struct wire_entry *entry);
 /* Copies the stored fields of a proposal to *entry. The pointers in *entry are
-** valid until a proposal is added or the queue is flushed. */
+** valid until a proposal is added or propose.c empties the queue. */
 void replica_calls_describe (const struct replica_calls *calls,
                              const struct replica_proposal *proposal,
                              struct wire_entry *entry);

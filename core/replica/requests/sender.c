@@ -3,12 +3,12 @@
 ** sender.c - what an entry says about its client: the name and the idempotency
 ** key. Both need stored format 2.
 **
-** The client's name is stored in the entry that opens a session, which makes
-** that client the session's owner, and in each command that has no session. If
-** the leader has verified that a command of a session is from the owner, the
-** entry records only that fact. If the leader could not verify the sender, the
-** entry contains the sender's name, and each member compares that name with the
-** owner's name when applying the entry.
+** A command without a session stores the client's name. So does the entry that
+** opens a session, and that client becomes the session's owner. If the leader
+** has verified that a command of a session is from the owner, the entry records
+** only that fact. If the leader could not verify the sender, the entry contains
+** the sender's name, and each member compares that name with the owner's name
+** when applying the entry.
 **
 ** Rule: while a leader is about to switch to stored format 2, it refuses the
 **       commands of named clients as 'overloaded', so that the clients retry

@@ -10,9 +10,9 @@
 #include "sim/client/client.h"
 #include "wire/value.h"
 
-/* Deadline of the operations that test the cluster at the end of a run. It is
-** used only in runs that leave some members faulty, and is long because the
-** client may have to try several members. */
+/* Timeout of the operations that test the cluster at the end of a run. It is
+** used only if the faults of some members never end. It is long because the
+** client may then have to try several members. */
 #define PROBE_US (10 * RAFT_SECOND)
 
 #define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */

@@ -21,8 +21,8 @@
 
 enum sim_edition {
   SIM_EDITION_FIRST,    /* the code in the members' machine file */
-  /* the code that a cluster stores as machine version 1, instead of FIRST, if
-  ** its log has no command yet (see MACHINE_OPEN) */
+  /* A cluster whose log has no command yet stores this code, instead of FIRST,
+  ** as machine version 1 (see MACHINE_OPEN in port/machine.h). */
   SIM_EDITION_SECOND,
   SIM_EDITION_THIRD,
   /* an upgrade to this code must close the old state before converting it */
@@ -36,8 +36,8 @@ enum sim_edition {
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates a machine that behaves as if its local file contained the code
-** variant 'file'. Returns NULL if out of memory. */
+/* Creates a machine that behaves as if its local file contained the
+** edition 'file'. Returns NULL if out of memory. */
 struct machine *sim_editions_new (raft_id member, enum sim_edition file);
 
 const char *sim_edition_name (enum sim_edition edition);

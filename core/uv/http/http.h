@@ -34,7 +34,7 @@ struct real_pages {
   /* Renders the page called 'name'. On entry 'bytes' holds the encoded array
   ** [status, events]: the member's status and its latest trace records
   ** (events.h). On return 'bytes' holds the page. The call may block briefly.
-  ** Errors: any, with an explanation in *why. */
+  ** A failure may return any error code, and is explained in *why. */
   int (*render) (struct real_pages *pages, const char *name,
                  struct raft_buffer *bytes, struct raft_detail *why);
   void (*free) (struct real_pages *pages);
@@ -45,7 +45,7 @@ struct real_http_options {
   char listen[WIRE_ADDRESS_MAX];   /* address of an extra, HTTP-only port */
   /* additional names allowed in the Host header, separated by commas */
   char hosts[REAL_HTTP_HOSTS_MAX];
-  char token[REAL_HTTP_TOKEN_MAX];
+  char token[REAL_HTTP_TOKEN_MAX]; /* the secret from --http-token-file */
   struct real_pages *pages; /* the caller frees it after real_server_free */
 };
 

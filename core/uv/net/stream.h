@@ -10,8 +10,9 @@
 **
 ** A corrupt length field could make a small message appear as a very large one,
 ** which would absorb all following messages for minutes. The stream therefore
-** closes the connection if an object stays incomplete while many reads begin
-** with the header of a new message.
+** watches the reads from the socket while an object is incomplete. If many of
+** them begin with the header of a new message, and data arrives slowly, the
+** stream closes the connection.
 **
 ** The "owner" of a stream is the code that creates it and sets its
 ** callbacks. */
@@ -99,9 +100,10 @@ struct real_stream {
   /* Called before ('begins' is true) and after the series of 'on_object' calls
   ** that one read causes. May be NULL. */
   void (*on_batch) (struct real_stream *stream, bool begins);
-  /* Lets the owner guard against SIGPIPE, which only uv_write can raise. Called
-  ** when the socket is full, before the unsent bytes are passed to uv_write.
-  ** 'is_writing' is set until uv_write has finished. May be NULL. */
+  /* Called when the socket is full, before the unsent bytes are passed to
+  ** uv_write. Of the stream's writes, only uv_write can raise SIGPIPE, so the
+  ** owner can guard against that signal here. 'is_writing' is set until
+  ** uv_write has finished. May be NULL. */
   void (*on_congested) (struct real_stream *stream);
   /* Called when bytes of an incomplete object were received. May be NULL. */
   void (*on_progress) (struct real_stream *stream);
@@ -183,8 +185,9 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting);
 
 /* Returns how long outgoing data has been waiting without the peer accepting
-** any of it. Progress is sampled only when this function is called, and the
-** result may be up to ten seconds too short. */
+** any of it. Only this function checks for progress. After it has seen some,
+** it returns 0 for ten seconds without checking, so the result may be too
+** short. */
 raft_time real_stream_unread (struct real_stream *stream, raft_time now);
 
 /* Calls 'on_end', unless the stream is being closed. */

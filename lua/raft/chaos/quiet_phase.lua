@@ -17,8 +17,8 @@ local PAUSE_US = 20 * 1000 -- pause between two checks
 
 -- ---- agreement ------------------------------------------------------------
 
--- Checks that this member's hash of all command results equals the hash that
--- other members reported for the same log index.
+-- 'status' has a member's hash of all command results up to some log index.
+-- Checks that it equals any hash that was reported earlier for that index.
 local function compare(self, status)
   local index = status.result_hash_index
   self.hashes = self.hashes or {}
@@ -104,7 +104,8 @@ local function start_sound(self)
   end
 end
 
---- Ends all faults and waits until all members agree and every call has ended.
+--- Ends all faults and waits until all members agree on the leader and the log,
+--- and every client call has ended.
 ---@return boolean ok false: the cluster did not settle, or the run had already
 --- ended
 function RealCluster:settle()

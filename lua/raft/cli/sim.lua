@@ -4,7 +4,7 @@
 --
 -- In this file, a 'subject' is one scenario or profile to run
 -- (cli/sim/subjects.lua). Subjects run one after the other; the seeds of one
--- subject may be shared among several processes (cli/sim/jobs.lua). After a
+-- subject may be divided among several processes (cli/sim/jobs.lua). After a
 -- failure, the first line of output says what failed and with which seed, and
 -- the second is the command that repeats it.
 --

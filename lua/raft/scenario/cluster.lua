@@ -239,9 +239,9 @@ function Cluster:heal()
   self.handle:heal()
 end
 
---- Ends network faults, clock drift and slow, full or sync-skipping disks, and
---- resumes or restarts all members. A wall clock that an earlier clock fault
---- moved forwards or backwards keeps that offset.
+--- Ends network faults and clock drift, and repairs disks that are slow, are
+--- full or skip syncs. Resumes or restarts all members. A wall clock that an
+--- earlier clock fault moved forwards or backwards keeps that offset.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do
@@ -259,9 +259,9 @@ function Cluster:heal_all()
   end
 end
 
---- Ends all faults and waits until all members agree, the leader is stable, and
---- every call has ended. If that does not happen, the run fails with a
---- "liveness" violation.
+--- Ends all faults and waits until all members agree on the leader and the log,
+--- the leader is stable, and every client call has ended. If that does not
+--- happen, the run fails with a "liveness" violation.
 function Cluster:settle()
   self.processes:current("cluster:settle")
   self.is_settled = true

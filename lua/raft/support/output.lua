@@ -158,8 +158,8 @@ function output.create(path, text, number)
   end
 end
 
---- Writes a result to a path that the user gave. If the file holds a different,
---- earlier result, that result is saved under a numbered name such as a-2.lua.
+--- Writes a result to a path that the user gave. If the file already holds a
+--- different result, the old one is kept under a numbered name such as a-2.lua.
 ---@param path string
 ---@param kind string a key of KINDS
 ---@param write fun(): boolean?, string? writes the result to the path

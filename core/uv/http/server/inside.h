@@ -7,8 +7,10 @@
 ** are RPC requests to the member. A third thread, the rendering thread, builds
 ** pages such as /metrics.
 **
-** Invariant: a connection in the phase HTTP_CALLING is either checked for a
-**            response by each MHD_run ("polled") or suspended in libmicrohttpd.
+** A connection is "polled" if each MHD_run checks whether its response is
+** ready. libmicrohttpd ignores a "suspended" connection until it is resumed.
+**
+** Invariant: a connection in the phase HTTP_CALLING is polled or suspended.
 **            In HTTP_RENDERING a connection is always suspended, so that
 **            libmicrohttpd cannot close it while the rendering thread uses the
 **            connection. */
@@ -68,7 +70,7 @@ struct http_line {
   const char *method, *path, *version;
 };
 
-/* The values of the headers that every request is checked for; NULL: absent. */
+/* The values of the request headers that luaraft uses; NULL: absent. */
 struct http_headers {
   const char *host, *origin, *key, *length, *transfer, *type, *encoding;
 };
@@ -132,7 +134,8 @@ struct http_daemon {
   uint64_t swept_ms;
   unsigned polled;   /* connections that are HTTP_POLLED */
   uint64_t run;      /* counts the calls of MHD_run, starting at 1 */
-  /* number of connections that may need another MHD_run immediately */
+  /* Number of connections that have made progress in the latest MHD_run, and so
+  ** may need another one immediately. */
   unsigned advanced;
   size_t body_bytes; /* size of the bodies of all requests under way */
   struct raft_buffer value, params; /* reused by calls.c to encode each call */
