@@ -26,7 +26,8 @@ struct turn {
   ** LuaJIT applies hooks to all threads. */
   lua_State *driver;
   lua_State *thread; /* the coroutine being limited, or NULL */
-  int patience;      /* multiplies the limit on processor time */
+  /* multiplies the limit on processor time (system/time_limit.h) */
+  int patience;
   lua_Number count;  /* instructions so far */
   lua_Number limit;
   char text[LUA_IDSIZE + 200]; /* error message; empty: not raised yet */

@@ -69,7 +69,7 @@ struct client_call {
   ** CLIENT_INVOKE, the only endpoint to which the request may be sent. */
   unsigned endpoint;
   unsigned tries;
-  unsigned unresolved_tries; /* attempts neither answered nor refused */
+  unsigned unresolved_tries; /* attempts whose outcome is still unknown */
   int refusal;               /* error code of the last refused attempt */
 };
 

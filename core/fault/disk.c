@@ -6,9 +6,10 @@
 **                 └ a slow sync delays all requests after it
 **
 ** For a request that is to fail, the wrapper submits an FS_LIST to the wrapped
-** disk ('below') instead, and reports the error when that completes. Listing
-** the directory changes nothing, and this way requests still complete in order.
-** If memory runs out, an assertion fails, since this code is for tests only. */
+** disk ('below') instead, and reports the error when the FS_LIST completes.
+** Listing the directory changes nothing, but it makes the failed request
+** complete in order with the others. If memory runs out, an assertion fails,
+** since this code is for tests only. */
 
 #include "fault/disk.h"
 

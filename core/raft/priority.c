@@ -20,10 +20,10 @@ static uint32_t priority_of (const struct raft *raft, raft_id id) {
 }
 
 /* Members with a lower priority wait longer before they start an election, so
-** that those with the highest priority start first. A member with priority 0 or
-** without a usable state machine waits even longer. Such a member must still
-** start an election eventually, since it may have the only copy of a committed
-** entry. */
+** that those with the highest priority start first. A member waits even longer
+** if it has priority 0, or if it needs a snapshot from a leader before it can
+** use its state machine. Such a member must still start an election eventually,
+** since it may have the only copy of a committed entry. */
 raft_time raft_priority_pause (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint32_t own = priority_of (raft, raft->options.id);

@@ -98,7 +98,8 @@ static int step_reserve (struct raft *raft, const struct raft_event *event) {
            != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  /* Reserve space for a no-op or a configuration. */
+  /* Reserve space for one entry that the engine itself may append: a no-op or a
+  ** configuration. */
   return raft_log_reserve (&raft->log, 1, 1);
 }
 
@@ -292,10 +293,11 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
   return RAFT_OK;
 }
 
-/* Evicts the oldest durable entries while the cache exceeds its limit. The
-** sizes of entries that the state machine still needs move from
-** 'unapplied_bytes' to 'evicted_bytes', so that they still count towards
-** limits.unapplied_bytes, beyond which a leader refuses commands. */
+/* Evicts the oldest durable entries while the cache exceeds its limit. The size
+** of an unapplied entry is subtracted from 'unapplied_bytes'. If the entry has
+** not been passed to the state machine yet, its size is added to
+** 'evicted_bytes'. It then still counts towards limits.unapplied_bytes, beyond
+** which a leader refuses commands. */
 static void step_evict (struct raft *raft) {
   struct raft_log *log = &raft->log;
   uint64_t bytes = raft->options.limits.cached_bytes;

@@ -69,8 +69,8 @@ static void on_made (void *owner, int status,
   }
 }
 
-/* Returns a random number that is not 0, and below 2^53 so that every Lua can
-** represent it. */
+/* Returns a random number that is not 0, and below 2^53 so that every version
+** of Lua can represent it exactly. */
 static uint64_t draw (struct rescue *rescue) {
   struct port_clock *clock = rescue->options.clock;
   uint64_t drawn = clock->random (clock) >> 11;

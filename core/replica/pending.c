@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** pending.c - finds the work that an event has left, and the next deadline.
+** pending.c - runs the work that is pending after an event, and computes the
+** member's next deadline.
 **
 ** Each part (module) of a member has a function replica_process_PART and a
 ** cheap test replica_PART_may_work (in work.h of its directory). If all tests
-** are false, the member is settled. It stays settled during routine events,
-** such as heartbeats and probes. For those events the member saves the time of
-** running the tests and of computing each part's deadline.
+** are false, the member is called "settled". It stays settled during routine
+** events, such as heartbeats and probes. After those events the member
+** therefore need not run the tests or compute each part's deadline.
 **
 ** Rule: if replica_PART_may_work is false, replica_process_PART does nothing.
 ** Rule: a test must not depend on the engine's state. If a test depends on the

@@ -19,8 +19,9 @@
 /* The assumed time to apply one entry, typical of a small Lua state machine. */
 #define APPLY_ENTRY_US 10
 /* A wrong clock is reported only after this many consecutive rounds of probes.
-** A process that was suspended first reads outdated reports of its peers'
-** clocks, so for one round its own clock can seem to be ahead. */
+** When a suspended process resumes, the first reports that it reads of its
+** peers' clocks are outdated. So for one round its own clock can seem to be
+** ahead. */
 #define WARN_AFTER_PROBES 2
 
 /* ---- measuring ---------------------------------------------------------- */
@@ -54,13 +55,14 @@ static raft_time measure_sync (struct replica *replica) {
   return probes->sync_us;
 }
 
-/* Estimates the time needed to apply the rest of the log. The age of the oldest
-** unapplied commit is not enough, because the commit index is unknown after a
-** start. So the result is at least APPLY_ENTRY_US per unapplied entry. A member
+/* Estimates the time needed to apply the rest of the log. One estimate is how
+** long the next committed entry has been waiting to be applied. That is not
+** enough, because a member that has just started does not know the commit
+** index. So the result is at least APPLY_ENTRY_US per unapplied entry. A member
 ** that gave up leadership because a snapshot will pause its machine
 ** (snapshot/pause.c) adds RAFT_REPLAYING_US. That member then seems too busy to
-** lead, and does not get leadership back too early because of its high
-** priority. */
+** lead. Otherwise a high priority could bring leadership back to it before the
+** pause is over. */
 static raft_time measure_backlog (const struct replica *replica) {
   struct raft_indexes raft = raft_get_indexes (replica->raft);
   raft_time assumed, waited;
@@ -176,8 +178,9 @@ void replica_wake_soon (struct replica *replica) {
     = replica->state == REPLICA_OPEN && raft_is_idle (replica->raft);
 }
 
-/* Passes a pending WAKE event to the engine. If memory runs out, the event is
-** dropped, and the client's next request causes another one. */
+/* Passes a WAKE event to the engine if replica_wake_soon has asked for one. If
+** memory runs out, the event is dropped, and the client's next request causes
+** another one. */
 static void maybe_wake (struct replica *replica) {
   if (replica->probes.has_to_wake) {
     struct raft_event event = { .kind = RAFT_EVENT_WAKE };

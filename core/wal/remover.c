@@ -72,9 +72,10 @@ static bool reader_lets_go (struct wal *wal) {
 }
 
 /* Returns whether removal must wait, because the batch being written may
-** truncate entries that the snapshot does not cover. 'contents' already lacks
-** these entries. But after a crash before the batch is durable, recovery would
-** still need the segments that hold them. */
+** truncate entries that the snapshot does not cover. The log's state in memory
+** (wal->contents) already lacks these entries, so their segments can seem to be
+** covered. But after a crash before the batch is durable, recovery would still
+** need the segments that hold them. */
 static bool awaits_truncation (const struct wal *wal) {
   return wal->writing != NULL && wal->writing->removes_entries
          && wal->last_before > wal->compact_to;

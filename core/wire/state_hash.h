@@ -25,8 +25,8 @@ struct wire_state_hash {
   uint64_t evidence; /* what unequal hashes prove (enum machine_evidence) */
   bool differs;      /* the receiver's state differed when last compared */
   /* Hash of a copy of the state that the sender restored from its snapshot, or
-  ** 0. Members compare this hash if their machine may save equal states as
-  ** different bytes, so that unequal values of 'hash' prove nothing. */
+  ** 0. Some machines may save equal states as different bytes. Unequal values
+  ** of 'hash' then prove nothing, so members compare 'restored' instead. */
   uint64_t restored;
 };
 

@@ -144,7 +144,8 @@ local function remarks_of(path, given, drive, commands)
   return remarks
 end
 
--- Returns whether a file that does not load as a machine is a scenario.
+-- Returns whether a file is a scenario. Called for a file that has failed to
+-- load as a machine.
 ---@param text string? the file's source
 ---@return boolean
 local function is_scenario(text)

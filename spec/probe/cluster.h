@@ -4,8 +4,9 @@
 **
 ** The members have simulated disks, a clock that the spec sets, and a small
 ** state machine. Messages arrive in the order in which they were sent. Nothing
-** is random, and nothing takes time unless the spec holds it back. Use the
-** simulator for random faults and delays. */
+** is random, and nothing takes time. To delay something, a spec can pause a
+** member's disk or state machine. Use the simulator for random faults and
+** delays. */
 
 #ifndef RAFT_SPEC_PROBE_CLUSTER_H
 #define RAFT_SPEC_PROBE_CLUSTER_H
@@ -66,7 +67,8 @@ struct cluster_member {
   size_t pull_fails_in;   /* the Nth MACHINE_PULL fails; 0: none */
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;
-  raft_time copy_us;      /* the pause that the machine claims for snapshots */
+  /* how long the machine reports that taking a snapshot would pause it */
+  raft_time copy_us;
   uint64_t image_hash;    /* state hash that snapshots report; 0: none */
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* error code with which commands fail; 0: none */
@@ -80,7 +82,8 @@ struct cluster_member {
   struct wire_version version;
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
   size_t request_count;
-  size_t results_kept;    /* size of the result buffer of the last request */
+  /* capacity of the last request's result buffer when it was submitted */
+  size_t results_kept;
   struct cluster_applied *applied;
   size_t applied_count;
   size_t applied_capacity;
@@ -160,8 +163,8 @@ void cluster_close (struct cluster *cluster, raft_id id);
 int cluster_greet (struct cluster *cluster, raft_id id, const uint8_t *data,
                    size_t size, raft_id dialled);
 
-/* Delivers a request of a client or an operator. Returns what the replica
-** returns. */
+/* Delivers a request of a client or an operator. Returns RAFT_OK or the
+** replica's error code, or RAFT_ECLOSED if the member is not running. */
 int cluster_request (struct cluster *cluster, raft_id id, uint64_t connection,
                      const struct wire_view *bytes, bool is_admin);
 int cluster_snapshot (struct cluster *cluster, raft_id id);

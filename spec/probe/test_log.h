@@ -2,7 +2,8 @@
 **
 ** test_log.h - a log of core/wal on a simulated disk, for specs.
 **
-** It stores what the callbacks report. The disk belongs to the caller. */
+** A struct test_log records what the log reports through its callbacks, so that
+** specs can inspect it. The disk belongs to the caller. */
 
 #ifndef RAFT_SPEC_PROBE_TEST_LOG_H
 #define RAFT_SPEC_PROBE_TEST_LOG_H
@@ -40,8 +41,8 @@ struct test_log {
   uint64_t durable_calls;
   bool is_full;
   uint64_t full_calls;
-  /* The number of a write whose vote became durable while earlier entries were
-  ** still unwritten. */
+  /* The ticket of the last write whose term and vote became durable on a full
+  ** disk, while entries were still waiting for space. */
   uint64_t voted;
   bool has_closed;
   bool init_done;
@@ -89,8 +90,8 @@ void test_log_read (struct test_log *log, struct wal_load *load,
 /* Closes the log, and runs all pending disk requests. */
 void test_log_close (struct test_log *log);
 
-/* Leaves the log idle until its next deadline, and performs the disk
-** requests. */
+/* Advances the clock to the log's next deadline, at which an idle log writes a
+** mark (an empty batch). Then runs all pending disk requests. */
 void test_log_write_mark (struct test_log *log);
 
 RAFT_HIDDEN_END

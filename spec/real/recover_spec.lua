@@ -106,7 +106,8 @@ describe("luaraft recover #once", function ()
       .. '"term":%d+}\n$', out)
     assert.equal(before, sum(leader))
     local new_cluster = out:match '"cluster":"(%x+)"'
-    -- A member that restarts with an old directory is refused and reports why.
+    -- Start the recovered member. Later, a member that was declared lost
+    -- restarts with its old directory: it is refused and reports why.
     Cluster.sh(("mv %s %s.was; mv %s.new %s; mv %s.old %s"):format(
       cluster:dir_of(leader), cluster:dir_of(leader),
       cluster:dir_of(leader), cluster:dir_of(leader),

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The simulator's random decisions must be independent of each other. If one
--- decision is removed, the others keep their outcomes until the members behave
--- differently.
+-- The simulator's random decisions must be independent of each other. If a run
+-- omits one decision, such as losing a message, the other decisions keep their
+-- outcomes until the omission changes what the members do.
 
 local sim = require "raft.sim"
 

@@ -17,7 +17,8 @@ local function same_run(result, again, what)
       tostring(two.text)))
 end
 
--- Returns the table of a scenario file, without passing it to raft.scenario.
+-- Returns the table that the scenario source 'text' would pass to
+-- raft.scenario, without calling that function.
 local function read(text)
   local body = text:gsub("^.-return raft%.scenario ", "return ")
   return assert((rawget(_G, "loadstring") or load)(body))()

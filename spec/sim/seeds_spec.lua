@@ -6,8 +6,8 @@ local helper = require "spec.helper"
 local sim = require "raft.sim"
 
 -- The number of seeds per profile, without and with --full. Without --full, a
--- profile stops after half of its seeds if all events listed in MUST have
--- occurred.
+-- profile's test ends early once at least half of its seeds have run and all
+-- its events in MUST have occurred.
 local COUNTS = {
   quiet = { 5, 100 },
   messages = { 30, 1000 },

@@ -343,7 +343,8 @@ describe("replica: a member whose snapshots are damaged", function ()
 end)
 
 describe("replica: --replace-state", function ()
-  -- Restarts a member with the flag, and returns why it does not start.
+  -- Restarts a member with --replace-state, asserts that it refuses to start,
+  -- and returns the reason.
   local function obstacle(made, id)
     made:crash(id)
     made:replace_state(id, true)
@@ -364,8 +365,9 @@ describe("replica: --replace-state", function ()
     local leader = harness.leader(made, 3)
     local id = leader % 3 + 1
     fill(made, leader, 5)
-    -- Each start writes to the log, until its newest segment holds no entry.
-    -- The snapshot then removes all other segments.
+    -- Each start writes to the log without adding an entry. Restart until these
+    -- writes have begun a new segment, which holds no entry. The snapshot then
+    -- removes all other segments.
     for _ = 1, 4 do
       made:run(1e6)
       made:crash(id)

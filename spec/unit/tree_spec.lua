@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Compares the B-tree of compact maps with a Lua table. Every change is first
--- attempted with failing allocations (spec/probe/tree.c).
+-- Compares the B-tree of compact maps with a Lua table. Each change is retried
+-- until it succeeds, and in attempt n the nth allocation fails
+-- (spec/probe/tree.c).
 
 local helper = require "spec.helper"
 local probe = require "raft.probe"

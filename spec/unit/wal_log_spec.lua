@@ -221,7 +221,8 @@ describe("wal: a batch", function ()
       index = index + count
       disk:drain()
     end
-    -- Warm up, so that the table of batch offsets grows to 128 slots.
+    -- Write 70 batches, so that the log's table of batch offsets grows to 128
+    -- slots, enough for the 20 batches that are measured.
     for _ = 1, 70 do
       round(50)
     end

@@ -11,9 +11,10 @@
 #include "wire/value.h"
 
 /* A copy can borrow a long string, that is, store only its address and size.
-** While strings are borrowed, the heap must keep freed blocks readable, even
-** those that were not borrowed. Because that costs memory, a copy begins to
-** borrow only after it has copied this many bytes of long strings. */
+** While strings are borrowed, the machine's Lua heap must keep freed blocks
+** readable, even those that hold no borrowed string. Because that costs memory,
+** a copy begins to borrow only after it has copied this many bytes of long
+** strings. */
 #define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
 /* One call of machine_copy_free_part frees at most this many heap blocks, or
 ** this many bytes of the copy's buffer. */

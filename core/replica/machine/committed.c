@@ -5,9 +5,9 @@
 ** These entries were either read from disk or are in the cache. While the cache
 ** keeps an entry, it has to keep all later entries too. A new member may have
 ** to receive a long log before it gets the state machine's code and can apply
-** anything, so its cache would grow with that log. To prevent this, this file
-** takes its own references to the waiting entries ("pins" them), and the cache
-** can evict as usual. */
+** anything, so its cache would grow with that log. To prevent that growth, this
+** file takes its own references to the waiting entries ("pins" them). The cache
+** can then evict them as usual. */
 
 #include <string.h>
 

@@ -115,8 +115,9 @@ bool replica_apply_skip (struct replica *replica);
 bool replica_process_apply (struct replica *replica);
 /* Frees expired sessions, some in each loop iteration. */
 bool replica_process_sessions (struct replica *replica);
-/* Allows the next portion of results to be handled and of expired sessions to
-** be freed. Called in a new iteration of the event loop. */
+/* Each iteration of the event loop handles only a limited number of results and
+** frees only some expired sessions. This function is called in a new iteration,
+** and lets that work continue. */
 void replica_apply_on_time (struct replica *replica);
 raft_time replica_apply_deadline (const struct replica *replica);
 /* Returns whether the machine is applying a batch of entries. */
@@ -146,8 +147,8 @@ void replica_on_result_hash (struct replica *replica, raft_id from,
 ** between 'first' and 'last'. A leader steps down first. */
 void replica_stop_diverged (struct replica *replica, raft_index first,
                             raft_index last, const char *why);
-/* Returns whether this leader has found that members have different results,
-** and that no majority has the same ones. */
+/* Returns whether this leader has found that the members' results differ, and
+** that no majority agrees on one result hash. */
 bool replica_is_diverged (const struct replica *replica);
 
 RAFT_HIDDEN_END

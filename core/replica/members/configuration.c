@@ -79,9 +79,10 @@ void replica_configuration_replace (struct replica *replica,
   replica->members->previous_index = 0;
 }
 
-/* The snapshot's configuration becomes the latest if the log has none as
-** recent. If the log has exactly one newer configuration, the snapshot's
-** becomes the previous one. */
+/* Takes the configuration 'value' from a snapshot. It becomes the latest
+** configuration if the log has no configuration at or after 'index'. It becomes
+** the previous one if the log has only one configuration, and that one is after
+** 'index'. */
 void replica_configuration_prepend (struct replica *replica,
                                     const struct wire_configuration *value,
                                     raft_index index) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** outcomes.c - how the commands and queries of clients ended. */
+** outcomes.c - counts clients' commands and queries by outcome: success or an
+** error code. */
 
 #include "replica/requests/outcomes.h"
 

@@ -42,9 +42,9 @@
 ** (equal states that are saved differently) can last for good. */
 #define PROOFS_MAX 3
 /* If hashes still differ after PROOFS_MAX snapshots, one snapshot in this many
-** gets a reliable hash, because the states may really diverge later, even if
-** they were only saved differently so far. The snapshot's index decides, so
-** that all members choose the same snapshots. */
+** gets a reliable hash. The difference may have been harmless so far, but the
+** states could still diverge later. The snapshot's index decides, so that all
+** members choose the same snapshots. */
 #define PROOF_INTERVAL 8
 
 /* ---- hashes of members ------------------------------------------------- */
@@ -120,8 +120,8 @@ static bool is_proof (const struct wire_state_hash *own,
 }
 
 /* Returns whether a voter's hash 'one' counts towards a majority for the hash
-** 'wanted'. 'own' is this member's hash. A vote against 'own' counts only if it
-** proves a difference. */
+** 'wanted'. 'own' is this member's hash. A hash that differs from 'own' counts
+** only if it proves that the states differ (is_proof). */
 static bool is_vote (const struct wire_state_hash *own,
                      const struct wire_state_hash *one,
                      const struct wire_state_hash *wanted) {
@@ -260,10 +260,10 @@ static void send_to_all (struct replica *replica) {
   }
 }
 
-/* Called when another member reports that this member's state differed. Asks
-** the leader for a new comparison if this member has no hash of its own for
-** 'index', the index of that member's newest hash. This member may lack a hash
-** for that index although it has a newer one, because a busy member skips
+/* Called when another member reports that this member's state differed. 'index'
+** is the log index of the other member's newest hash. If this member has no
+** hash for 'index', it asks the leader for a new comparison. That hash can be
+** missing even if this member has a later one, because a busy member skips
 ** cluster-wide snapshots. */
 static void maybe_request_mark (struct replica *replica, raft_index index) {
   struct replica_snapshots *snapshots = replica->snapshots;

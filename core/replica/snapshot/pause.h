@@ -3,7 +3,8 @@
 ** pause.h - avoids snapshots that would pause the leader (pause.c). A machine
 ** that cannot fork applies no commands while it copies its state. So the leader
 ** skips the snapshot at one SNAPSHOT entry, and transfers leadership to a
-** successor before the next such entry. For this directory only. */
+** successor before the next such entry. Only files in this directory may use
+** this header. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_PAUSE_H
 #define RAFT_REPLICA_SNAPSHOT_PAUSE_H

@@ -7,9 +7,9 @@
 ** fails.
 **
 ** To add a fault that affects single requests, add its rate to sim/options.h
-** and its outcome to sim/schedule/decision.h, and draw it in storage.c (see
-** SIM_DECISION_FAIL). To add a fault that lasts for a while, add its weight
-** (relative frequency) to sim/options.h and its start and end to
+** and its outcome to sim/schedule/decision.h, and make the random decision in
+** storage.c (see SIM_DECISION_FAIL). To add a fault that lasts for a while, add
+** its weight (relative frequency) to sim/options.h and its start and end to
 ** sim/schedule/action.h, and choose it in sim/faults/nemesis.c (see
 ** SIM_ACTION_SLOW). */
 
@@ -25,7 +25,7 @@ enum sim_keep {
   SIM_KEEP_SOME, /* each change survives at random */
   SIM_KEEP_NOTHING,
   SIM_KEEP_EVERYTHING,
-  SIM_KEEP_CONTENTS /* changes to files, but not to names */
+  SIM_KEEP_CONTENTS /* changes to files' contents, but not to their names */
 };
 
 #define SIM_OLDER_MAX 16

@@ -77,7 +77,7 @@ void sim_trace_lost_message (struct simulation *sim,
 /* ---- operations -------------------------------------------------------- */
 
 /* Returns the kept operation with this number, or NULL. Searches from the end,
-** because completed operations are mostly recent. */
+** because an operation that completes has usually begun recently. */
 static struct sim_kept_operation *find (struct simulation *sim,
                                         uint64_t number) {
   size_t at = sim->kept_count;

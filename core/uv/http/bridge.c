@@ -251,9 +251,9 @@ static void on_rpc_response (void *state, const uint8_t *data, size_t size) {
   }
 }
 
-/* Sends the member the handshake message ("greeting") with which an RPC client
-** opens a connection. HTTP redirects need the leader's address, and the member
-** includes that address in its errors only for clients that sent a greeting. */
+/* Sends the member a greeting, as an RPC client does when it opens a
+** connection. HTTP redirects need the leader's address, and the member includes
+** that address in its errors only for clients that sent a greeting. */
 static int greet_member (struct bridge_link *link,
                          const struct raft_client *client) {
   struct wire_greeting greeting = { .role = WIRE_ROLE_CLIENT,

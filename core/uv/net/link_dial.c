@@ -14,9 +14,9 @@
 ** start early (vote.c).
 **
 ** If the local member was offline, or has just joined, its configuration may
-** have old addresses. So after an attempt at the configured address failed, the
-** next attempt uses the address that the other member sent in its greeting when
-** it connected to us.
+** have outdated addresses for other members. So after an attempt at the
+** configured address failed, the next attempt uses the address that the other
+** member sent in its greeting when it connected to us.
 **
 ** The local member also receives the detailed reason for each failed attempt,
 ** which it shows in its traces and its status. */

@@ -49,20 +49,21 @@ RAFT_HIDDEN_BEGIN
 
 /* Replays segment 'number' as far as its bytes are available. Call it again
 ** with more bytes until the whole file was passed. If the segment contains no
-** batch, replay->end is WAL_SECTOR afterwards. Errors, with an explanation in
-** *detail: RAFT_ECORRUPT: the segment is damaged or belongs to another log;
-** RAFT_EUNSUPPORTED; RAFT_ENOMEM. */
+** batch, replay->end is WAL_SECTOR afterwards. Returns RAFT_ECORRUPT if the
+** segment is damaged or belongs to another log, RAFT_EUNSUPPORTED if it uses a
+** format that this build cannot read, or RAFT_ENOMEM. replay->detail explains
+** the error. */
 int wal_replay_segment (struct wal_replay *replay, uint64_t number,
                         const struct wal_part *part);
 
 /* Call after the last segment: if the oldest segments are missing, checks that
-** the snapshot covers their entries. Errors, with an explanation in *detail:
-** RAFT_ECORRUPT. */
+** the snapshot covers their entries. If it does not, returns RAFT_ECORRUPT and
+** explains the error in replay->detail. */
 int wal_replay_end (struct wal_replay *replay);
 
-/* Reports that the current segment is damaged at offset replay->end. 'proof' is
-** text for the message, which says why an interrupted write cannot be the
-** cause. Returns RAFT_ECORRUPT. */
+/* Reports that the current segment is damaged at offset replay->end. 'proof'
+** says why an interrupted write cannot be the cause, and becomes part of the
+** error message. Returns RAFT_ECORRUPT. */
 int wal_replay_report_damage (struct wal_replay *replay, const char *proof);
 
 RAFT_HIDDEN_END

@@ -10,10 +10,11 @@
 --
 -- start(place) returns the command line of one member, as a list of words.
 -- 'place' has the member's 'id', 'dir', 'host' and 'port', the number of
--- members ('nodes') and the id of the 'leader'. For the member with any given
--- id, place.host_of(id) returns its host, place.port_of(id) the port at which
--- the member being started reaches it, and place.shared_port_of(id) one port at
--- which all other members reach it.
+-- members ('nodes') and the id of the 'leader'. It also has three functions.
+-- place.host_of(id) returns the host of member 'id'. place.port_of(id) returns
+-- the port at which the member being started reaches member 'id'.
+-- place.shared_port_of(id) returns a single port at which all members reach
+-- member 'id'.
 --
 -- encode(command) returns the bytes of one client request.
 --
@@ -30,15 +31,15 @@
 -- If only one member accepts writes, the driver sets 'has_leader' to true, so
 -- that clients ask only the leader. The driver's function promote(place) then
 -- returns the requests that tell the members that place.leader is the new
--- leader, each with the receiver's 'id' and the 'bytes' to send. A member also
--- gets its request whenever it starts.
+-- leader. Each request is a table with the receiver's 'id' and the 'bytes' to
+-- send. A member also gets its request whenever it starts.
 --
 -- A test can cut links between members if the driver sets 'cuts'; the members
 -- then talk through a proxy. If 'cuts' is true, the driver must make members
 -- connect to each other at place.port_of(id). If it is "shared_ports", they
 -- must use place.shared_port_of(id), so each member has one address for all its
--- peers. A member must listen for its peers on its client port plus the
--- driver's 'peer_port', which defaults to 0.
+-- peers. A member must listen for its peers on port place.port + peer_port,
+-- where 'peer_port' is a field of the driver and defaults to 0.
 --
 -- This module checks what start, encode, decode and promote return, so that an
 -- error message can point to the faulty function of the driver.

@@ -47,8 +47,8 @@ local function describe(operation)
   return text
 end
 
--- Assigns a timeline column to each call and return. They are evenly spaced,
--- regardless of the time between them.
+-- Assigns a timeline column to the start and the end of each operation. The
+-- columns are evenly spaced, regardless of the time between these events.
 local function columns(operations)
   local events, column = {}, {}
   for _, operation in ipairs(operations) do

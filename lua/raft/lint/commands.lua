@@ -34,8 +34,9 @@ local function read_file(path)
   return text
 end
 
--- Returns the source of the machine and of the modules that it requires. Any
--- string literal that names a module is assumed to be required.
+-- Returns the source of the machine and of the modules that it requires. If a
+-- string literal in the machine's source names a module, this function assumes
+-- that the machine requires that module.
 local function texts_of(path)
   local texts = { read_file(path) }
   local folder = path:match("^(.*/)[^/]*$") or "./"

@@ -5,8 +5,8 @@
 --
 -- The test chooses the leader (the "primary"), as an operator would. The
 -- driver's function 'promote' returns the requests that announce the new
--- leader. Each member is sent its requests as soon as it is running and
--- reachable.
+-- leader. This module sends each member the requests addressed to it, as soon
+-- as that member is running and reachable.
 
 local not_applicable = require("raft.chaos.process").not_applicable
 local wire = require "raft.chaos.service.wire"
