@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- mutate.lua - mutates single lines of C and runs tests against each mutation,
--- for scripts/mutate.
+-- mutate.lua - mutates single lines of C and runs tests against each mutation.
+-- scripts/mutate runs this file.
 --
--- A change is a typical mistake, such as "<=" for "<" or a missing statement.
--- Comments, assertions and calls that write trace records are not changed.
+-- A mutation, also called a change here, is a typical mistake, such as "<=" for
+-- "<" or a missing statement. Comments, assertions and calls that write trace
+-- records are not changed.
 -- Source: DeMillo, Lipton, Sayward, "Hints on test data selection", 1978.
 
 local read_list = require("raft.support.list").read
@@ -293,7 +294,7 @@ local function changes_recorded_runs()
   return code ~= 0
 end
 
--- Builds the changed copy and runs all tests until one fails.
+-- Builds the mutated copy of the sources and runs all tests until one fails.
 ---@return string verdict what noticed the change; or "SURVIVED"
 local function test_change(given, change)
   local _, code = run("ninja -C build", 300)

@@ -14,7 +14,9 @@
 
 /* ---- slots ------------------------------------------------------------- */
 
-static const char slots_key = 0; /* its address is the key in the registry */
+/* The address of this variable is the registry key of a table in which
+** protected calls store values for their caller (state.h). */
+static const char slots_key = 0;
 
 void machine_push_slots (lua_State *L) {
   lua_pushlightuserdata (L, (void *)&slots_key);

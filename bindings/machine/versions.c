@@ -77,9 +77,9 @@ static bool open_state (struct lua_machine *state,
 }
 
 /* Encodes the old state for an upgrade from a version that keeps its state in
-** files to a version that keeps it in memory. With 'closes_first', the old
-** version has already been closed so that the new version could open those
-** files. The old version is then reopened for the export. */
+** files to a version that keeps it in memory. If request->closes_first is set,
+** the old version was closed in case the new version needed those files. This
+** function then reopens the old version while it encodes the state. */
 static bool export_files (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   bool ok;
@@ -95,9 +95,9 @@ static bool export_files (struct machine_upgrade *upgrade) {
 
 /* Returns whether to test that the new code can restore its own snapshot
 ** (check_restart). The test is skipped if the state is large and the new code
-** has no migrate(). The upgrade itself then calls restore(), and the test would
-** double the time needed. The test is also skipped for a machine with its own
-** files, which a restore would overwrite. */
+** has no migrate(). Without migrate(), the upgrade already calls restore(), and
+** the test would double the time needed. The test is also skipped for a machine
+** with its own files, which a restore would overwrite. */
 static bool needs_check (const struct machine_upgrade *upgrade) {
   return upgrade->request->checks_restart && !upgrade->to->has_files
          && (upgrade->to->has_migrate
@@ -333,7 +333,7 @@ static void release (struct machine *machine) {
   free (self);
 }
 
-/* Replaces the string by a copy. Returns false when out of memory. NULL stays
+/* Replaces *text by a copy. Returns false when out of memory. NULL stays
 ** NULL. */
 static bool copy_text (const char **text) {
   if (*text != NULL) {

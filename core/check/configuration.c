@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** configuration.c - applies operations to a search node (a configuration). */
+** configuration.c - applies operations to a configuration, which here means a
+** node of the linearizability search (configuration.h). */
 
 #include "check/configuration.h"
 
@@ -121,8 +122,9 @@ static enum check_verdict observe (struct configuration *configuration,
   return verdict == CHECK_NOT ? CHECK_RUNNING : verdict;
 }
 
-/* Retries the pending read-only operations on the object 'changed', because its
-** new state may match their results. */
+/* 'changed' is the number of an object of the history (an index into
+** plan->components) whose state has just changed. Retries the pending read-only
+** operations on that object, because the new state may match their results. */
 static enum check_verdict observe_again (struct configuration *configuration,
                                          uint32_t changed, uint32_t *log,
                                          uint32_t *count) {

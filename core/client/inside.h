@@ -29,24 +29,23 @@
 /* Enough slots for CLIENT_OUTSTANDING_MAX calls and a request that opens a
 ** session. */
 #define CLIENT_SLOTS (CLIENT_OUTSTANDING_MAX + 1)
-/* How long a connection may be silent while a request waits for its response,
-** in addition to two round trips. This timeout starts at a quarter of the time
-** allowed for the call, clamped between the minimum and maximum below. Members
-** send keep-alives at a shorter interval. The maximum is low so that the client
-** soon gives up on a failed leader. A request's timeout doubles whenever an
-** attempt times out, because members of older versions send no keep-alives and
-** may just be slow. */
+/* An attempt times out if nothing arrives on its connection for the request's
+** silence timeout plus two round trips. The silence timeout starts at a quarter
+** of the time allowed for the call, clamped between the minimum and maximum
+** below. Members send keep-alives at a shorter interval. The maximum is low so
+** that the client soon gives up on a failed leader. The silence timeout doubles
+** whenever an attempt times out, because members of older versions send no
+** keep-alives and may just be slow. */
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
 /* The client avoids a member that stopped responding for about as long as a few
-** elections take. The client avoids the member for at most half of the
-** request's remaining time, so that the request can still try that member again
-** in case the member is the leader. */
+** elections take. This time is limited to half of the request's remaining time.
+** So the request can still try that member again, in case it is the leader. */
 #define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
-/* If a call reaches its deadline when its last attempt has been unanswered for
-** at least this long, the call fails with a timeout instead of the error of an
-** earlier attempt. */
+/* Decides which error a call reports at its deadline. If the last attempt has
+** been unanswered for at least this long, the call reports a timeout instead of
+** the error of an earlier attempt. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
 /* The timeout for connecting. TCP, TLS and the greeting need a round trip each,
 ** so the timeout grows up to CLIENT_DIAL_MAX_US if the latency to the cluster
@@ -98,6 +97,7 @@ struct client {
   uint32_t last_id;
   unsigned outstanding;   /* number of calls not yet completed */
   struct client_link lists[CLIENT_FINISHED + 1]; /* indexed by 'place' */
+  /* The session's unanswered proposals, sorted by sequence number. */
   struct client_link ordered;
   struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
   unsigned endpoint_count;

@@ -105,8 +105,9 @@ static void change_finish (struct raft *raft) {
   raft_update_followers (raft);
 }
 
-/* Asks the best successor to start an election, so that the cluster need not
-** wait for an election timeout. */
+/* Makes a leader that is no longer a voter step down. It first asks the voter
+** best suited to lead to start an election, so that the cluster need not wait
+** for an election timeout. */
 static void change_step_down (struct raft *raft) {
   raft_id successor = raft_best_successor (raft);
   if (successor != RAFT_ID_NONE) {

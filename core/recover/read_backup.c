@@ -7,8 +7,8 @@
 ** has this snapshot and no entries. The operator restores the backup once for
 ** each member of the new cluster.
 **
-** Rule: what recovery writes (entry 1, the snapshot, and a configuration entry
-**       after the snapshot) depends only on the backup and the new
+** Rule: recovery writes log entry 1, the snapshot, and a configuration entry
+**       after the snapshot. All three depend only on the backup and the new
 **       configuration. So members that are restored from the same file have
 **       equal logs (Log Matching, Paper 5.3), and members restored from
 **       different files belong to different clusters.
@@ -67,8 +67,9 @@ void rescue_backup_configuration (struct rescue *rescue) {
   rescue->value.recovered = rescue->survivor.checksum >> 11 | 1;
 }
 
-/* Closes all sessions, but keeps the idempotency keys, because the restored
-** state includes the effects of their commands. */
+/* Adapts the backup's metadata to the new cluster: sets the new configuration
+** and closes all sessions. The idempotency keys are kept, because the restored
+** state includes the effects of the commands that used those keys. */
 void rescue_backup_meta (struct rescue *rescue) {
   struct replica_meta *meta = &rescue->meta;
   meta->configuration = rescue->value;

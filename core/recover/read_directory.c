@@ -157,7 +157,8 @@ static void end (struct rescue *rescue) {
   bool log_is_kept = log_goes_on (rescue);
   struct raft_detail why;
   int status;
-  rescue->detail.text[0] = '\0'; /* errors of newer snapshots do not matter */
+  /* Forget the errors of any unusable snapshots that were skipped. */
+  rescue->detail.text[0] = '\0';
   survivor->identity = rescue->survey.replay.identity;
   survivor->term = log->term;
   survivor->snapshot_index = head->index;
@@ -265,7 +266,7 @@ static void on_segment (struct rescue *rescue) {
 
 static void list_snapshot (struct rescue *rescue, raft_index index) {
   if (rescue->listed_count == WAL_SNAPSHOTS_LISTED) {
-    rescue->listed_count--; /* drops the oldest: names are sorted */
+    rescue->listed_count--; /* drop the first snapshot, which is the oldest */
     memmove (rescue->listed, rescue->listed + 1,
              rescue->listed_count * sizeof *rescue->listed);
   }

@@ -100,7 +100,7 @@ static int make_parent (const char *path) {
   }
   status = sync_name (path);
   if (status != RAFT_OK) {
-    (void)rmdir (path); /* so that the next attempt syncs again */
+    (void)rmdir (path); /* so that a retry creates and syncs it again */
   }
   return status;
 }
@@ -129,8 +129,8 @@ static int do_make (struct real_disk *disk) {
 }
 
 /* Returns the process that holds the lock of the directory, or 0 if unknown.
-** Linux lists it in /proc/locks, here as 4711: "1: FLOCK  ADVISORY  WRITE 4711
-** 08:02:131 0 EOF". */
+** Linux lists it in /proc/locks. For process 4711, the line looks like this:
+** "1: FLOCK  ADVISORY  WRITE 4711 08:02:131 0 EOF". */
 static uint64_t lock_holder (const struct real_disk *disk) {
   char line[256];
   struct stat about;
@@ -494,8 +494,8 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
         renameat (directory, request->name, directory, request->target));
       break;
     /* real_unlink removes a file while holding it open. NFS would rename such a
-    ** file to .nfsXXXX instead of removing it, so a plain unlinkat is used if
-    ** the directory has a lock file, as is the case on network file systems. */
+    ** file to .nfsXXXX instead of removing it. So network file systems, which
+    ** are recognised by their lock file (remote_lock), get a plain unlinkat. */
     case FS_REMOVE:
       request->status = of_call (
         disk->remote_lock >= 0

@@ -156,8 +156,8 @@ static void seal_record_head (struct sealing *sealing,
 }
 
 /* Merges consecutive entries, starting at records[first], into one record, and
-** returns how many entries it merged. Entries that are adjacent in memory also
-** share a slice. */
+** returns how many entries it merged. Entries that are adjacent in memory are
+** also merged into one slice of the disk write. */
 static size_t seal_run (struct sealing *sealing, size_t first) {
   struct wal_batch *batch = sealing->batch;
   struct raft_slice *slices = batch->slices + batch->slice_count;
@@ -235,8 +235,8 @@ static void seal_checkpoint (struct sealing *sealing,
   }
 }
 
-/* Adds PEER_START and PEER_BATCH records for the peers whose latest reported
-** position this log has not stored yet. Adds at most 'count' records. */
+/* Adds PEER_START and PEER_BATCH records for each peer that has reported a new
+** position since this log last stored one. Adds at most 'count' records. */
 static void seal_notes (struct sealing *sealing, size_t count,
                         struct wal_contents *contents) {
   size_t left = (sealing->batch->heads_capacity - WAL_BATCH_HEAD)
@@ -359,7 +359,7 @@ void wal_batch_apply (const struct wal_batch *batch,
         break;
       }
       default:
-        break; /* RETIRED matters only when the log is opened again */
+        break; /* a WAL_RETIRED record matters only when the log is reopened */
     }
   }
 }

@@ -2,10 +2,11 @@
 **
 ** reader.c - reads old entries and verifies them again.
 **
-** Read requests (loads) are served one after another. Besides the current
-** segment, the most recently read segment stays open. Each batch is read and
-** verified as a whole before entries are copied from it, so damage that
-** occurred after recovery is detected before the entries are sent or applied.
+** Read requests (loads) are served one after another. Besides the segment that
+** is being written, the most recently read segment stays open. Each batch is
+** read and verified as a whole before entries are copied from it. So damage
+** that occurred after the log was opened is detected before the entries are
+** sent or applied.
 **
 ** One disk request reads several batches, up to port_fs.read_ahead_bytes. When
 ** the log is read sequentially, the batches for the next load are read ahead
@@ -105,8 +106,8 @@ void wal_reader_stop (struct wal *wal) {
 /* ---- handling a batch --------------------------------------------------- */
 
 /* Stores the entry that 'walk' points to as element 'at' of the read request's
-** result. Returns false if the entry is invalid or its index differs from that
-** in its record. */
+** result. Returns false if the entry is invalid, or if the entry and the log
+** record that holds it disagree about the index. */
 static bool store_entry (struct wal_load *load, uint32_t at,
                          struct wal_walk *walk) {
   const struct wire_entry *entry = wal_walk_entry (walk);
@@ -154,8 +155,9 @@ static uint32_t find_entries (struct wal *wal,
 }
 
 /* Returns how many of the next 'count' entries fit within the read request's
-** byte limit, and adds their weights (wire_entry_weight) to
-** reader->bytes_loaded. Sets *bytes to their encoded size. */
+** byte limit, and sets *bytes to the encoded size of those that fit. Each entry
+** counts towards the limit with the size that wire_entry_weight returns;
+** reader->bytes_loaded holds the running total. */
 static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_load *load = reader->first;
@@ -239,8 +241,8 @@ static bool take_batch (struct wal *wal) {
   return true;
 }
 
-/* Sets 'reading' to the batch with the next entry, and returns the batch's
-** location on disk. Returns NULL if that entry is not in the log. */
+/* Returns the disk location of the batch with the next entry, and copies it to
+** reader->reading. Returns NULL if that entry is not in the log. */
 static const struct wal_place *locate_next (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_place *place;
@@ -254,7 +256,7 @@ static const struct wal_place *locate_next (struct wal *wal) {
   return place;
 }
 
-/* Returns whether the batch 'reading' is already in the read buffer. */
+/* Returns whether the read buffer already holds the batch reader->reading. */
 static bool is_buffered (const struct wal_reader *reader) {
   return reader->reading.segment == reader->bytes_segment
          && reader->reading.offset >= reader->bytes_offset
@@ -475,8 +477,8 @@ static void refuse (struct wal *wal, int status, const char *reason) {
 }
 
 /* Allocates the result arrays of the current read request. To keep them small,
-** first lowers the request's 'count' to what the log has and 'max_bytes'
-** allows. Returns false if out of memory. */
+** first limits the request's 'count' to the entries that are in the log and
+** could fit into 'max_bytes'. Returns false if out of memory. */
 static bool make_room (struct wal *wal) {
   struct wal_load *load = wal->reader.first;
   uint64_t most = wal->contents.last_index - load->first + 1;

@@ -61,7 +61,9 @@ void wal_fail (struct wal *wal, int status, const char *what,
     wal_format_error (wal, status, wal->detail.text, &wal->detail);
     wal->options.failed (wal->options.owner, status, &wal->detail);
   }
-  if (is_closing) { /* otherwise 'failed' may have freed the log */
+  /* Unless the log was already closing, the callback 'failed' may have freed
+  ** it, so 'wal' must not be used. */
+  if (is_closing) {
     wal_maybe_close (wal);
   }
 }

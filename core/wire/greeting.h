@@ -43,10 +43,10 @@ struct wire_greeting {
   /* The random number that identifies this start of the member's process
   ** (wal/record.h), or 0 from a release that has no such number. */
   uint64_t start;
-  /* Set by the member that answers a greeting: the last position (start number
-  ** and batch number) that it has recorded of the connecting member's log, or
-  ** 0. If the connecting member lacks that batch, the connecting member's
-  ** directory was replaced by an older copy. */
+  /* Set only in the answer to a greeting. The sender reports the last position
+  ** (start number and batch number) that it has recorded for the receiver's
+  ** log, or 0. If the receiver's log lacks that batch, the receiver's directory
+  ** was replaced by an older copy. */
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
@@ -73,7 +73,7 @@ int wire_greeting_encode (struct raft_buffer *out,
 
 /* Decodes the params of a "hello" notification. Unknown keys are skipped. A
 ** member must send its id, its cluster and its incarnation (the id of its data
-** directory). Of these three, a client may send only the cluster.
+** directory). A client may send the cluster, but no id and no incarnation.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail. */
 int wire_greeting_decode (struct wire_view params,
                           struct wire_greeting *greeting,

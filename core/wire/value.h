@@ -10,9 +10,9 @@
 **            fixed bit pattern for NaN
 **   string   str if valid UTF-8, otherwise bin; with the shortest header
 **   array    keys 1..n without gaps, and the empty table
-**   map      everything else. Keys are integers in ascending order, then
-**            strings in the order of memcmp, a prefix before longer strings,
-**            without distinction of str and bin. No duplicates.
+**   map      every other table. Integer keys come first, in ascending order.
+**            String keys follow in the order of memcmp, whether they are str or
+**            bin; a prefix sorts before the longer string. No key is repeated.
 **   nil      at the top level, or raft.null inside a container
 **
 ** Encoding uses the packer of msgpack-c, which chooses the shortest headers.
@@ -43,7 +43,7 @@ int wire_value_unsigned (struct raft_buffer *out, uint64_t value);
 ** form requires. */
 int wire_value_double (struct raft_buffer *out, double value);
 /* Appends a str, or a bin if the bytes are not valid UTF-8.
-** Errors: RAFT_ENOMEM, RAFT_ETOO_LARGE: the length does not fit into 32
+** Errors: RAFT_ENOMEM, or RAFT_ETOO_LARGE if the length does not fit into 32
 ** bits. */
 int wire_value_string (struct raft_buffer *out, const void *data,
                        size_t size);
@@ -99,8 +99,8 @@ int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *value);
 /* Skips the next value, of any type, and sets *value to its encoded bytes. */
 int wire_cursor_value (struct wire_cursor *cursor, struct wire_view *value);
 
-/* The slow path of wire_cursor_unsigned, for errors and for numbers of more
-** than one byte. */
+/* The slow path of wire_cursor_unsigned, for errors and for numbers whose
+** encoding takes more than one byte. */
 int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
                                uint64_t *value);
 /* Reads a number from 0 to 'max'. Errors: RAFT_EMALFORMED. */

@@ -288,8 +288,8 @@ local function each_record(self, segment, fn)
   end
 end
 
--- Reads the first 'last' segments again, so that the log reader (self.survey)
--- learns which entries were later overwritten.
+-- Reads the segments 1 to 'last' of self.segments again, so that the log reader
+-- (self.survey) learns which entries were later overwritten.
 ---@return boolean is_unchanged false if a segment is no longer readable, which
 --- happens when a running member deletes its oldest segments
 local function reads_as_before(self, last)

@@ -158,10 +158,10 @@ local function check_same_cluster(survivors)
   return seen
 end
 
--- Returns whether the members in 'here' form a majority of the members that
--- have 'role': "voter" (new voters) or "outgoing" (old voters). Also returns
--- true if no member has that role. During a change of members, old and new
--- voters each need a majority (Diss. 4.3).
+-- Returns whether the set of ids 'here' includes a majority of the members that
+-- have 'role', or true if no member has that role. 'role' is "voter" or
+-- "outgoing". During a change of members these are the new and the old voters,
+-- and a majority of each is needed (Diss. 4.3).
 local function is_majority(members, role, here)
   local all, there = 0, 0
   for _, member in ipairs(members) do

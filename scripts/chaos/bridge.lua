@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- First only one member is connected to both halves of the cluster, then each
--- member is connected only to its neighbours in a ring. So some members receive
--- messages of a leader that others cannot reach. Clients append values to
--- lists, whose contents reveal any reordering of writes.
+-- Tests two kinds of partition. A bridge splits the cluster into two halves,
+-- and only one member can reach both. In a ring, each member can reach only its
+-- neighbours. So some members hear from a leader that others cannot reach.
+-- Clients append values to lists, whose contents reveal any reordered writes.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -104,7 +104,7 @@ function phases.run(_, cluster)
   while true do
     phase(cluster, bound)
     -- In the simulator, a member whose directory was replaced by an older copy
-    -- stays down. Inject no more faults then: the majority needs all others.
+    -- stays down. Stop injecting faults, as another could cost the majority.
     for _, id in ipairs(cluster:members()) do
       if cluster:status(id).code == "rolled_back" then
         return

@@ -23,8 +23,9 @@ static int probe_encode_fail (lua_State *L) {
   arena.fail_at = (uint64_t)fail_at;
   arena.fail_count = 1;
   raft_buffer_init (&out, &arena.memory);
-  /* A Lua error in the next call would leak the arena, but Lua has enough stack
-  ** space here. value_lua_fail tests the case in which Lua raises. */
+  /* The next call raises a Lua error if the Lua stack cannot grow. That would
+  ** leak the arena, but the stack has enough space here. value_lua_fail tests
+  ** the case in which Lua raises. */
   status = binding_value_encode (L, 1, &out, &detail);
   as_before = out.size == 0;
   raft_arena_clear (&arena);

@@ -7,7 +7,7 @@
 ** stopped. If 'can_wait' is true, the worker may delay reporting completions.
 ** The function returns how often the worker woke the loop, how many jobs the
 ** loop's next iteration completes, and how many of the wake-ups came before the
-** last job.
+** worker ran the last job.
 **
 ** mailbox_burst (count) queues 'count' records. It returns the number of bytes
 ** in the wake-up pipe before and after all records are taken. */

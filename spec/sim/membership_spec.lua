@@ -10,8 +10,8 @@ local nemesis, workload = raft.nemesis, raft.workload
 
 local SEEDS = helper.full and 100 or 4
 
--- Runs the nemesis 'one' with several seeds. Returns the total number of
--- configurations in all runs.
+-- Runs the nemesis 'one' with several seeds. Returns how many configurations
+-- the leaders proposed in all runs together.
 local function attack(one, nodes, spares)
   local sum = 0
   for seed = 1, SEEDS do

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** map.h - a compact map, which stores integer or string keys with encoded
-** values outside Lua's tables.
+** map.h - a compact map from integer or string keys to encoded values. It
+** stores its pairs in C structures instead of a Lua table.
 **
 ** A map has the same encoding (wire/value.h) and hash (freeze/hash.h) as a Lua
 ** table with the same contents. The keys are kept in the order that the
@@ -28,7 +28,7 @@ struct compact_map {
   struct compact_pairs pairs;
   uint64_t sum;   /* sum of the hashes of all pairs */
   /* Size of the largest value ever stored. While it is at most
-  ** MACHINE_RESULT_MAX, kv.c knows without a lookup that any value is small
+  ** MACHINE_RESULT_MAX, kv.c knows without a lookup that every value is small
   ** enough to be returned to a client. */
   size_t largest;
   /* number of values, by type and by nesting depth */

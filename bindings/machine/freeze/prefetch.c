@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** prefetch.c - hides the cache misses of lua_next in a large table. */
+** prefetch.c - speeds up lua_next in a large table, by loading the following
+** keys and values into the processor's cache early (see prefetch.h). */
 
 #include "bindings/machine/freeze/prefetch.h"
 
 #include <string.h>
 
 #define LARGE_KEYS 4096 /* prefetching starts after this many string keys */
-#define TABLE_WORDS 6   /* minimum words in a table object, in any Lua */
+#define TABLE_WORDS 6   /* every Lua's table struct has at least 6 words */
 #define AHEAD_BYTES 384 /* prefetch distance: 10 to 16 key-value pairs */
-#define STRING_HEAD_MAX 32 /* bytes from a string object to its text */
+#define STRING_HEAD_MAX 32 /* maximum size of a Lua string's header */
 #define OBJECT_BYTES 48    /* a short string may span two cache lines */
 /* LuaJIT stores the type of a value above the 47 bits of its address. */
 #define ADDRESS_MASK ((uintptr_t)((UINT64_C (1) << 47) - 1))

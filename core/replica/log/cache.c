@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** cache.c - the latest entries as bytes, by index. */
+** cache.c - keeps the latest log entries in memory, encoded, in a ring buffer
+** that is addressed by log index. */
 
 #include "replica/log/cache.h"
 

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether the state machine may have pending work.
+** work.h - cheap checks of whether the member may have work to do on applying
+** entries or on client sessions.
 **
-** replica/pending.c states the rules for these tests. */
+** replica/pending.c states the rules that these functions must obey. */
 
 #ifndef RAFT_REPLICA_MACHINE_WORK_H
 #define RAFT_REPLICA_MACHINE_WORK_H

@@ -22,7 +22,8 @@ void replica_members_free (struct replica *replica) {
 /* ---- restoring membership from the log --------------------------------- */
 
 /* Loads the last two configurations of the recovered log. The older one is
-** needed if the latest is truncated. A compacted log may contain neither. */
+** needed in case a leader later truncates the entry of the newer one. A
+** compacted log may contain neither. */
 static int keep_configurations (struct replica *replica,
                                 const struct wal_recovered *recovered,
                                 struct raft_detail *detail) {
@@ -38,8 +39,9 @@ static int keep_configurations (struct replica *replica,
   return status;
 }
 
-/* Loads the peers recorded in the log into the peer table. Current members come
-** first, so that a full table leaves out only removed members. */
+/* Loads the peers recorded in the log into the peer table. Current members are
+** loaded first, so that only removed members are left out if the table is
+** full. */
 static int keep_peers (struct replica *replica,
                        const struct wal_recovered *recovered,
                        struct raft_detail *detail) {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** versions.c - keeps the versions of the machine's code: the one in force, the
-** one that is proposed, and the earlier ones. They depend on the applied
-** entries alone.
+** one that is proposed, and the earlier ones. Only the applied log entries
+** determine these versions.
 **
 ** The member keeps the versions in the same encoding as snapshots do, so a
 ** member that has restored a snapshot has the same bytes as one that has
@@ -134,10 +134,12 @@ static bool store (struct replica *replica, const struct wire_versions *value,
 }
 
 /* Activates the version of the machine's code that 'payload' encodes, at log
-** entry 'index'. Returns false if the member has stopped. Unless it is version
-** 1 of a log without commands, the member then takes a snapshot, so that a
-** restart does not need the earlier code. That snapshot also shows whether all
-** members begin the version with the same state. */
+** entry 'index'. Returns false if the member has stopped.
+**
+** After the activation the member takes a snapshot, so that a restart does not
+** need the earlier code. That snapshot also shows whether all members begin the
+** version with the same state. No snapshot is needed for version 1 if the log
+** has no commands yet. */
 static bool activate (struct replica *replica, struct wire_view payload,
                       raft_index index) {
   const struct upgrade_versions *versions = &replica->upgrade->versions;

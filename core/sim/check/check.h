@@ -32,12 +32,12 @@
 **   applied_order        a process applies each command once, in order
 **   state_machine_safety commands have equal results on all members
 **   states_equal         members have equal states after equal commands
-**   result_hash          the result hashes of the members are equal
+**   result_hash          at each index, members report the same hash of results
 **   exactly_once         no command is applied more often than requested
 **   phantom              no command is applied that no client has sent
 **   acknowledged         the answer to a client agrees with the log
 **   linearizable         operations respect the order of real time
-**   too_old              a bounded read is not older than its limit
+**   too_old              a read sees no state older than its maximum age
 **   lease                while a leader has a lease, no later term has a
 **                        leader, and the leader has every committed entry
 **   transfer_ends        a leadership transfer ends within a time limit
@@ -81,7 +81,7 @@
 #define SIM_CHECKS_HARM 2 /* option 'checks': skip 'own_term' and 'changes' */
 /* number of acks to verify on the disk after a restart or log truncation */
 #define SIM_INSPECTIONS 4
-/* at most this many sent votes and acks of a member wait to be checked */
+/* maximum number of unchecked claims (struct check_claim) per member */
 #define SIM_CLAIMS_MAX 32
 
 /* An entry of a member's log. */
@@ -93,7 +93,7 @@ struct check_entry {
 /* One of the distinct entries that have appeared at an index in any log. */
 struct check_variant {
   raft_term term;
-  raft_term previous;
+  raft_term previous; /* term of the entry before it */
   uint64_t sum;
   uint32_t next;    /* next variant of the same index; 0: none */
 };
@@ -134,7 +134,8 @@ struct check_configuration {
 };
 
 struct check_member {
-  bool has_agreed;          /* counted in sim_counters.agreements */
+  /* has switched on a feature, and was counted in sim_counters.agreements */
+  bool has_agreed;
   bool is_open;              /* the process has opened its log */
   struct check_entry *log;   /* indexed by log index */
   size_t log_capacity;
@@ -170,7 +171,7 @@ struct check_member {
   bool has_left_leadership;
   /* the member received a message of an earlier term during this event */
   bool got_late_message;
-  /* the member's term as leader to which 'match', 'next' and 'steps' belong */
+  /* 'match', 'next' and 'steps' are the member's as leader of this term */
   raft_term match_term;
   raft_index match[SIM_MEMBERS_MAX + 1];
   raft_index next[SIM_MEMBERS_MAX + 1];
@@ -215,7 +216,7 @@ struct sim_checks {
   raft_index applied_index;
   raft_time applied_time; /* time of the entry at 'applied_index' */
   struct check_states *states;      /* see state.c; allocated on first use */
-  uint64_t *hashes;                 /* result hashes; 0: unknown */
+  uint64_t *hashes;                 /* result hashes by log index; 0: unknown */
   size_t hash_capacity;
   /* maps the checksum of a command to its index in 'requested' */
   struct sim_map payloads;

@@ -25,9 +25,9 @@ static raft_time clock_now (struct port_clock *clock) {
 }
 
 /* Supplies random numbers to core/client. While a client is being created, it
-** draws one to select the address that it contacts first. If the test has
-** chosen that member ('home'), make_inner has put that member's address first
-** in the list, so this function returns 0 for that draw. */
+** draws one to select the member that it contacts first. A test can choose that
+** member instead, by setting 'home'. make_inner then puts that member's address
+** first in the list, and this function returns 0 to select it. */
 static uint64_t clock_random (struct port_clock *clock) {
   if (of_clock (clock)->client == NULL
       && of_clock (clock)->home != RAFT_ID_NONE) {
@@ -74,7 +74,7 @@ static void dial_connect (struct port_dial *dial, unsigned endpoint,
   at->attempt++;
   at->member = member_at (client->sim, address);
   if (client->is_pinned && at->member != client->home) {
-    at->member = RAFT_ID_NONE; /* refuse: it may connect only to 'home' */
+    at->member = RAFT_ID_NONE; /* a pinned client may reach only 'home' */
   }
   if (at->member == RAFT_ID_NONE) {
     push_disconnected (client, endpoint, at->attempt);
@@ -394,7 +394,7 @@ static void on_connected (struct sim_client *client,
     return;
   }
   if (sim_connection_find (client->sim->net, event->tag) == NULL) {
-    /* The connection closed before the client was notified of the opening. */
+    /* The connection closed before the client learned that it was open. */
     at->state = SIM_ENDPOINT_DOWN;
     client_on_disconnected (client->client, event->source, NET_DOWN_ENDED,
                             NULL);

@@ -138,9 +138,9 @@ bool sim_storage_keeps_older (const struct simulation *sim) {
   return sim->options.set_back > 0 || sim->options.replay != NULL;
 }
 
-/* Called after each sync. Every 'older_pause' syncs, saves a copy of the
-** durable disk contents so that a fault can later roll the disk back to that
-** copy. */
+/* Called after each sync. Saves a copy of the durable disk contents once
+** storage->older_pause syncs have passed since the previous copy. A fault can
+** later roll the disk back to such a copy. */
 static void maybe_copy (struct sim_storage *storage) {
   const struct sim_member *member = storage->member;
   struct sim_older *older;
@@ -171,9 +171,9 @@ void sim_storage_set_back (struct sim_storage *storage, uint32_t number) {
                          storage->member->sim->options.disk_bytes);
 }
 
-/* Returns whether the request fails, either because the countdown 'fails_in'
-** has reached this request or at random. Only writes and syncs fail, each with
-** their own probability. */
+/* Returns whether the request fails. Only writes and syncs can fail. They fail
+** when the countdown storage->fails_in runs out, or at random, with one
+** probability for writes and another for syncs. */
 static bool fails_now (struct sim_storage *storage,
                        const struct fs_request *request,
                        struct sim_subject subject) {

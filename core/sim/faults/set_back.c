@@ -4,11 +4,14 @@
 **
 ** Such a member must notice the rollback and stop, if a running, connected
 ** member knows of a log batch that the copy lacks. To check that without
-** trusting the replicas, this file tracks what each member knows. From each
-** handled message this file records the number of the last batch that the
-** sender has synced. The check expects the receiver to remember that number
-** across a restart if the message arrived at least NOTED_AFTER before the
-** receiver's process ended, unless the receiver's disk was slow or full. */
+** trusting the replicas, this file tracks what each member knows. Whenever a
+** member handles a message, this file records the number of the last batch that
+** the sender had synced.
+**
+** The receiver needs time to store that number on its disk. So the check
+** expects it to remember the number after a restart only if the message arrived
+** at least NOTED_AFTER before its process ended, and its disk was neither slow
+** nor full. */
 
 #include "sim/faults/set_back.h"
 

@@ -11,8 +11,8 @@ struct wire_version sim_member_build (const struct sim_member *member) {
   struct wire_version version = wire_version_of_format (sim->format);
   if (sim->idle_after_us == 0) {
     /* Announce WIRE_FEATURE_IDLE (fewer heartbeats in an idle cluster) only in
-    ** runs that use it. The bytes of greetings enter the hash of a run's trace,
-    ** so the extra bit would change the hashes recorded for existing runs. */
+    ** runs that use it. The hash of a run's trace covers the greetings, so
+    ** announcing the feature in all runs would change the recorded hashes. */
     version.features &= ~(uint64_t)WIRE_FEATURE_IDLE;
   }
   if (member->process <= 1 && ((sim->older >> member->id) & 1) != 0) {

@@ -3,9 +3,11 @@
 ** authority.h - issues and revokes certificates. Certificates, keys and
 ** revocation lists are passed as PEM text, and results are appended to 'out'.
 **
-** Keys are ECDSA P-256, which every TLS library and browser accepts. The
-** functions fail with RAFT_EDENIED for unusable input, otherwise with
-** RAFT_EINVALID, and explain the error in *why. */
+** Keys are ECDSA P-256, which every TLS library and browser accepts.
+**
+** The functions return RAFT_EDENIED if their input is unusable, and
+** RAFT_EINVALID if OpenSSL fails. *why explains both errors. They return
+** RAFT_ENOMEM if 'out' cannot grow. */
 
 #ifndef RAFT_UV_TLS_AUTHORITY_H
 #define RAFT_UV_TLS_AUTHORITY_H
@@ -14,20 +16,23 @@
 #include "uv/tls/identity.h"
 
 struct tls_authority {
-  const char *certificates; /* authorities' certificates; one matches 'key' */
+  /* The certificates of one or more authorities. New certificates are issued by
+  ** the authority whose private key is 'key'. */
+  const char *certificates;
   const char *key;
   const char *lists;        /* revocation lists; NULL: none */
 };
 
+/* Describes the certificate to issue. */
 struct tls_order {
   const char *key;
   /* The role and name to certify. For a member, the name is its id. */
   struct raft_client client;
   /* comma-separated host names and addresses, or NULL */
   const char *hosts;
-  /* An earlier certificate of 'key' that is not revoked, or NULL. The new
-  ** certificate inherits the earlier certificate's role. The new certificate
-  ** also inherits the hosts, unless 'hosts' is set. */
+  /* The certificate to renew, or NULL. It must belong to 'key' and must not be
+  ** revoked. The new certificate inherits its role and, unless 'hosts' is set,
+  ** its hosts. */
   const char *previous;
   uint64_t seconds;          /* how long the certificate is valid */
 };

@@ -131,8 +131,8 @@ end
 
 -- ---- checking individual commands -------------------------------------------
 
--- Counts the command if it raised an error. Errors listed in MISTAKES also fail
--- the lint.
+-- If the command raised an error, counts it in self.errors. An error that is
+-- listed in MISTAKES also fails the lint.
 local function note_error(self, index, result)
   if result.status == "ok" then
     return true
@@ -237,7 +237,8 @@ local function apply_to_all(self, members, index)
   return true
 end
 
--- Runs a query on one instance, and checks that its state does not change.
+-- Runs a query on one instance, and checks that the query does not change the
+-- instance's state.
 local function ask(self, commands, handle, index)
   local question = commands:question()
   local status, message = handle:query(question)

@@ -3,7 +3,7 @@
 -- sample.lua - a shrinking step for long runs, which tries random subsets of
 -- the actions with new timings.
 --
--- Most failures need few actions, but with the right timing between them, for
+-- Most failures need only a few actions, but these must be timed right, for
 -- example a membership change just before a leader's first commit. Removing a
 -- row from a long run changes the timing of everything after it, so hardly any
 -- row can be removed alone. Instead, each attempt here keeps a random subset of
@@ -142,8 +142,8 @@ local function is_smaller(made, best)
 end
 
 -- The search gives up when it has spent a budget of simulator events without
--- finding a smaller failure. The budget is the cost of RUNS runs of the
--- smallest failing schedule, but at most EVENTS.
+-- finding a smaller failing schedule. The budget is RUNS times the events of
+-- the smallest failing schedule so far, but at most EVENTS.
 local EVENTS, RUNS = 2000000, 400
 
 --- Tries random subsets of the schedule's actions until at most FEW actions are

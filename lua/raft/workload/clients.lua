@@ -28,7 +28,7 @@ local Workload = {}
 Workload.__index = Workload
 
 -- An operation with an unknown outcome stays open in the history, so its client
--- continues under a new process number, the old one plus GENERATION. The value
+-- continues under a new process number, the old one plus GENERATION. GENERATION
 -- exceeds the number of clients, so process numbers stay unique.
 local GENERATION = 100
 
@@ -188,7 +188,7 @@ function Workload:client(cluster, process, as)
   end
 end
 
---- Reads all keys when faults and clients have ended.
+--- Reads all keys, after the faults have ended and the clients have stopped.
 ---@param cluster Cluster
 ---@param as WorkloadPart?
 function Workload:finish(cluster, as)

@@ -47,9 +47,9 @@ void http_call (struct http_connection *connection, const char *method,
   http_connection_become (connection, HTTP_CALLING);
 }
 
-/* Sends the RPC request to the member and clears 'params'. If 'status', the
-** result of encoding 'params', is an error, responds with "out of memory"
-** instead. */
+/* Sends an RPC request to the member. 'status' is the result of encoding
+** 'params'. If the encoding failed, the HTTP client gets the response "out of
+** memory" instead. In both cases 'params' is cleared. */
 static void call_encoded (struct http_connection *connection,
                           const char *method, struct raft_buffer *params,
                           int status) {
