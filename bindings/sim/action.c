@@ -26,8 +26,9 @@
 **   u     an optional number, stored in 'value' plus 1, or as 0 if absent
 **   t     a string: the name of an option, or the code of a machine
 **   i     a command, whose encoding is in the row's field "bytes"
-** Capital letters are named fields of the row. F (file) and A (max_age) are
-** stored in 'value'; P (place) and D (deadline) are stored in 'more'.
+** A capital letter stands for an argument that is given by name, as a field of
+** the row. F (file) and A (max_age) are stored in 'value'; P (place) and D
+** (deadline) are stored in 'more'.
 ** The first 'least' arguments are required. A missing 'h' defaults to the first
 ** of 'words'. A missing number defaults to 1 for "fail" and "fail_memory", and
 ** to 0 otherwise. */

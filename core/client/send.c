@@ -3,7 +3,10 @@
 ** send.c - sends waiting requests.
 **
 ** A proposal gets its sequence number when first sent, and keeps that number,
-** so that every member recognises a duplicate (Diss. 6.3). */
+** so that every member recognises a duplicate (Diss. 6.3).
+**
+** A request's "silence timeout" is how long its connection may stay silent
+** before the attempt fails. Each such failure doubles the timeout. */
 
 #include "client/inside.h"
 
@@ -104,11 +107,11 @@ static raft_time longest_wait (const struct client *client) {
 }
 
 /* Starts an open_session request if any proposal is waiting for a session, and
-** cancels that request once no proposal is waiting. The request uses the
-** shortest silence timeout (how long its connection may stay silent) among the
-** waiting proposals. But if unanswered attempts have doubled the request's
-** timeout, the request keeps the longer value, unless all waiting proposals
-** would reach their deadlines before that timeout ends. */
+** cancels that request once no proposal is waiting.
+**
+** The request uses the shortest silence timeout of the waiting proposals. But
+** if doubling has raised its own timeout above CLIENT_SILENCE_MAX, it keeps
+** that long timeout, as long as some proposal can still wait that long. */
 static void pump_session (struct client *client) {
   const struct client_call *waits;
   struct client_call *open = &client->open;

@@ -4,10 +4,10 @@
 **
 ** The state of a parser is a struct parse. A parser reads one value from 'text'
 ** at position 'at', and appends it to 'out' in the canonical form of
-** wire/value.h, so that equal values have equal bytes. There is one exception:
-** a map with the keys 1, 2, … is not converted to an array. The text may be
-** incomplete: then the parser returns PARSE_MORE, and the caller starts again
-** at the same position when more of the text has arrived.
+** wire/value.h, so that equal values have equal bytes. The output departs from
+** that form in one way: a map with the keys 1, 2, … is not converted to an
+** array. If the text is incomplete, the parser returns PARSE_MORE. The caller
+** starts again at the same position when more of the text has arrived.
 **
 ** Unless stated otherwise, the status that a function returns is RAFT_OK,
 ** PARSE_MORE, RAFT_ENOMEM, RAFT_ETOO_LARGE or RAFT_EMALFORMED. After
@@ -39,7 +39,7 @@ struct parse {
   size_t size;
   size_t at;
   bool is_last; /* no more input follows 'text' */
-  bool is_line; /* the text is one line of a log */
+  bool is_line; /* the text is one line of a Jepsen log (log.c) */
   /* The program that uses the history can represent the integers from
   ** -integer_max to integer_max exactly. */
   int64_t integer_max;

@@ -34,10 +34,11 @@ enum machine_progress {
 
 /* Selects what MACHINE_DIGEST returns. Except for MACHINE_VIEW_HASH, the
 ** result is appended to 'bytes' as one value. The machine then also sets
-** 'message' to the source location of the method to suspect if members return
-** different values. The request fails with RAFT_EAPPLY_FAILED if the machine
-** cannot provide the selected view, or reaches a limit while computing it. The
-** machine keeps running after such a failure. */
+** 'message' to the source location of one of its methods. If members return
+** different values, that method is the likely cause. The request fails with
+** RAFT_EAPPLY_FAILED if the machine cannot provide the selected view, or
+** reaches a limit while computing it. The machine keeps running after such a
+** failure. */
 enum machine_view {
   MACHINE_VIEW_HASH,
   /* The result of the machine's digest(), or of snapshot() if there is no
@@ -69,9 +70,9 @@ struct machine_state_request {
   enum machine_evidence evidence; /* set by the last PULL */
   /* A hash with which members can compare equal states that the machine encodes
   ** differently. The last PULL sets this field if 'evidence' is
-  ** MACHINE_EVIDENCE_WEAK. The value is the hash of the state after a test
-  ** restore of the snapshot, or 0 if saving and restoring a second time changes
-  ** that hash again. */
+  ** MACHINE_EVIDENCE_WEAK. To compute it, the machine restores the snapshot as
+  ** a test, and hashes the restored state. The field is 0 if saving and
+  ** restoring that state once more gives yet another hash. */
   uint64_t restored_hash;
   bool is_forked;                 /* set by SNAPSHOT */
   /* Set by a PULL that failed because the child process that encodes the

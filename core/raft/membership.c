@@ -105,9 +105,9 @@ bool raft_configuration_is_valid (const struct raft_configuration *value) {
       return false;
     }
   }
-  /* The sum of the three counts may exceed the number of members, since a
-  ** member may be in two sets. The members are counted exactly only if the sum
-  ** is too large. */
+  /* The sum of the three counts is only an upper bound on the number of
+  ** members, since a member may be in two sets. The slower, exact count is
+  ** needed only if that sum exceeds the limit. */
   return value->voters.count + value->outgoing.count + value->learners.count
            <= RAFT_MEMBERS_MAX
          || raft_configuration_members (value, ids) <= RAFT_MEMBERS_MAX;

@@ -3,8 +3,9 @@
 ** replica.c - the life cycle of one member: new, opening, open, closing,
 ** closed or stopped, freed.
 **
-** Callbacks of the runtime run last, when no other function of the member is
-** on the stack, because a callback may free the member. */
+** The member notifies the runtime through the callbacks 'opened', 'stopped' and
+** 'closed'. A callback may free the member. So the member calls them last, when
+** none of its other functions is on the stack. */
 
 #include "replica/replica.h"
 
@@ -91,9 +92,10 @@ void replica_leave (struct replica *replica) {
   }
 }
 
-/* Returns whether a trace record is shown as the last error. Log truncation is
-** excluded because it is routine on followers. Unreachable members are excluded
-** because the status lists them separately. */
+/* Returns whether the status shows a trace record of this kind as the member's
+** last error. Log truncation is excluded because it is routine on followers.
+** Unreachable members are excluded because the status lists them
+** separately. */
 static bool is_trouble (enum raft_trace_kind kind) {
   unsigned level = raft_trace_level_of (kind);
   return (level == RAFT_TRACE_ERROR || level == RAFT_TRACE_WARN)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** contents.c - encodes and decodes what a snapshot contains besides the
-** machine's state. */
+** contents.c - encodes and decodes the metadata of a snapshot: everything that
+** it contains besides the machine's state, such as the client sessions. */
 
 #include <string.h>
 
@@ -12,8 +12,8 @@
 #include "wire/value.h"
 #include "wire/version.h"
 
-/* Maximum size of the metadata before the sessions. That part contains up to
-** two versions of the machine's code, each at most as large as an entry. */
+/* Maximum size of the part of the metadata that precedes the sessions. It holds
+** up to two versions of the machine's code, each no larger than an entry. */
 static uint64_t head_max (const struct session_table *like) {
   return 2 * RAFT_MIB + 2 * like->bounds.result_max;
 }

@@ -18,7 +18,7 @@ struct real_loop_time {
   struct raft_durations work;
   uint64_t longest_cpu; /* in microseconds */
   uint64_t cpu;       /* the thread's processor time when last read, in ns */
-  uint64_t unsampled; /* time worked since 'cpu' was read, in ns */
+  uint64_t unsampled; /* the loop's busy time since 'cpu' was read, in ns */
   uint64_t ended; /* end of the last iteration, nanoseconds; 0: none */
   uint64_t idle;  /* total time spent waiting for events, in ns */
 };

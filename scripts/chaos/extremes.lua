@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests extreme situations. The log keeps only one of the entries that a
--- snapshot covers. Snapshots are so large that they are sent in several blocks.
--- Answers to a heartbeat arrive after the leader has forgotten when it sent
--- that heartbeat (for leases, it remembers the last 16). Messages name a false
--- sender. All members restart with clocks that were set back. The simulator's
--- profile "extremes" is similar.
+-- Tests extreme situations, like the simulator's profile "extremes". Compaction
+-- keeps only one of the log entries that a snapshot covers. Snapshots are so
+-- large that they are sent in several blocks. Answers to a heartbeat arrive too
+-- late to extend the lease, because the leader remembers the send times of only
+-- its last 16 heartbeats. Messages name a false sender. All members restart
+-- with clocks that were set back.
 --
 -- A run with real processes has only a few faults per minute, too few to reach
 -- these situations by chance. So each function in PHASES creates one situation

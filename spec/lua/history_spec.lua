@@ -159,8 +159,8 @@ describe("history: files", function ()
         assert.equal(verdict, h:check().verdict)
       end)
     end
-    -- If a history writes lists to a single register, history.read must not
-    -- mistake them for [key value] pairs.
+    -- The values written to a single register may themselves be lists.
+    -- history.read must not mistake such lists for [key value] pairs.
     with_file(text:gsub("%[%d nil%]", "nil"), function (path)
       assert.is_nil(assert(history.read(path)):events()[1].key)
     end)

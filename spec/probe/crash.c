@@ -6,11 +6,12 @@
 ** probe.crash_run (options) injects the kind of fault that options.way names:
 **
 ** power: power is lost at each "moment" of the scenario, that is, before and
-** after each disk request. Every subset of the unsynced changes is tried as the
-** data that survives. Power is then lost again at each moment of the recovery.
+** after each disk request. A power loss keeps only some of the unsynced
+** changes, so each subset of them is tried. Power is then lost again at each
+** moment of the recovery.
 **
 ** kill: at each moment the process is killed. A second process opens the log
-** and writes twice, and power is lost at each of its moments.
+** and writes twice, and power is lost at each moment of that second process.
 **
 ** sync, write: each sync (or write) of the scenario fails once. Every subset of
 ** the failed request's changes is tried as the data that reaches the disk. Then
@@ -177,9 +178,9 @@ static void lose_power (struct crash_run *run, const struct sim_disk *disk,
     sim_keep_mask_init (&keep,
                         unsynced > bits ? raft_mix (mask) : mask);
     sim_disk_crash (image, &keep.policy);
-    /* Skip disk images that were already passed to the same callback. Each
-    ** callback counts separately, because check_image alone does not test
-    ** crashes during recovery. */
+    /* Skip disk images that were already tested. An image that only check_image
+    ** has seen is still passed to the other callbacks, because check_image does
+    ** not test crashes during recovery. */
     if (!run->has_failed
         && is_new (run, image, valid, then == check_image ? 1 : 2)) {
       run->images++;

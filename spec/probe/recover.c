@@ -84,8 +84,8 @@ static void plan (lua_State *L, const struct field_table *options,
   lua_pop (L, 1);
 }
 
-/* Performs the requests of both disks in turn, until none is pending or the
-** process is killed. */
+/* Performs the requests of both disks in turn, until no request is pending. The
+** new disk performs at most 'steps' requests, to simulate a killed process. */
 static void step_all (struct recovering *self, uint64_t steps) {
   while (!self->is_done) {
     bool stepped = sim_disk_step (self->from);

@@ -41,7 +41,7 @@ describe("core/uv, counted", function ()
     cluster:ready()
     local socket = assert(probe.socket_connect(cluster.host, PORT))
     local fewest = math.huge
-    -- Retry, because the requests sometimes arrive in several reads.
+    -- Best of 5, as the member sometimes needs several reads for the requests.
     for _ = 1, 5 do
       local before, text = cluster:status(1).writes, ""
       assert.is_true(probe.socket_send(socket, ASK:rep(COUNT)))

@@ -25,8 +25,8 @@ describe("the session of a client", function ()
     local function count()
       return select(2, assert(client:query { "get", "n" })) or 0
     end
-    -- If the member stalls, the client sends the command twice. If the session
-    -- has expired, the client must then report that the outcome is unknown.
+    -- Adds 1. This may fail if the member stalls: the client then resends the
+    -- command, finds its session expired, and must report an unknown outcome.
     local function add()
       local before = count()
       local ok, result = client:propose { "add", "n", 1 }
@@ -50,8 +50,8 @@ describe("the session of a client", function ()
     start "1h"
     local client, other = cluster:client(), cluster:client()
     assert(client:propose { "set", "x", 1 })
-    -- Count the sessions first: if the member was slow, the client has repeated
-    -- its request and so opened a second session.
+    -- The number of sessions is not known in advance. If the member was slow,
+    -- the client has repeated open_session, and so opened a second session.
     local before = select(2, assert(other:status(1))).sessions
     client:close()
     cluster:wait("the session to end", function ()

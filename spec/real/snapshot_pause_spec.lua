@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- A real leader that cannot fork would have to pause to copy its state. It
--- skips the snapshot instead, which only its followers then take.
+-- A real leader that cannot fork would have to pause to copy its state. So
+-- it skips the snapshot, and only its followers take that snapshot.
 
 local Cluster = require "spec.real.cluster"
 
 describe("real: a leader that would have to copy a large state", function()
   -- The leader may transfer leadership in order to take a snapshot later. This
-  -- spec does not require that, because on an overloaded computer the leader
-  -- may rightly find no successor.
+  -- spec does not require a transfer, because on an overloaded computer no
+  -- follower may be ready to take over.
   it("skips a snapshot, and is compared at a later one", function()
     local cluster = Cluster.new { count = 3, member = {
       machine = "spec/real/machines/slow_copy.lua", sandbox = false,

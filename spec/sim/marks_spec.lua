@@ -7,7 +7,7 @@
 local helper = require "spec.helper"
 local sim = require "raft.sim"
 
--- The number of seeds per profile, without and with --full.
+-- For each profile: { seeds in a normal test run, seeds with --full }.
 local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
                 priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 },

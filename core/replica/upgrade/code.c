@@ -3,11 +3,10 @@
 ** code.c - opens the machine with the right version of its code.
 **
 ** Rule: the machine runs the version that is in force at the last entry that
-**       its state includes. If the log has version 1, the member also applies
-**       the earlier entries with the code of version 1, because all members
-**       were running that code when the leader proposed the version. If the log
-**       has no version, the member runs the machine file that it was started
-**       with. */
+**       its state includes. The entries that precede version 1 in the log are
+**       also applied with the code of version 1, because all members were
+**       running that code when the leader proposed it. If the log has no
+**       version, the member runs the machine file that it was started with. */
 
 #include <string.h>
 

@@ -4,8 +4,8 @@
 ** In an upgrade, the leader appends a VERSION entry with the new code, each
 ** member converts its state to that code, and the leader appends a SWITCH entry
 ** that accepts or rejects the version (upgrade.h). Version 1, the first code in
-** the log, needs no conversion and no SWITCH. A struct whose comment names a
-** file is changed by that file. */
+** the log, needs no conversion and no SWITCH. If the comment on a struct begins
+** with a file name, the code in that file maintains the struct. */
 
 #ifndef RAFT_REPLICA_UPGRADE_INSIDE_H
 #define RAFT_REPLICA_UPGRADE_INSIDE_H
@@ -33,7 +33,8 @@ struct upgrade_versions {
   struct raft_slice stored;        /* the other fields point into these bytes */
   struct wire_versions value;
   struct upgrade_version current;
-  struct upgrade_version proposed; /* proposed by the last applied entry */
+  /* Set while the last applied entry is a VERSION entry that awaits SWITCH. */
+  struct upgrade_version proposed;
 };
 
 /* code.c: the code that the machine runs. */
@@ -67,7 +68,7 @@ struct upgrade_convert {
   ** until that entry is committed. */
   enum upgrade_outcome outcome;
   bool is_busy;                 /* 'request' is pending in the machine */
-  bool is_closed;               /* the unconverted state was closed */
+  bool is_closed; /* the machine gave up its old state for this upgrade */
   struct machine_request request;
   struct machine_entry entry;
   raft_time report_at;
@@ -88,7 +89,7 @@ struct upgrade_reports {
 
 /* first.c: state that is needed until machine version 1 is applied. */
 struct upgrade_first {
-  struct raft_slice entry;        /* machine version 1, even if uncommitted */
+  struct raft_slice entry;        /* its VERSION entry, even if uncommitted */
   raft_index index;               /* index of that entry; 0: none */
   struct upgrade_version version;
   /* The leader's log has no machine version, so this member may apply entries
@@ -98,13 +99,13 @@ struct upgrade_first {
   raft_time since;                /* when that term's leader became known */
   raft_time announce_at;
   bool is_holding;
-  struct upgrade_reports reports; /* leader: the code that members run */
+  struct upgrade_reports reports; /* on the leader: each member's code */
   /* On a follower, the leader's reason for not writing machine version 1
   ** yet. */
   struct raft_detail obstacle;
 };
 
-/* Where the answer to an upgrade goes. */
+/* The recipient of the answer to an upgrade request. */
 struct upgrade_caller {
   raft_id member; /* the member that forwarded the request, or 0 */
   uint64_t number;             /* identifies a forwarded request */
@@ -193,7 +194,7 @@ uint64_t replica_upgrade_start_of (const struct replica *replica, raft_id id);
 void replica_reports_put (const struct replica *replica,
                           struct upgrade_reports *reports, raft_id from,
                           const struct wire_upgrade_report *report);
-/* Returns a member's latest upgrade message, or NULL if it has sent none since
+/* Returns a member's latest report, or NULL if the member has sent none since
 ** it last started. */
 const struct upgrade_report *replica_reports_find (
   const struct replica *replica, const struct upgrade_reports *reports,
@@ -282,7 +283,7 @@ void replica_upgrade_request (struct replica *replica,
                               struct wire_view params);
 
 /* ---- status.c --------------------------------------------------------- */
-/* Returns the highest version of the sandbox rules ('semantics') that all
+/* Returns the highest revision of the sandbox ('semantics') that all
 ** members support. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers a successful upgrade request with the number, index and hash of the

@@ -88,9 +88,9 @@ static uint32_t settled_voters (const struct simulation *sim) {
   return voters;
 }
 
-/* Returns the voters that stay faulty, as a bit set. The function picks a
-** smallest majority at random among the undamaged voters, to be healed; all
-** other voters stay faulty. */
+/* Returns the voters that stay faulty, as a bit set. The function picks
+** undamaged voters at random until they form a majority of all voters. Those
+** are healed, and all other voters stay faulty. */
 static uint32_t draw_members (struct simulation *sim) {
   uint32_t unhealed = sim->partial_heal.voters;
   unsigned missing = 0;
@@ -223,8 +223,8 @@ void sim_partial_heal_begin (struct simulation *sim) {
   /* A flapping member is disconnected and reconnected repeatedly. If that
   ** member is the leader, and its disconnections are on average shorter than
   ** the check-quorum timeout, it may remain leader while serving clients only
-  ** slowly. So if the timeout is that long, cut the unhealed members off
-  ** permanently instead. */
+  ** slowly. So if that timeout exceeds the mean disconnection, the unhealed
+  ** members do not flap, but are cut off permanently. */
   if (state->heal == SIM_HEAL_FLAPPING
       && sim->options.check_quorum_us > FLAP_MEAN_US) {
     state->heal = SIM_HEAL_SILENT;

@@ -34,8 +34,8 @@ struct editions {
   struct instance running;
   struct instance prepared;
   bool is_frozen;
-  /* MACHINE_PREFLIGHT requests until the trial run of an upgrade ends; 0: no
-  ** trial is running */
+  /* how many more MACHINE_PREFLIGHT requests the trial run of an upgrade takes
+  ** to finish; 0: no trial is running */
   uint64_t preflight_polls;
   int preflight_status;
   uint8_t image[LINEAGE_BYTES];
@@ -261,7 +261,7 @@ static void perform (struct machine *machine, struct machine_request *request) {
       raft_assert (self->prepared.version != 0);
       self->running = self->prepared;
       self->prepared.version = 0;
-      /* SWITCH must report the source's hash as OPEN does: here always 1 */
+      /* Like OPEN, SWITCH reports a hash of the code. Here it is always 1. */
       request->hash = 1;
       break;
     case MACHINE_PREFLIGHT: perform_preflight (self, request); break;

@@ -16,7 +16,9 @@ struct http_daemon;
 ** HTTP_OPEN message until the HTTP_RELEASE message (queue.h). */
 struct http_link {
   /* Set before HTTP_OPEN: */
-  int descriptor; /* carries unencrypted data; the HTTP thread closes it */
+  /* A socket that carries plain HTTP, even if the client uses TLS (bridge.c).
+  ** The HTTP thread closes it. */
+  int descriptor;
   struct raft_client client;
   bool has_tls;
   bool is_at_http_port;

@@ -164,11 +164,13 @@ bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
 /* A failed sync of the directory may also lose recent renames of other files,
 ** such as the next segment of the log, and a later successful sync does not
 ** restore them (Rebello et al., USENIX ATC 2020). The member therefore has to
-** stop, as after a failed sync of the log. The snapshot is removed, so that the
-** next run does not use a file whose name is not durable. The exception is a
-** snapshot that replaced a file of the same name. That snapshot is kept,
-** because the log may already lack the entries that the snapshot covers, and
-** recovery accepts that only if a snapshot of this name exists. */
+** stop, as after a failed sync of the log.
+**
+** After such a failure this function removes the new snapshot, so that the next
+** run does not use a file whose name is not durable. But it keeps a snapshot
+** that replaced a file of the same name. In that case the log may already lack
+** the entries that the snapshot covers. Recovery accepts such a log only if a
+** snapshot of this name exists. */
 static void on_directory_synced (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (request->status == RAFT_OK) {

@@ -2,8 +2,8 @@
 --
 -- search.lua - searches one part of a history (normally the operations on one
 -- key) for a valid linearization. The search itself is in C (core/check). If
--- the model is written in Lua, the search asks this module for each next state,
--- and this module calls model.ask.
+-- the model is written in Lua, the C code cannot compute the state that follows
+-- an operation. It asks this module, which calls model.ask.
 
 local run_limits = require "raft.support.limits"
 
@@ -64,10 +64,13 @@ end
 ---@param part Part|Slice see check/parts.lua
 ---@param model table see check/models.lua
 ---@param setting { initial: any, limits: table } 'initial' is the model's first
---- state. 'limits' has the fields states and bytes (the most to visit and to
---- use), clock (the os.clock() value at which to stop), exact (disables
---- pruning, so that the longest partial linearization is not missed) and
---- progress (a function that is called periodically with the number of states)
+--- state. 'limits' has these fields:
+---   states    the maximum number of states to visit
+---   bytes     the maximum memory to use
+---   clock     the os.clock() value at which to stop
+---   exact     disables pruning, which may miss the longest partial
+---             linearization
+---   progress  a function that is called periodically with the number of states
 ---@param wants_order boolean? if no linearization exists, also return how far
 --- the search got, as 'furthest'
 ---@return { verdict: string, reason: string?, states: integer,

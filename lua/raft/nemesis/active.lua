@@ -117,10 +117,10 @@ end
 
 -- ---- members that have lost data -------------------------------------------
 
---- Returns whether a majority would still have all data if this member lost its
---- disk. Spares (processes outside the initial configuration) do not count,
---- because they have no vote. After a membership change the answer is always
---- false, because the set of voters is uncertain.
+--- Returns whether this member may lose its disk: a majority of the members
+--- must keep their disks. Spares (processes outside the initial configuration)
+--- do not count, because they have no vote. After a membership change the
+--- answer is always false, because the set of voters is uncertain.
 ---@param cluster Cluster
 ---@param id integer
 ---@return boolean

@@ -171,9 +171,9 @@ end
 
 --- Parses the new member list for admin:set.
 ---@param value string|table a text such as "1,2,4=host:port", in which only new
---- members need an address; or a table in the format of the result, which is
---- left to the leader to validate
----@return table? members a list of ids, or pairs of id and address
+--- members need an address; or a list such as { 1, 2, { 4, "host:port" } }.
+--- Items that are not strings are not checked here: the leader validates them.
+---@return table? members a list in which each item is an id or { id, address }
 ---@return string? message
 function address.wanted_members(value)
   return lists.read(value, WANTED, wanted_member)

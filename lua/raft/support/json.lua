@@ -139,8 +139,8 @@ local function special_value(object)
 end
 
 -- dkjson silently keeps the last value if a JSON object repeats a name. To
--- reject duplicates, the metatable below must see every assignment in
--- __newindex, so it stores the object's fields in a subtable under this key.
+-- reject duplicates, __newindex below must see every assignment. Lua calls it
+-- only for absent keys, so the fields are kept in a subtable, object[MEMBERS].
 local MEMBERS = {}
 
 local OBJECT = { __jsontype = "object",

@@ -120,7 +120,8 @@ function peers.redis_pipelined(place)
   end)
 end
 
---- Compiles libraft_member.c. Each measurement starts three new members of it.
+--- Compiles libraft_member.c. Each measurement starts a new cluster of three
+--- processes that run this program.
 ---@param place bench.Place
 ---@return bench.Load
 function peers.libraft(place)

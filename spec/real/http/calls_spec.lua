@@ -15,8 +15,8 @@ describe("HTTP", function ()
     cluster = web.cluster(2, function (id, made)
       return { http = made.host .. ":808" .. id,
         http_hosts = "a.example, Raft.example:80",
-        -- Long timeouts, because waiting.py keeps connections idle while 20
-        -- commands commit.
+        -- Long timeouts, because the client waiting.py opens 300 connections,
+        -- and leaves them idle while it sends commands on 20 others.
         limits = { greeting = "1h", http_request = "1h" } }
     end)
     leader, follower = cluster.addresses[1], cluster.addresses[2]
