@@ -84,7 +84,8 @@ static void end_process (lua_State *L) {
 }
 
 /* Makes Lua's debug hook run at the next instruction, where the hook notices
-** that the time is up. Only code that is stuck in a C function escapes this. */
+** that the time is up. If the code is stuck in a C function, there is no next
+** instruction, so the hook does not run. */
 static void hook_every_instruction (lua_State *L) {
   lua_sethook (L, lua_gethook (L), lua_gethookmask (L), 1);
 }

@@ -39,9 +39,9 @@
 
 struct frame {
   const struct memo_entry *entry;
-  /* Which operations to try next: 0 is the operation that returns next, 1 the
-  ** other operations that return, and 2 the operations that never return. 3
-  ** means that all have been tried. */
+  /* Which operations to try next. Stage 0 tries the waiting operation. Stage 1
+  ** tries the other operations that have a return event, and stage 2 those that
+  ** have none. 3 means that all have been tried. */
   uint32_t stage;
   uint32_t at;    /* next index into plan.lists to try in that stage */
 };
@@ -189,7 +189,7 @@ static uint32_t next_in (const struct check *check, struct frame *frame,
 }
 
 /* Returns whether it is enough to try only 'waiting', the operation that
-** returns next. This is the case if all changes of its object commute (as
+** returns next. This is the case if all changes of its component commute (as
 ** additions to a counter do) and no read-only operation still has to take
 ** effect. */
 static bool comes_first (const struct check *check,
@@ -350,7 +350,8 @@ static enum check_verdict step (struct check *check) {
   }
   verdict = take (check, entry, operation);
   if (verdict == CHECK_ASKING) {
-    /* Repeat this step once the model has answered. */
+    /* The search must pause until the caller's model has applied the operation
+    ** (check_answer). It then repeats this step. */
     check->stack[check->depth - 1] = before;
   }
   return verdict;

@@ -3,9 +3,10 @@
 ** values.c - splitting pairs into a key and a value, and finding the initial
 ** value of registers; see history.h.
 **
-** jepsen.independent gives each operation a pair: [KEY 3] to write 3, [KEY nil]
-** to read. has_pairs recognises such a history by the input [KEY nil], because
-** in a history without keys the input of a read is plain nil. */
+** Jepsen's library for tests with many keys, jepsen.independent, gives each
+** operation a pair as its value: [KEY 3] to write 3, [KEY nil] to read.
+** has_pairs recognises such a history by the input [KEY nil], because in a
+** history without keys the input of a read is plain nil. */
 
 #include <string.h>
 
@@ -151,7 +152,9 @@ static bool is_zero (const struct history *history, uint32_t value) {
   return entry->size == 1 && entry->data[0] == 0;
 }
 
-/* What an event reveals about whether a register's initial value is 0. */
+/* What an event reveals about whether a register's initial value is 0: nothing,
+** that the register held 0, that 0 may be written to it, or that a read
+** returned nil. */
 enum zero { ZERO_UNKNOWN, ZERO_SEEN, ZERO_WRITTEN, ZERO_NIL };
 
 static enum zero see (const struct history *history, uint32_t event) {

@@ -13,8 +13,8 @@
 **
 ** A follower acknowledges new entries once per disk sync, not once per message.
 ** An accepted message is answered immediately only if all its entries are
-** already durable, or if the message is the first to arrive with a new round
-** number.
+** already durable, or if the message is the first to arrive with a new
+** heartbeat round number (read.c).
 **
 **   index         1   2   3   4   5   6   7
 **   leader        1   1   4   4   5   5   6

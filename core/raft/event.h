@@ -67,7 +67,8 @@ struct raft_snapshot {
 ** interval, and pass the result in a MEASURED event. */
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
 /* A member counts as replaying its log if it needs at least this long to apply
-** its remaining entries. */
+** its remaining entries. This matters when the next leader is chosen
+** (successor.c). */
 #define RAFT_REPLAYING_US (500 * RAFT_MILLISECOND)
 /* The interval between round-trip measurements while the member is idle. */
 #define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND)

@@ -28,9 +28,9 @@ struct real_call {
   struct real_call *previous; /* used only in the 'pending' list */
   /* Identifies the call. Numbers start at 1 and are reused after
   ** real_client_recycle, so that Lua can keep the pending calls in an array.
-  ** Ever-growing numbers would go into the table's hash part, which Lua
-  ** rebuilds on every insertion if that part is exactly full (for example with
-  ** 64 pending calls). */
+  ** Ever-growing numbers would go into the hash part of that Lua table, which
+  ** Lua rebuilds on every insertion if that part is exactly full (for example
+  ** with 64 pending calls). */
   uint64_t number;
   struct raft_buffer result;  /* the call's result, as MessagePack */
   bool is_command;            /* started by real_client_propose */

@@ -71,14 +71,14 @@
 ** 130 PEER_START    member              start number -
 ** 131 PEER_BATCH    member              batch        -
 **
-** The first batch of a segment starts with a checkpoint: a CHECKPOINT record,
-** one PEER for each peer whose incarnation (the random id of its directory) is
-** known, the most recent START records and the positions of peers, and the
-** latest configuration as CONFIGURATION or MEMBERS (except in the very first
-** segment). Together with the term and vote in the batch header, the checkpoint
-** contains everything that is needed from earlier segments besides their
-** entries. These segments can therefore be removed, oldest first, once a
-** snapshot covers their entries.
+** The first batch of a segment starts with a checkpoint. This is a CHECKPOINT
+** record, and one PEER for each peer whose incarnation (the random id of its
+** directory) is known. It also has the most recent START records and the
+** positions of peers (see below). Except in the very first segment, it has the
+** latest configuration too, as CONFIGURATION or MEMBERS. Together with the term
+** and vote in the batch header, the checkpoint contains everything that is
+** needed from earlier segments besides their entries. These segments can
+** therefore be removed, oldest first, once a snapshot covers their entries.
 **
 ** ENTRIES holds consecutive entries back to back. It is the only kind of record
 ** that stored format 2 adds, and it may follow records of other kinds in the
@@ -106,8 +106,9 @@
 ** the newest position of each peer. When a peer reports a new position, this
 ** log adds a PEER_BATCH record to its next batch, preceded by PEER_START if the
 ** peer's start number has changed too. If a peer remembers a position of this
-** log that the log has no trace of, the member writes a RETIRED record, after
-** which recovery refuses to open the log.
+** log that the log has no trace of, the member writes a RETIRED record with
+** that peer's id and the missing batch number. From then on, recovery refuses
+** to open the log.
 **
 ** All checksums of a batch are salted with wal_batch_salt, which combines the
 ** random salt of the segment with the number and the file offset of the batch.
@@ -228,9 +229,10 @@ uint64_t wal_segment_number (const char *name);
 /* Encodes a segment header into one sector. */
 void wal_segment_head_encode (const struct wal_segment_head *head,
                               uint8_t *sector);
-/* Decodes and verifies a header. 'name' is used in messages. Errors, with an
-** explanation in *detail: RAFT_ECORRUPT: too short, or wrong magic or checksum;
-** RAFT_EUNSUPPORTED: unknown version or feature. */
+/* Decodes and verifies a header. 'name' is used in messages. Returns
+** RAFT_ECORRUPT if the header is too short or has a wrong magic or checksum,
+** and RAFT_EUNSUPPORTED if its version or a feature is unknown. *detail
+** explains the error. */
 int wal_segment_head_decode (const uint8_t *data, size_t size,
                              const char *name, struct wal_segment_head *head,
                              struct raft_detail *detail);

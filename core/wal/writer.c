@@ -194,8 +194,8 @@ static void copy_latest_vote (const struct wal *wal,
 }
 
 /* Queues a record without a body, with the numbers 'a' and 'b' (record.h).
-** Unless 'ticket' is 0, 'durable' receives the ticket once the record is
-** synced. */
+** Unless 'ticket' is 0, the callback wal_options.durable receives the ticket
+** once the record is synced. */
 static int queue_numbers (struct wal *wal, uint64_t ticket,
                           enum wal_record_kind kind, uint64_t a, uint64_t b) {
   struct wal_reservation more = { 0, 0, kind == WAL_PEER, 0 };
@@ -344,9 +344,9 @@ static void finish_write (struct wal *wal) {
   if (batch->is_position && wal->options.start != 0) {
     wal->newest_batch = wal->next_number - 1;
   }
-  /* wal->mark is also used to write a new vote (is_position). Such a batch does
-  ** not count as a mark: another batch must follow it, to prove to recovery
-  ** that the vote was durable. */
+  /* write_vote also uses wal->mark, for a new term or vote; is_position is then
+  ** set. Such a batch does not count as a mark: another batch must follow it,
+  ** to prove to recovery that the vote was durable. */
   wal->is_marked = batch == wal->mark && !batch->is_position;
   wal->quiet_since = wal_now (wal);
   count_batch (wal, batch);

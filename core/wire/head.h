@@ -5,9 +5,11 @@
 ** The table wire_heads has one row for each possible first byte. A value states
 ** its length either in the low bits of that byte ('mask') or in the
 ** 'length_size' bytes that follow it. If both fields are 0, the length is 0.
-** After this header, a string, number or extension has length + 'count' bytes.
-** An array or map has length * 'count' nested values, where 'count' is 1 for an
-** array and 2 for a map. */
+** The first byte and these length bytes are the value's header. After the
+** header, a string, number or extension has length + 'count' bytes. Here
+** 'count' is the fixed part, such as the 8 bytes of a float 64. An array or map
+** has length * 'count' nested values, where 'count' is 1 for an array and 2 for
+** a map. */
 
 #ifndef RAFT_WIRE_HEAD_H
 #define RAFT_WIRE_HEAD_H
@@ -25,7 +27,7 @@ enum wire_head_kind {
 struct wire_head {
   uint8_t kind;        /* enum wire_head_kind */
   uint8_t length_size; /* in bytes: 0, 1, 2 or 4 */
-  uint8_t count;       /* values per element, or additional bytes */
+  uint8_t count;       /* depends on 'kind'; see the top of this file */
   uint8_t mask;        /* bits of the first byte that hold the length */
 };
 

@@ -16,8 +16,9 @@
 **   APPEND                 previous_index, previous_term, commit, round,
 **                          lease_us, entries, idle (omitted when false)
 **   APPEND_RESULT          rejected, stalled, match_index, rejected_index,
-**                          hint_index, hint_term, round, disk_full, idle (these
-**                          two are omitted from the end when false)
+**                          hint_index, hint_term, round, disk_full, idle (the
+**                          last two are omitted if both are false, and idle
+**                          alone if only it is false)
 **   TIMEOUT_NOW            none
 **   READ, READ_RESULT      context, index (0 in READ)
 **   RESULT_HASH            index, hash, trail (optional)
@@ -184,8 +185,9 @@ void wire_message_scratch_init (struct wire_message_scratch *scratch,
                                 struct raft_memory *memory);
 void wire_message_scratch_free (struct wire_message_scratch *scratch);
 
-/* Appends the complete notification. For AppendEntries, 'entries' contains the
-** message->as.append.entry_count encoded entries; otherwise 'entries' is NULL.
+/* Appends the complete notification for 'message' to 'out'. For AppendEntries,
+** 'entries' contains the message->as.append.entry_count encoded entries;
+** otherwise 'entries' is NULL.
 ** Errors: RAFT_ENOMEM. Nothing is appended on error. */
 int wire_message_encode (struct raft_buffer *out, uint64_t group,
                          const struct raft_message *message,

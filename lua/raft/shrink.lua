@@ -233,8 +233,8 @@ end
 local LONG = 25
 
 -- Shrinking begins with Shrinker:calm_down, which tries the schedule without
--- its random decisions, under up to three other seeds. It gets fewer seeds if
--- the retries would take more than this many simulator events.
+-- its random decisions, under up to three other seeds. It tries fewer seeds if
+-- these runs would together take more than CALM_EVENTS simulator events.
 local CALM_EVENTS = 50000
 
 function Shrinker:all()

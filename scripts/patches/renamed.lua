@@ -1,9 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- renamed.lua - updates a hunk after identifiers were renamed in the source.
+-- renamed.lua - updates a hunk of a patch after identifiers were renamed in the
+-- source.
 --
--- It searches for lines that differ from the hunk's only in identifiers. Each
--- old name must have the same new name throughout the hunk.
+-- This module searches the source for lines that differ from the hunk's lines
+-- only in their identifiers. Each old name must have the same new name
+-- throughout the hunk.
 
 local diff = require "scripts.patches.diff"
 

@@ -233,8 +233,9 @@ static void send_handshake (int fd, struct tls_session *tls) {
   }
 }
 
-/* With TLS, the sender uses the member's certificate, which permits only status
-** requests. */
+/* Sends the bytes to the real member in chunks of 'step' bytes. With TLS, the
+** sender uses the member's own certificate, which does not permit a client to
+** send commands or queries. */
 static void send_to_member (struct raft_slice bytes, size_t step,
                             bool has_tls) {
   int fd = socket (AF_INET, SOCK_STREAM, 0), yes = 1, status;

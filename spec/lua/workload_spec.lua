@@ -172,8 +172,8 @@ describe("workload: judges", function ()
     end
   end)
 
-  -- The machine 'behind' answers a stale read with the key's previous value,
-  -- which became outdated at the time of the last write.
+  -- The machine 'behind' answers a stale read with the key's previous value.
+  -- The age of that answer is the time since the last write to the key.
   it("allow stale reads only within their age limit", function ()
     local KV = require("raft.kv")
     local behind = { new = function ()

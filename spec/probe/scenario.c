@@ -27,7 +27,7 @@ const struct scenario_step scenario_steps[] = {
   { SCENARIO_WRITE, 2, 1, 4, 1, 500, 0 },
   { SCENARIO_FINISH, 0, 0, 0, 0, 0, 0 },
   { SCENARIO_WRITE, 3, 0, 4, 2, 90, 0 }, /* truncates entry 4 */
-  { SCENARIO_WRITE, 3, 2, 5, 1, 300, 0 }, /* truncates entry 5 in mid-batch */
+  { SCENARIO_WRITE, 3, 2, 5, 1, 300, 0 }, /* truncates the unsynced entry 5 */
   { SCENARIO_FINISH, 0, 0, 0, 0, 0, 0 },
   { SCENARIO_IDLE, 0, 0, 0, 0, 0, 0 },
   { SCENARIO_WRITE, 3, 2, 6, 1, 120, CONFIGURATION },

@@ -13,8 +13,8 @@ local probe = require "raft.probe"
 local PORT = 7102 -- the port of member 2
 local WAIT_MS = 60000
 -- A connection within this time counts as early. The time is shorter than the
--- raised pause, and than the 300 ms after which a working link resets the pause
--- anyway (LIVED_US in core/uv/net/link_dial.c).
+-- raised pause. It is also shorter than 300 ms, because a link that has worked
+-- for that long resets the pause anyway (LIVED_US in core/uv/net/link_dial.c).
 local EARLY_MS = 250
 
 describe("a member with a long reconnect backoff", function ()

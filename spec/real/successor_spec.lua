@@ -7,8 +7,9 @@ local Cluster = require "spec.real.cluster"
 describe("a member that replays its log #once", function ()
   for signal, tag in pairs { TERM = "", KILL = " #full" } do
     it("leaves leadership to another after SIG" .. signal .. tag, function ()
-      -- With the long limit apply_stall, the slow replay does not count as a
-      -- stall. A stall would also move leadership away from the follower.
+      -- The limit apply_stall is long, so that the slow replay does not count
+      -- as a stall. A stall alone would keep the follower from leading, and the
+      -- spec would not test the effect of the replay.
       local cluster = Cluster.new { member = { sandbox = false,
         machine = "spec/real/machines/held.lua",
         limits = { apply_stall = "1h" } } }
@@ -31,8 +32,9 @@ describe("a member that replays its log #once", function ()
       cluster:wait_end(slow)
       assert(io.open(held, "w")):close()
       cluster:start(slow, nil, { options = held })
-      -- Send "hold" again, because the restarted member skips the first one if
-      -- a snapshot covers it.
+      -- The command "hold" blocks the slow member's machine. Send it again,
+      -- because the restarted member skips the first "hold" if a snapshot
+      -- covers it.
       assert(client:propose "hold")
       cluster:wait("the restarted member to have all entries", function ()
         local row, other = cluster:status(slow), cluster:status(leader)

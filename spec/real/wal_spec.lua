@@ -127,7 +127,8 @@ describe("luaraft wal #once", function ()
     cluster:close_last(client)
     local last = select(2, raft.inspect(at)).log.last
     local values = {}
-    -- Closing the client ends its session, which appends one more entry.
+    -- Closing the client ends its session, which appends one more entry. So the
+    -- last command is at index last - 1.
     assert(found:each({ from = last - 1 }, function (entry)
       values[#values + 1] = entry.kind == "command" and entry.value[2] or nil
     end))

@@ -57,9 +57,10 @@ describe("sim: faults", function ()
   it("flip bits in messages, each of which is refused", function ()
     local sum = sum_of({ corrupt = 50, operation_us = 5000 }, 20)
     assert.is_true(sum.corrupted > 500)
-    -- The counts may differ slightly, because a member drops a peer's messages
-    -- undecoded until it has durably recorded that peer. A member that accepted
-    -- a damaged message would fail the check "corruption".
+    -- The counts may differ slightly, because not every damaged message is
+    -- decoded: a member drops a peer's messages until it has durably recorded
+    -- that peer. A member that accepted a damaged message would fail the check
+    -- "corruption".
     assert.near(sum.corrupted, sum.refused, 5)
   end)
 

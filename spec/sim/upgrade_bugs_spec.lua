@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests a new member whose machine file differs from the cluster's. The log
--- starts with commands from before the entry that records the cluster's code as
--- version 1. The member must not apply these commands with its own file.
+-- Tests a new member whose machine file differs from the cluster's. An entry in
+-- the log records the cluster's code as version 1, but some commands come
+-- before that entry. The member must not apply these commands with the code in
+-- its own file.
 
 local core = require "raft.core"
 local sim = require "raft.sim"

@@ -46,8 +46,8 @@ describe("raft_trace_text", function ()
   end)
 
   it("names roles and messages as the engine does", function ()
-    -- The bindings use the same names, and assert that they have as many as
-    -- raft.h (bindings/engine/names.c).
+    -- bindings/engine/names.c has the same lists of names. It asserts that each
+    -- list is as long as the engine's enum.
     local roles = { "follower", "pre_candidate", "candidate", "leader" }
     for number, role in ipairs(roles) do
       assert.matches("from=" .. role .. " ", probe.trace_text(

@@ -123,8 +123,8 @@ describe("client: retry", function ()
     end)
 
   -- Returns true if the client reaches the leader, "b:1", within 400 ms. The
-  -- other members refuse with not_leader, and name names[endpoint] as the
-  -- leader.
+  -- other members refuse with not_leader, and each gives names[its endpoint] as
+  -- its hint at the leader.
   local function finds_leader(seed, names)
     local runtime = new { seed = seed }
     runtime.client:query(encode "q", "linear", 60e6)

@@ -30,8 +30,9 @@ local function time_to_lead(...)
   error "nobody leads"
 end
 
--- A fast failover takes less than SOON ms. An election timeout takes more than
--- TIMEOUT ms, even if the last heartbeat came 60 ms before the failure.
+-- A fast failover takes less than SOON ms. A failover that waits for the
+-- election timeout takes more than TIMEOUT ms, even if the last heartbeat came
+-- 60 ms before the failure.
 local SOON, TIMEOUT = 150, 190
 
 describe("replica: a link to the leader", function ()

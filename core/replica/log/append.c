@@ -131,8 +131,9 @@ void replica_log_received (struct replica *replica) {
 
 /* ---- writing entries --------------------------------------------------- */
 
-/* One AppendEntries may contain several configurations, so a follower calls
-** this for each of them, in log order. */
+/* Adopts the configuration in the cached entry at 'index', if it holds one. One
+** AppendEntries may contain several configurations, so a follower calls this
+** for each of them, in log order. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index) {
   struct raft_slice entry = replica_cache_get (&replica->log->cache, index);

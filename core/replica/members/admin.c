@@ -81,8 +81,9 @@ static int read_address (struct set_reader *reader,
                       "address \"host:port\" of less than %d bytes",
                       (unsigned long long)member->id, WIRE_ADDRESS_MAX);
   }
-  /* A stored configuration may contain any UTF-8 address, but the other members
-  ** would refuse that address in a greeting (wire/greeting.c). */
+  /* Accept only ASCII. A stored configuration may contain any UTF-8 address,
+  ** but members refuse a greeting whose address is not ASCII
+  ** (wire/greeting.c). */
   for (size_t i = 0; i < view.size; i++) {
     if (view.data[i] > 0x7f) {
       return raft_fail (reader->why, RAFT_EINVALID, "member %llu: expected an "

@@ -2,12 +2,14 @@
 **
 ** methods.c - the requests that a member serves, as MessagePack-RPC.
 **
-**   propose        [command] or [command, session, sequence, first] or that
-**                  and a checksum, or [command, { key = … }]
+**   propose        [command], [command, { key = … }] or [command, session,
+**                  sequence, first_unacknowledged], where the last form may
+**                  end with a checksum
 **   query          [question], [question, "linear" | "lease" | "follower" |
 **                  "stale"] or [question, "stale", { max_age_us = …,
 **                      index = … }]
-**   check_read     as query           -> nil, when the machine could be asked
+**   check_read     as query           -> nil, as soon as the member is ready
+**                                        to answer such a query
 **   open_session   []                  -> the session's id
 **   close_session  [id]
 **   status         [] or ["state_hash"]
@@ -61,8 +63,9 @@ static void service_withdraw (struct service_request *request) {
   request->caller.bytes = 0;
 }
 
-/* Refuses a request with the error 'status'. If its value of 'size' bytes is
-** too large, the error message states the limit. */
+/* Refuses a request with the error 'status'. 'size' is the length of its
+** command or query in bytes. For RAFT_ETOO_LARGE, the error message states this
+** size and the limit. */
 static void service_refuse (struct replica *replica,
                             const struct service_request *request,
                             int status, size_t size) {
@@ -214,8 +217,9 @@ static void serve_close_session (struct replica *replica,
 
 /* ---- reads ------------------------------------------------------------ */
 
-/* Queues a read in the list for 'state'. If that is not possible, answers the
-** client with an error and returns NULL. */
+/* Adds a read to the list of the pending reads that are in 'state', such as
+** READ_INTAKE. If that is not possible, answers the client with an error and
+** returns NULL. */
 static struct replica_read *add_read (struct replica *replica,
                                       struct service_request *request,
                                       enum read_state state,

@@ -54,9 +54,9 @@ static void refuse_intake (struct replica *replica, int status) {
 }
 
 /* Fills a READ event with reads from the front of the READ_INTAKE list, as long
-** as they have the same kind and maximum age, and returns their number. Moves
-** them to the READ_ROUND list already now, because the effects of the event may
-** answer them. */
+** as they have the same kind and maximum age, and returns their number. The
+** reads move to the READ_ROUND list before the engine gets the event, because
+** the engine may confirm them at once. */
 static uint32_t take_alike (struct replica *replica,
                             struct raft_event *event) {
   struct replica_reads *reads = &replica->requests->reads;
@@ -78,9 +78,9 @@ static uint32_t take_alike (struct replica *replica,
   return count;
 }
 
-/* Returns false if a read of this kind makes this follower request a read index
-** from the leader, but the build of either member does not support that
-** request. */
+/* For some kinds of reads, a follower asks the leader for a read index. Returns
+** false if this member would have to ask, but its own build or the leader's
+** does not support that message. */
 static bool may_ask (struct replica *replica, enum raft_read_kind kind) {
   return (kind != RAFT_READ_FOLLOWER && kind != RAFT_READ_STALE)
          || replica->role == RAFT_LEADER || replica->leader == RAFT_ID_NONE
@@ -223,7 +223,8 @@ static void on_answered (struct machine_request *request) {
   replica_leave (replica);
 }
 
-/* Allocates the requests to the machine when the first read needs them. */
+/* Allocates the array of machine requests, in which queries are passed to the
+** machine, unless it exists already. Returns false if memory runs out. */
 static bool ask_reserve (struct replica *replica) {
   struct replica_reads *reads = &replica->requests->reads;
   size_t i;

@@ -66,10 +66,10 @@ static void compare (const struct inspection *inspection,
                  (number)status->durable_term,
                  (number)status->durable_vote);
   }
-  /* Skip the entries if a snapshot from the leader is already durable, but the
-  ** member has not yet handled the completion of that write. The member's
-  ** status then still counts the entries that the snapshot replaces, although
-  ** they may rightly be gone (Paper 7). */
+  /* Do not check the entries if a snapshot from the leader is already durable,
+  ** but the member has not yet handled the completion of that write. The
+  ** member's status then still counts the entries that the snapshot replaces,
+  ** although the member is allowed to have deleted them (Paper 7). */
   if (own->installing != 0
       && (recovered->base_index == own->installing
           || (inspection->covered == own->installing

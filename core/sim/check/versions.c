@@ -289,8 +289,9 @@ void sim_check_version_request (struct simulation *sim,
 
 /* Checks which version of the machine's code answered a client. A write must be
 ** answered by the version that was active at the write's log index. A read must
-** be answered by a committed version. That version must not be older than the
-** one that applied the latest write that the read has to see. */
+** be answered by a committed version. Take the latest write that the read has
+** to see: the read's version must not be older than the version that applied
+** that write. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation) {
   struct wire_cursor cursor = { operation->bytes, operation->size, 0 };

@@ -34,9 +34,9 @@ static uint64_t draw (struct sim_nemesis *nemesis, uint64_t bound) {
   return sim_draw (nemesis->sim, SIM_DECISION_FAULT, 0, bound);
 }
 
-/* Queues the event that ends 'fault' in 'after' microseconds or, for
-** SIM_FAULT_NEXT, starts the next fault. 'tag' identifies the partition, slow
-** link or paused process that the event concerns. */
+/* Queues an event that is due in 'after' microseconds. The event ends 'fault',
+** or starts the next fault if 'fault' is SIM_FAULT_NEXT. 'tag' identifies the
+** partition, slow link or paused process that the event concerns. */
 static void schedule (struct sim_nemesis *nemesis, enum sim_fault fault,
                       raft_id member, uint64_t tag, raft_time after) {
   struct simulation *sim = nemesis->sim;

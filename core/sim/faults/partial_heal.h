@@ -18,7 +18,8 @@
 
 struct simulation;
 
-/* X(symbol, name, state in which the faulty minority is left) */
+/* The kinds of healing, as X(symbol, name, description). The description gives
+** the state in which the unhealed members are left. */
 #define SIM_HEALS(X)                                           \
   X(ALL, "all", "all members are healed")                      \
   X(DEAD, "dead", "without power")                             \
@@ -40,7 +41,7 @@ enum sim_heal {
 
 struct sim_partial_heal {
   enum sim_heal heal;
-  uint32_t voters;  /* bit i: member i is a voter in all logs */
+  uint32_t voters;  /* bit i: the members' logs agree that i is a voter */
   uint32_t members; /* bit i: member i is not healed */
   uint32_t cut_off; /* flapping members that are cut off now */
   uint32_t draws;
@@ -57,8 +58,8 @@ void sim_partial_heal_step (struct simulation *sim);
 
 bool sim_is_unhealed (const struct simulation *sim, raft_id member);
 /* Returns whether this run's fault leaves an unhealed member some working
-** links, so that it may be leader. If it is, some healed members may be unable
-** to reach the leader. */
+** links, so that it may be leader. Some healed members may be unable to reach
+** such a leader. */
 bool sim_unhealed_may_lead (const struct simulation *sim);
 
 const char *sim_heal_name (enum sim_heal heal);

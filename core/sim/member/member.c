@@ -413,8 +413,8 @@ void sim_member_wipe (struct sim_member *member) {
   }
 }
 
-/* After the rollback, the member is treated as having lost its data, like a
-** wiped member. */
+/* After its disk is set back, the member is treated as having lost its data,
+** like a wiped member. */
 bool sim_member_set_back (struct sim_member *member, uint64_t number) {
   raft_assert (member->replica == NULL);
   if (number >= member->storage.older_count) {

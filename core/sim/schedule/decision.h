@@ -85,7 +85,7 @@ enum sim_scope_kind { SIM_SCOPE_PAIR, SIM_SCOPE_CLIENT, SIM_SCOPE_MEMBER };
   X(CLAIM, "claim", MEMBER) /* a vote or an acknowledgement */ \
   X(PROCESS, "process", MEMBER)                                \
   X(CLIENT, "client", CLIENT)                                  \
-  X(RUN, "run", MEMBER) /* member 0: the simulation */         \
+  X(RUN, "run", MEMBER) /* the whole run, not one member */    \
   X(PROBE, "probe", PAIR)
 
 enum sim_subject_kind {
@@ -162,8 +162,8 @@ bool sim_decisions_are_replayed (const struct simulation *sim);
 uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t bound);
 /* Returns the delay of a message beyond the minimum, in microseconds. It is
-** normally below 'bound', but 'tail' permille of the messages get up to
-** 'tail_us' more (both are options of the run). */
+** normally below 'bound'. The run's option 'tail' says how many messages in
+** 1000 get a further delay, of up to the option 'tail_us'. */
 raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
                      raft_time bound);
 /* Returns a number in [1, bound] with a probability of permille / 1000, and

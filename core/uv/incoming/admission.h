@@ -7,8 +7,8 @@
 ** If one is exceeded, the server closes the oldest new connection rather than
 ** the one that just arrived.
 **
-** With TLS, two more limits apply to each IP address: on its new connections,
-** and on its failed handshakes.
+** With TLS, two more limits apply to each IP address. They bound the number of
+** its new connections, and the number of its failed handshakes.
 **
 ** Until its TLS handshake ends, another member can be recognised only by its IP
 ** address. "Members' addresses" are those at which we have tried to reach a

@@ -33,7 +33,7 @@ int real_address_parse (const char *text, struct real_address *address,
     host++;
     size -= 2;
   } else if (memchr (host, ':', size) != NULL) {
-    size = 0; /* in IPv6 addresses without brackets the port is ambiguous */
+    size = 0; /* refuse IPv6 without brackets: the port would be ambiguous */
   }
   if (size == 0 || size >= REAL_HOST_MAX
       || !parse_port (colon + 1, &address->port)) {
@@ -91,7 +91,9 @@ void real_address_of_peer (const uv_tcp_t *tcp,
 
 /* ---- resolving host names ---------------------------------------------- */
 
-/* Resolves a name. Blocks. Returns 0 or an EAI_… error of netdb.h. */
+/* Resolves a host name, and blocks meanwhile. Sets *count to the number of its
+** addresses, and *found to the address with the index 'choice' modulo *count.
+** Returns 0 or an EAI_… error of netdb.h. */
 static int resolve (const struct real_address *address, uint32_t choice,
                     uint32_t *count, struct sockaddr_storage *found) {
   static const struct addrinfo streams = { .ai_family = AF_UNSPEC,

@@ -19,7 +19,8 @@ local check_counterexample = {}
 local TRY_STATES = 5000 -- states to visit in one attempt at shrinking
 local ALL_STATES = 200000 -- states to visit in all attempts together
 -- A counterexample shows the longest sequence of operations that the model
--- accepts, but only this many operations from its end.
+-- accepts. Of a sequence that is longer than STEPS, only the last STEPS
+-- operations are shown.
 local STEPS = 2000
 
 -- If a key has more than LARGE events (calls and returns), only a window of
@@ -54,11 +55,11 @@ local function before(part, first, order)
 end
 
 -- Copies the operations of one key ('part', with 'count' events) into Lua
--- tables (a Slice). If there are many, only those around the event 'stuck' are
--- copied, which is the return that the search could not linearize. Earlier
--- operations are replaced by the state that they produce in the longest
--- linearization found ('furthest'). Returns the slice, its initial state, and
--- the number of operations replaced.
+-- tables (a Slice). 'stuck' is the return event that the search could not
+-- linearize. If there are more than LARGE events, only the operations around
+-- 'stuck' are copied. Earlier operations are replaced by the state that they
+-- produce in the longest linearization found ('furthest'). Returns the slice,
+-- its initial state, and the number of operations replaced.
 local function slice_of(part, setting, furthest, count, stuck)
   local first, last, initial = 1, count, setting.initial
   local earlier, taken, waiting = 0, {}, {}
@@ -159,11 +160,11 @@ local function fails(self, last, freed)
   return one.verdict == "not"
 end
 
--- Finds the shortest non-linearizable prefix with at least 'low' events. 'low'
--- is the return that the first search could not linearize. The prefix may have
--- to be longer, because the contradiction may depend on the result of an
--- operation that returns later. Returns the length of the prefix, and whether a
--- search proved that it is not linearizable.
+-- Finds the shortest non-linearizable prefix with at least 'low' events. Event
+-- number 'low' is the return at which the original check of the history failed.
+-- The prefix may have to be longer, because the contradiction may depend on the
+-- result of an operation that returns later. Returns the length of the prefix,
+-- and whether a search proved that it is not linearizable.
 local function shortest(self, low)
   local high, step = #self.part.events, 8
   if fails(self, low, {}) then

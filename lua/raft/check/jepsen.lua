@@ -121,10 +121,10 @@ local function check_bank(operation)
 end
 
 -- Scans the whole history. The first result maps each key (one bank) to the
--- index of the event with which its earliest read returned. The second result
--- is the number of the first account, 0 or 1: if the longest list that a read
--- returned has N balances and a transfer names account N, the accounts must be
--- numbered from 1.
+-- index of the first event in which a read of that bank returned successfully.
+-- The second result is the number of the first account, 0 or 1: if the longest
+-- list that a read returned has N balances and a transfer names account N, the
+-- accounts must be numbered from 1.
 local function survey(iterator, list, start)
   local ends, longest, accounts = {}, 0, {}
   for _, operation in iterator, list, start do

@@ -2,9 +2,10 @@
 --
 -- html.lua - renders a run as one HTML file that works without a network.
 --
--- The page has the data of the run as JSON, and the scripts of
--- lua/raft/report, which draw it. All text of a run is escaped, so that it
--- cannot become markup or code. The scripts read the JSON in report/data.lua.
+-- The page contains the data of the run as JSON. It also contains the scripts
+-- of lua/raft/report, which draw the run; the script in report/data.lua reads
+-- the JSON. All text of a run is escaped, so that it cannot become markup or
+-- code.
 
 local json = require "raft.support.json"
 local trace = require "raft.trace"

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- list.lua - a script of the HTML page that shows the selected item and the
--- table of visible events. The table says everything that the canvas shows,
--- also for screen readers.
+-- table of visible events. The table gives as text everything that the page's
+-- canvas draws, so that screen readers can present it too.
 
 return [==[
 const ROWS = 200;

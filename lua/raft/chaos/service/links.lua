@@ -3,10 +3,11 @@
 -- links.lua - cuts the links between members of an external service, and those
 -- to its clients.
 --
--- Members reach each other through a proxy in this process
--- (chaos/service/proxy.lua), which can hold back bytes, or they have network
--- namespaces (chaos/hosts.lua). If neither is in use, cutting a link between
--- members ends the run as "not applicable".
+-- There are two ways to cut a link between members. Either the members reach
+-- each other through a proxy in this process, which can hold back bytes
+-- (chaos/service/proxy.lua), or each member runs in a network namespace
+-- (chaos/hosts.lua). If neither is in use, cutting a link between members ends
+-- the run as "not applicable".
 
 local not_applicable = require("raft.chaos.process").not_applicable
 local owner = require "raft.chaos.service.owner"
