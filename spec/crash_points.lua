@@ -138,7 +138,8 @@ function crash_points.lose(point, ids, keeps, bug)
   judge(cluster, client, where)
 end
 
---- Cuts the power at 'point', and again after the recovery's nth disk change.
+--- Cuts a member's power at 'point' and restarts the member. Cuts the power
+--- again once the recovery has changed the disk 'nth' times.
 -- @return false if the recovery makes fewer changes
 function crash_points.lose_twice(point, nth)
   local cluster, client = lose_power(point, { point.id }, "some")

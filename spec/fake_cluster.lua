@@ -30,9 +30,10 @@ local function text_of(value)
   return table.concat(parts, " ")
 end
 
--- These methods inject no fault. Each logs the time in seconds, its name and
--- its arguments, as in "0.250 kill 1". It then advances the clock by the option
--- verb_us, and returns false if the option 'refuses' lists the method.
+-- In the mock, the fault methods below inject no fault. Each logs the time in
+-- seconds, its name and its arguments, as in "0.250 kill 1". It then advances
+-- the clock by the option verb_us, and returns false if the option 'refuses'
+-- lists the method.
 for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
                         "pause", "resume", "clock", "disk", "network",
                         "wipe", "rot", "transfer", "slow_link",
@@ -176,8 +177,8 @@ local Client = {}
 Client.__index = Client
 
 -- Simulates a call whose request and response take time. Some calls randomly
--- get no response, whether or not they were applied. Unlike a real state
--- machine, the mock's machine also receives the call's options.
+-- get no response, whether or not they were applied. Unlike in a real cluster,
+-- the machine's query method also receives the call's options.
 function Client:try(verb, value, given)
   local cluster = self.cluster
   local function travel()

@@ -13,9 +13,10 @@ static struct sim_member *check_member (lua_State *L) {
   return binding_simulation (L)->members[binding_sim_id (L, 2)];
 }
 
-/* may_lose (id) -> whether the member's disk may be wiped. That is allowed if a
-** majority keeps its data and every other member has stored the incarnation of
-** this member's directory, and so would notice the wipe. */
+/* may_lose (id) -> whether the member's disk may be wiped. There are two
+** conditions. A majority must keep its data. And every other member must have
+** stored the incarnation of this member's directory, so that it would notice
+** the wipe. */
 static int method_may_lose (lua_State *L) {
   struct sim_member *member = check_member (L);
   lua_pushboolean (L, sim_loss_may_wipe (member->sim, member->id));

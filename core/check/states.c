@@ -222,8 +222,8 @@ int states_step (struct states *states,
       break;
   }
   if (state == STATES_MERGED) {
-    /* STATES_MERGED stands for states that no later operation can observe, even
-    ** after appends or inserts. So the result is such a state too. */
+    /* STATES_MERGED stands for states that no later operation can tell apart,
+    ** even after appends or inserts. So the next state is STATES_MERGED too. */
     *next = state;
     return RAFT_OK;
   }

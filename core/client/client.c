@@ -19,8 +19,8 @@ void client_enter (struct client *client) {
   client->depth++;
 }
 
-/* Completes one finished call. Returns false if there is none, or if the
-** client was freed in 'done'. */
+/* Calls the 'done' callback of one finished call. Returns false if no call has
+** finished, or if the callback freed the client. */
 static bool complete_one (struct client *client) {
   struct client_call *request = client_first (client, CLIENT_FINISHED);
   bool freed = false;
@@ -382,8 +382,8 @@ raft_time client_silence_end (const struct client *client,
 }
 
 /* Returns whether the client may close the connection. The connection must stay
-** open while a request that cannot be sent again waits there, because the
-** response may still arrive. */
+** open if it carries an unanswered request that cannot be sent again, because
+** the response may still arrive. */
 static bool may_hang_up (const struct client *client, unsigned endpoint) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint
@@ -394,11 +394,11 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
          && client->endpoints[endpoint].state == ENDPOINT_CONNECTED;
 }
 
-/* Doubles the silence timeout of the requests sent to this endpoint. Members of
-** older versions send no keep-alives, so a slow response can only arrive if the
-** next attempt waits longer. Because that longer wait is wasted if the member
-** is dead, the client also avoids the endpoint for a while (see
-** CLIENT_AVOID_US). */
+/* Doubles how long the requests sent to this endpoint tolerate a silent
+** connection. Members that run an older luaraft send no keep-alives, so the
+** client gets a slow response from them only if its next attempt waits longer.
+** Because that longer wait is wasted if the member is dead, the client also
+** avoids the endpoint for a while (see CLIENT_AVOID_US). */
 static void be_patient (struct client *client, unsigned endpoint) {
   struct client_call *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {

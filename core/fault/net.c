@@ -6,9 +6,9 @@
 **                                          └─► a copy, later
 **
 ** Delayed messages to one member keep their order, except for duplicates and
-** messages that the setting 'reorder' selects. The wrapper takes its random
-** numbers from port_clock, and draws none for a fault whose probability is
-** 0. */
+** messages that the setting 'reorder' selects. This file wraps a port_net
+** ('below'). It takes its random numbers from port_clock, and draws none for a
+** fault whose probability is 0. */
 
 #include "fault/net.h"
 

@@ -23,8 +23,11 @@
 **
 ** 'first' is entry 1, which identifies the cluster. The snapshot keeps this
 ** entry so that joining members can still get it after the log was compacted.
-** Sessions are sorted by last use, the oldest first. The records are in the
-** order in which their commands were applied. */
+** Sessions are sorted by the time of their last entry ('used'), the oldest
+** first. 'owner' is the name of the client that opened the session. A 'record'
+** is the stored outcome of one command: [sequence, -status, size, result or
+** nil]. A session's records are in the order in which their commands were
+** applied. */
 
 #ifndef RAFT_SESSION_CONTENTS_H
 #define RAFT_SESSION_CONTENTS_H

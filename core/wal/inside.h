@@ -30,8 +30,9 @@
 ** report with its next batch. If there is no batch within this time, the report
 ** gets a batch of its own. */
 #define WAL_NOTE_US RAFT_SECOND
-/* Maximum number of PEER_START and PEER_BATCH records in an otherwise empty
-** batch. A peer needs at most one record of each kind. */
+/* Maximum number of PEER_START and PEER_BATCH records, which store those
+** reports, in an otherwise empty batch. A peer needs at most one record of each
+** kind. */
 #define WAL_MARK_NOTES (2 * 3 * RAFT_MEMBERS_MAX)
 /* Maximum length of the directory's path in error messages, in bytes. */
 #define WAL_PLACE_SHOWN 100
@@ -82,8 +83,8 @@ struct wal_reader {
   /* The segment that 'bytes' was read from; 0: none. */
   uint64_t bytes_segment;
   uint64_t bytes_offset;     /* the offset of 'bytes' in that segment */
-  /* The request being served begins at the entry after those of the previous
-  ** request. */
+  /* Whether the request being served begins where the previous request ended.
+  ** If so, the reader reads ahead. */
   bool is_sequential;
   struct fs_request request;
 };
@@ -112,8 +113,8 @@ struct wal {
   struct wal_batch *queue;  /* oldest first */
   struct wal_batch *queue_last;
   struct wal_batch *writing;
-  /* The log's last index before the batch 'writing' was applied to
-  ** 'contents'. */
+  /* The log's last index without the batch being written ('writing').
+  ** 'contents' already reflects that batch. */
   raft_index last_before;
   /* The batch 'writing' did not fit on the disk, and is written again at
   ** 'retry_at'. */
@@ -190,9 +191,9 @@ void wal_maybe_close (struct wal *wal);
 /* Starts whatever work is not blocked: writing the next batch, creating the
 ** spare segment, removing old segments, or closing the log. */
 void wal_writer_continue (struct wal *wal);
-/* Returns whether closing must wait for the writer: a write is in progress, or
-** the writer can still write a queued batch or the final empty batch (a
-** mark). */
+/* Returns whether closing the log must wait for the writer. It must if a write
+** is in progress, or if the writer can still write a queued batch or the final
+** empty batch (a mark). */
 bool wal_writer_has_work (const struct wal *wal);
 void wal_writer_free (struct wal *wal);
 

@@ -74,8 +74,8 @@ local OPTIONS = {
   tls = { "path" },
 }
 
--- The set of open clients. A single lookup in it verifies that 'self' is a
--- client and is not closed.
+-- The set of open clients. A method can verify with a single lookup in this set
+-- that 'self' is a client and is not closed.
 local is_open = setmetatable({}, { __mode = "k" })
 
 local function check_open(client, where, level)

@@ -53,8 +53,9 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   struct session_bounds bounds = { 1000, RAFT_MIB, RAFT_MIB, RAFT_SECOND };
   struct session_table table;
   struct raft_arena arena;
-  /* Skip large inputs. They could hold a result of SNAPSHOT_SHARED bytes or
-  ** more, which the encoder would not copy into its output buffer. */
+  /* Skip large inputs. Their session table could hold a command's result of
+  ** SNAPSHOT_SHARED bytes or more. The encoder only references such a result,
+  ** so its output buffer would be incomplete. */
   if (size == 0 || size > SNAPSHOT_SHARED) {
     return 0;
   }

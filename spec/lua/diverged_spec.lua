@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- When luaraft serve starts a member again that has stopped as diverged.
+-- Tests under which conditions luaraft serve may restart a member that stopped
+-- because its state had diverged.
 
 local Cluster = require "spec.real.cluster"
 local diverged = require "raft.cli.diverged"

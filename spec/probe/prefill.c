@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** prefill.c - lets specs test prefilling, which writes zeros after the latest
-** write to a preallocated file. This file prefills regardless of the file
-** system's type. */
+** prefill.c - lets specs test prefilling (core/uv/prefill.h), which writes
+** zeros ahead of the appends to a preallocated file. Here, prefilling is
+** enabled on every type of file system. */
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -109,8 +109,9 @@ describe("sqlite: real members", function ()
     end
     start_all()
     local ok, message, code = pending:wait()
-    -- The database may already contain the command while the restored session
-    -- table lacks its result. The client then gets result_lost.
+    -- After the restart, the database may already contain the command's
+    -- changes, while the session table lacks the command's result. The client
+    -- then gets result_lost.
     assert(ok or code == "result_lost", message)
     assert.equal(61, count_of(client))
     client:close()

@@ -2,8 +2,8 @@
 --
 -- Tests linearizable reads under partitions and pauses. The version of a value
 -- is the log index of its write. A read must return a version at least as new
--- as every write acknowledged before the read began, and never a future
--- version.
+-- as every write acknowledged before the read began. It must never return a
+-- version that has not been written yet.
 
 local helper = require("spec.helper")
 local sim = require("raft.sim")

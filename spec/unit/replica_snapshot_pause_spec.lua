@@ -170,9 +170,9 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   end)
 
   -- Makes the leader begin a transfer to 'successor'. The disks of the leader
-  -- and of the follower 'other' are held, so the successor gets no vote until
-  -- end_election is called. The optional function 'meanwhile' runs just before
-  -- the transfer begins.
+  -- and of the follower 'other' are held: they complete no write. So neither
+  -- can store a vote for the successor until end_election is called. The
+  -- optional function 'meanwhile' runs just before the transfer begins.
   local function begin_election(successor, other, meanwhile)
     write(2 * INTERVAL - 1)
     made:hold_machine(first, true)
@@ -246,7 +246,8 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.equal("not_leader", greeted(other, 2):apply "refused".code)
   end)
 
-  -- A member requests a leadership transfer when it receives SIGTERM.
+  -- The request can arrive in either role, because a member requests a
+  -- leadership transfer when it receives SIGTERM.
   for _, role in ipairs { "leader", "follower" } do
     it("lets a request for a transfer wait, as a " .. role, function ()
       local successor, other = open()

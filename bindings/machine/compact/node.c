@@ -66,8 +66,9 @@ bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place) {
 /* ---- searching within a node ------------------------------------------- */
 
 /* Returns the key's hint: the four bytes after the node's common key prefix, as
-** a big-endian number. A short key is padded with zeros, so that a smaller key
-** never gets a larger hint. */
+** a big-endian number. A search compares hints first, which is cheaper than
+** comparing keys. A short key is padded with zeros, so that a smaller key never
+** gets a larger hint. */
 static inline uint32_t hint_of (struct wire_view key, size_t prefix) {
   uint32_t hint = 0;
   if (prefix + 4 <= key.size) {

@@ -6,11 +6,12 @@
 ** digest(), its result is hashed. Otherwise the result of snapshot() is hashed.
 ** Different hashes of snapshot() do not prove divergence (they are "weak
 ** evidence"), because equal states may be saved differently, for example if
-** restore() drops deleted items. A forked child can test for this with a round
-** trip, in which it restores the snapshot and saves it again. If the value is
-** unchanged, different hashes count as proof of divergence ("strong evidence").
-** If the first round trip changes the value but a second does not, members
-** compare the hashes taken after the first round trip ('restored_hash'). */
+** restore() drops deleted items. A forked child can test whether a machine
+** saves equal states differently. The child makes a round trip: it restores the
+** snapshot and saves it again. If the value is unchanged, different hashes
+** count as proof of divergence ("strong evidence"). If the first round trip
+** changes the value but a second does not, members compare the hashes taken
+** after the first round trip ('restored_hash'). */
 
 #include "bindings/machine/freeze/freeze.h"
 
@@ -64,9 +65,10 @@ static int lacks_memory (struct lua_machine *self) {
 
 /* ---- protected calls --------------------------------------------------- */
 
-/* Sets frozen->evidence, which says whether different hashes would prove
-** divergence, according to the methods that the machine has. If snapshot() or
-** restore() is missing, sets job->position to MACHINE_NO_METHOD instead. */
+/* Checks which methods the machine has, and sets frozen->evidence accordingly.
+** That field says whether different hashes would prove divergence. If
+** snapshot() or restore() is missing, sets job->position to MACHINE_NO_METHOD
+** instead. */
 static void body_methods (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   if (!machine_push_method (L, "restore")
@@ -124,7 +126,7 @@ static void body_digest (lua_State *L, struct machine_job *job) {
 /* Restores the encoded snapshot in self->image into a new instance, and hashes
 ** that instance's snapshot(). If the hash differs from the hash before the
 ** restore, self->image is replaced by the new snapshot, so that the caller can
-** repeat the test on it. */
+** make a second round trip from it. */
 static void body_round_trip (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   uint64_t before = self->frozen->hash;
@@ -384,10 +386,10 @@ static void pull_from_child (struct lua_machine *self,
 /* ---- requests ---------------------------------------------------------- */
 
 /* Starts a snapshot without a fork. Returns RAFT_EBUSY if copying the state
-** would pause commands for longer than pause_limit_us. No copy is needed if
-** snapshot() returns an iterator, so snapshot() is still called to find that
-** out. But that call may itself be slow, so it is skipped if an earlier call
-** has returned something other than an iterator ('has_value'). */
+** would pause commands for longer than pause_limit_us. Before returning that
+** error, this function calls snapshot(), because no copy is needed if the
+** result is an iterator. The call may itself be slow, so it is skipped if an
+** earlier call has returned something other than an iterator ('has_value'). */
 static int begin_here (struct machine_job *job) {
   struct machine_state_request *state = &job->request->state;
   if (!state->in_background) {

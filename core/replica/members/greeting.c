@@ -206,7 +206,8 @@ int replica_check_greeting (struct replica *replica,
   replica_enter (replica);
   if (replica->state != REPLICA_OPEN) {
     replica_leave (replica);
-    /* No refusal is sent, since the peer is not at fault. */
+    /* This member is not open. It sends no refusal, since the peer is not at
+    ** fault. */
     return RAFT_ECLOSED;
   }
   status = check_cluster (replica, greeting, &refusal->why);
@@ -231,7 +232,7 @@ int replica_check_greeting (struct replica *replica,
       peer->semantics = greeting->semantics;
       if (origin->dialled == RAFT_ID_NONE) {
         /* The peer sends its messages on the connection that it opened, so
-        ** record the random id of the process at the other end. */
+        ** record the start number from this connection's greeting. */
         peer->start = greeting->start;
       }
     }
@@ -260,8 +261,8 @@ static bool has_accepted (struct replica *replica, raft_id member) {
 ** voters may be the misconfigured ones. A member that has just joined ignores
 ** "wrong cluster" refusals: it knows only the addresses in the initial
 ** configuration, and another cluster may be using those addresses by now. Such
-** a member's log still lacks the entry that adds the member, so 'has_joined' is
-** true when the member is absent from its own configuration. */
+** a member ('has_joined') is recognised by being absent from its own
+** configuration, since its log still lacks the entry that adds it. */
 static bool is_shut_out (struct replica *replica) {
   const struct raft_id_set *voters = &replica->members->voters;
   bool has_joined = !replica_is_member (replica, replica->identity.member);
@@ -383,9 +384,9 @@ static enum raft_reason reason_of (enum net_down why) {
 }
 
 /* Updates the state of a link that is down. If the connection closed and
-** reconnecting is refused, the peer's process has ended. The engine is told so
-** after every refused attempt, because a delayed message may have made the peer
-** appear alive again. */
+** reconnecting is refused, the peer's process has ended. The engine is informed
+** of this again after every refused attempt, because a delayed message may have
+** made the peer appear alive again. */
 static void note_down (struct replica_peer *peer, enum net_down why) {
   bool was_up = peer->link == LINK_UP;
   bool has_ended = peer->link == LINK_ENDED || peer->link == LINK_GONE;

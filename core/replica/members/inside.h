@@ -57,15 +57,16 @@ struct replica_dialled {
   uint32_t count;
   char own[WIRE_ADDRESS_MAX]; /* this member's address, as last sent in
                                  greetings */
-  /* Index of the last committed configuration whose removals
-  ** replica_process_members has carried out. */
+  /* Index of the last committed configuration for which replica_process_members
+  ** has dropped the connections to removed members. */
   raft_index settled;
   raft_time removed_at;  /* when this member was removed; 0: it was not */
 };
 
-/* After a start, each peer reports the last log write of this member that the
-** peer knows of, which reveals an outdated directory (position.c). This struct
-** tracks the wait for those reports. */
+/* After this member starts, each peer reports the latest write to this member's
+** log that the peer knows of. If the log lacks that write, the data directory
+** was replaced by an older copy (position.c). This struct tracks the wait for
+** those reports. */
 struct replica_positions {
   bool is_awaiting;
   raft_time await_until;
@@ -115,9 +116,9 @@ void replica_positions_heard (struct replica *replica, raft_id member);
 ** member to whose greeting we reply. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting);
-/* Tells a peer our log position (the last durable write) once after the link to
-** that peer comes up. Raft messages carry the position too, but two followers
-** may exchange none for a long time. */
+/* Sends a peer our log position (the last durable write), once each time the
+** link to that peer comes up. Raft messages carry the position too, but two
+** followers may exchange none for a long time. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
 /* Checks 'greeting', a peer's answer to our greeting. If the peer remembers a

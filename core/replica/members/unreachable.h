@@ -39,7 +39,8 @@ RAFT_HIDDEN_BEGIN
 bool replica_unreachable_record (struct replica_unreachable *unreachable,
                                  raft_id member, const char *address,
                                  enum raft_reason reason, raft_time now);
-/* Called when the member was reached, or it was removed. */
+/* Forgets the failed attempts to connect to 'member'. Called when that member
+** has been reached or removed. */
 void replica_unreachable_clear (struct replica_unreachable *unreachable,
                                 raft_id member);
 /* Returns why a member cannot be reached, or RAFT_REASON_NONE if it is

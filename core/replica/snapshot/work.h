@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether snapshots may have pending work.
+** work.h - cheap tests of whether the snapshot module may have work to do.
 **
 ** If replica_snapshots_may_work is false, replica_process_snapshots has nothing
 ** to do. replica/pending.c has the full rules. */
@@ -11,9 +11,11 @@
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
-/* Each predicate below tells whether one snapshot activity can have work or a
-** deadline. Testing the predicate after every event is much cheaper than
-** calling the activity's process function. */
+/* Each predicate below covers one activity: appending SNAPSHOT entries (marks),
+** taking a snapshot, comparing state hashes, or receiving a snapshot. It tells
+** whether that activity can have work or a deadline. Testing the predicate
+** after every event is much cheaper than calling the activity's process
+** function. */
 
 static inline bool may_mark (const struct replica *replica) {
   const struct replica_marks *marks = &replica->snapshots->marks;

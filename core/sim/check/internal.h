@@ -14,8 +14,8 @@ RAFT_HIDDEN_BEGIN
 void *sim_check_grow (void *array, size_t *capacity, size_t needed,
                       size_t element_size);
 
-/* Tells a check which timeouts the engines use: fills *engine with the default
-** options, and with the run's heartbeat_us and election_us if they are set. */
+/* Fills *engine with the timeouts that the engines of this run use. These are
+** the defaults, except that the run may set heartbeat_us and election_us. */
 void sim_check_times (const struct simulation *sim,
                       struct raft_options *engine);
 

@@ -23,7 +23,7 @@ void sim_link_set_wanted (struct sim_net *net, struct sim_member *from,
 ** replica has opened its log. */
 void sim_link_dial_all (struct sim_net *net, struct sim_member *from);
 /* Tells the member that sent the DIAL 'event' that its attempt was refused.
-** Call this if the process that this member dialled has ended. */
+** Call this if the process to which the event was addressed has ended. */
 void sim_link_refuse (struct sim_net *net, const struct sim_event *event);
 /* To be called when a partition begins. Makes the link from 'from' to 'to' time
 ** out after the option 'silent_us', unless the partition has healed by that

@@ -41,8 +41,8 @@ struct sim_action {
   /* number of events in the same microsecond that precede the action */
   uint32_t after;
   enum sim_action_kind kind;
-  /* member or client, from 1. For MEMBERS, TRANSFER and UPGRADE 0 stands for
-  ** the current leader */
+  /* the number of a member or client, counted from 1. For MEMBERS, TRANSFER and
+  ** UPGRADE, the value 0 stands for the current leader */
   uint32_t target;
   /* sets of members: bit i is member i, bit 0 all clients. For MEMBERS 'from'
   ** has the voters and 'to' the learners */

@@ -273,7 +273,8 @@ void real_worker_perform_claimed (struct real_worker *worker) {
   }
   worker->is_claimed = false;
   if (!worker->allows_inline) {
-    /* The jobs took so long that another thread now runs the event loop. */
+    /* The jobs took so long that the standby thread (uv/runner.h) now runs the
+    ** event loop. */
     wake_loop (worker);
     uv_cond_broadcast (&worker->changed);
   }

@@ -9,7 +9,8 @@ local core = require "raft.core"
 ---@class RealCluster
 local RealCluster = {}
 
--- How long a joining member tries to fetch log entry 1 from member 1.
+-- How long a joining member tries to fetch log entry 1, which identifies the
+-- cluster, from member 1.
 local JOIN_US = 60 * 1000 * 1000
 local POLL_US = 10 * 1000
 

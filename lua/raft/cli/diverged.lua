@@ -56,8 +56,10 @@ local function has_version(node)
   return ok == true and (status.machine_version or 0) > 0
 end
 
---- Call this function before the member is opened, and again with the opened
---- member, because only that knows whether a changed file has any effect.
+--- Checks whether the file "diverged" forbids starting the member. Call this
+--- before the member is opened, and again with the opened member as 'node'. A
+--- changed machine file has no effect if the log contains the machine's code,
+--- and only the opened member can tell whether the log does.
 ---@param given table the options of serve
 ---@param node raft.Node?
 ---@return string? message why the member must not start

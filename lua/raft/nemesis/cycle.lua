@@ -83,8 +83,8 @@ function Nemesis:once(cluster)
   self.act(cluster)
 end
 
---- Injects the fault repeatedly. The interval is measured from the start of one
---- fault to the start of the next.
+--- Injects the fault repeatedly. The time from the start of one fault to the
+--- start of the next is drawn from the range self.pause.
 ---@param cluster Cluster
 ---@param ends integer? no fault begins after this time; nil: until the duration
 --- of the scenario is over

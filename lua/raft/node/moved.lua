@@ -155,10 +155,10 @@ local function change_for(moves, status)
   return is_needed and change or nil
 end
 
---- Creates the task that commits the new addresses if this member is the
---- leader, and removes moved.json once they are committed. If the member
---- refuses the change because another membership change is in progress, the
---- task retries.
+--- Creates a periodic task. While this member is the leader, the task asks it
+--- to commit the new addresses. On any member, the task removes moved.json once
+--- the addresses are committed. If the member refuses the change because
+--- another membership change is in progress, the task retries.
 ---@param dir string
 ---@param moves raft.node.Move[]
 ---@return raft.node.Task

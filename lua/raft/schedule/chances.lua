@@ -9,8 +9,9 @@
 -- stored in the schedule.
 --
 -- A caller gives the rates in the schedule's field 'fault_rates'. Recorded
--- schedules have them under the earlier name 'weather', which existing programs
--- read and change. Only this file uses the two fields.
+-- schedules store the rates under the field's earlier name, 'weather', because
+-- existing programs read and change that field. Only this file chooses between
+-- the two fields.
 
 local core = require "raft.core"
 
@@ -26,9 +27,9 @@ local LONGEST = {
   slow_apply_us = false, tail_us = false,
 }
 
--- These options have a unit such as permille, but are not fault rates. A
--- schedule records their effects as actions, such as a client's read, and not
--- as random decisions.
+-- These options look like fault rates, because they have a unit such as
+-- permille, but they are not. A schedule records their effects as actions, such
+-- as a client's read, and not as random decisions.
 local OTHERS = { reads = true, stale_reads = true, drift_ppm = true }
 
 local DEFAULTS, names = {}, {}

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests the permissions of client roles, and when they expire.
+-- Tests which methods each client role may call, and that a client loses access
+-- when its certificate expires or is revoked.
 
 local Site = require "spec.real.tls.site"
 local raft = require "raft"
@@ -57,7 +58,8 @@ describe("a client with a certificate", function ()
   it("loses its open connection when it is revoked or expires", function ()
     local seconds = 1
     local brief
-    -- On a slow computer, the certificate may expire before the first call.
+    -- On a slow computer, the certificate may expire before the first call. In
+    -- that case, retry with one that lasts twice as long.
     repeat
       seconds = seconds * 2
       brief = raft.client { site.addresses[1],
@@ -77,8 +79,8 @@ describe("a client with a certificate", function ()
     assert.equal("denied", (select(3, thief:query {})))
     local last = site:status(1).last
     local _, message, code = thief:propose {}
-    -- The command was sent, but its outcome is certain, so the code must not be
-    -- "unknown".
+    -- The member refused the certificate, so the command was certainly not
+    -- applied. The code must not be "unknown", although the command was sent.
     assert.equal("denied", code)
     assert.matches("thief/tls.crt: subject CN=robbed,OU=write,O=spec: the other"
       .. " side refuses this certificate: it was revoked", message, 1, true)

@@ -15,8 +15,8 @@ local totals = require "raft.cli.sim.totals"
 
 local jobs = {}
 
--- A worker process gets SEEDS_FIRST seeds at first. The number doubles for each
--- new set of workers, up to SEEDS_MAX.
+-- Workers are started in rounds. In the first round each gets up to SEEDS_FIRST
+-- seeds. That limit doubles with each round, up to SEEDS_MAX.
 local SEEDS_FIRST, SEEDS_MAX = 8, 512
 -- With this many seeds or more, all cores are used by default.
 local SEEDS_MANY = 200
