@@ -33,9 +33,9 @@ shortcut("falsy", 1, function (value) return not value end)
 
 -- ---- declarations ---------------------------------------------------------
 
--- busted records a traceback for every call of describe, it and the like, and
--- prints only its file and line. A traceback is slow, because Lua 5.3 and 5.4
--- search all loaded modules for the name of each function.
+-- busted records a traceback for every declaration, such as describe() or it(),
+-- but prints only the declaration's file and line. A traceback is slow, because
+-- Lua 5.3 and 5.4 search all loaded modules for the name of each function.
 local function declare_without_traceback(core)
   local get_trace, is_declaration = core.getTrace, {}
   for _, declare in pairs(core.executors) do
@@ -48,7 +48,8 @@ local function declare_without_traceback(core)
       info.traceback, info.message = "", message
       return info
     end
-    -- The parentheses prevent a tail call, so this function counts as a level.
+    -- The parentheses prevent a tail call, which would remove this function
+    -- from the stack and make level + 1 wrong.
     return (get_trace(element, (level or 3) + 1, message))
   end
 end

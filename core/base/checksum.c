@@ -29,7 +29,8 @@ uint64_t raft_checksum_slices (const struct raft_slice *slices, size_t count,
   if (count == 1) {
     return raft_checksum (slices[0].data, slices[0].size, salt);
   }
-  /* XXH3's reset function reads the old seed, so it must be initialised. */
+  /* XXH3's reset function reads the old seed, so 'state' must be initialised
+  ** first. */
   memset (&state, 0, sizeof state);
   (void)XXH3_64bits_reset_withSeed (&state, salt);
   for (size_t i = 0; i < count; i++) {

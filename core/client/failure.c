@@ -2,10 +2,10 @@
 **
 ** failure.c - the errors of calls that end without a response.
 **
-** The error message lists why each endpoint did not answer. The outcome is
-** reported as unknown only for proposals with an attempt that was neither
-** answered nor refused. Other outcomes are known, because queries change
-** nothing, and a command that all members refused was not applied. */
+** The error message lists why each endpoint did not answer. A proposal's
+** outcome is reported as unknown only if one of its attempts was neither
+** answered nor refused. All other outcomes are known: a query changes nothing,
+** and a command that all members refused was not applied. */
 
 #include <stdio.h>
 #include <string.h>

@@ -75,9 +75,9 @@ void held_append (struct held_file *file, struct held_write *write);
 void held_free_writes (struct held_write *first);
 /* Removes the writes that a sync must perform from the file's list, and returns
 ** them. A write whose earlier sync failed stays in the file's list, because
-** reads must still see it. A copy of each write after the failed one stays as
-** well, or else reads would see the failed write in place of newer data at the
-** same offset. */
+** reads must still see it. The list also keeps a copy of each later write that
+** is returned. Otherwise reads would see the failed write in place of newer
+** data at the same offset. */
 struct held_write *held_take (struct held_file *file);
 /* Marks all held writes of the file so that they never reach the disk. Returns
 ** the total size in bytes of the writes that were not marked before. */

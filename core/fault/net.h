@@ -59,8 +59,8 @@ void fault_net_free (struct fault_net *fault, bool release);
 /* Returns the port_net that injects the faults. Valid until fault_net_free. */
 struct port_net *fault_net_port (struct fault_net *fault);
 
-/* Block the messages to a peer and from a peer, respectively. Passing false
-** lifts the block. */
+/* These functions block the messages to a peer and from a peer, respectively.
+** If 'is_cut' is false, they lift the block. */
 void fault_net_block_outgoing (struct fault_net *fault, raft_id peer,
                                bool is_cut);
 void fault_net_block_incoming (struct fault_net *fault, raft_id peer,

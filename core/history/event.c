@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** event.c - one event: reading its fields and adding it to the history; see
-** reader.h. */
+** event.c - reads the fields of one event, and adds the event to the history;
+** see reader.h.
+**
+** An event is either the call of an operation (type "invoke") or its completion
+** (type "ok", "fail" or "info"). */
 
 #include <string.h>
 
@@ -261,7 +264,7 @@ static int read_word (struct meaning *meaning, struct history_event *event) {
     return raft_pool_add (words, f->data, f->count, &event->f);
   }
   if (f->type == WIRE_NIL && event->type != HISTORY_INVOKE) {
-    event->f = HISTORY_NONE; /* use the name from the call */
+    event->f = HISTORY_NONE; /* a completion takes the name of its call */
     return RAFT_OK;
   }
   if (f->type == WIRE_NIL && meaning->values[FIELD_VALUE].type == WIRE_ARRAY) {

@@ -140,9 +140,9 @@ void raft_set_applied (struct raft *raft, raft_index index) {
   }
   raft->applied = index;
   if (raft->log.first_cached <= index + 1) {
-    /* All entries that have left the cache are applied now. Reset their byte
-    ** count, which may still include entries that were truncated instead of
-    ** applied. */
+    /* All entries that have left the cache are applied now. So reset
+    ** 'evicted_bytes', which may still count entries that were truncated
+    ** instead of applied. */
     raft->evicted_bytes = 0;
   }
 }

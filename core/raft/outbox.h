@@ -16,7 +16,8 @@
 #include "raft/raft.h"
 
 /* Four messages can be withheld per member: a vote request, and the results of
-** a pre-vote, a vote and an AppendEntries. */
+** a pre-vote, a vote and an AppendEntries. The factor 3 allows for the three
+** sets of members: voters, outgoing voters and learners. */
 #define RAFT_WITHHELD_MAX (RAFT_MEMBERS_MAX * 3 * 4)
 
 struct raft_withheld {

@@ -191,8 +191,9 @@ void replica_on_time (struct replica *replica) {
 }
 
 /* The engine evicts the metadata of its oldest entries when its cache reaches
-** limits.cached_bytes. This function evicts the bytes of the same entries,
-** except those that the machine has not received yet. */
+** limits.cached_bytes. The member caches the contents of entries separately.
+** This function evicts the contents of the same entries, except those that the
+** machine has not received yet. */
 static void flush_cache (struct replica *replica) {
   raft_index next = replica_apply_next (replica);
   raft_index below;

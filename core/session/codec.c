@@ -144,9 +144,9 @@ int replica_session_encode_more (struct replica_meta_writer *writer) {
 
 /* ---- decoding ---------------------------------------------------------- */
 
-/* Upper bound for the encoded size of one item of the table. An item is
-** buffered until all its bytes have arrived, and the largest kind of item holds
-** one result. */
+/* Upper bound for the encoded size of one item: a session's own fields, a
+** stored result or an idempotency key. The decoder buffers an item until all
+** its bytes have arrived. No item holds more than one result. */
 #define IMAGE_MAX (2 * MACHINE_RESULT_MAX)
 
 bool replica_session_may_grow (size_t size, bool more) {
@@ -248,8 +248,9 @@ static void end_session (struct session_table *table,
 
 static int get_key (struct session_table *table, struct session_reader *reader,
                     struct wire_cursor *cursor) {
-  /* The key expires at entry.time + entry.keep_us. entry.time stays 0, so the
-  ** absolute expiry time from the snapshot is read directly into keep_us. */
+  /* The table computes a key's expiry time as entry.time + entry.keep_us, but
+  ** the snapshot stores only that sum. So this function leaves entry.time at 0,
+  ** and reads the sum into keep_us. */
   struct wire_entry entry = { 0 };
   struct session_record *record;
   struct record_image image;

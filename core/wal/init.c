@@ -9,8 +9,9 @@
 ** The directory must be empty except for "log-new", which an interrupted
 ** attempt may have left, and the lock file. If the caller is rebuilding a
 ** member from existing data (wal_options.is_unfinished), a file that marks the
-** directory as unfinished is made durable before the segment is created:
-**   create, lock, list ─► mark ─► segment */
+** directory as unfinished is made durable before the segment is created. The
+** steps are:
+**   create, lock and list the directory ─► marker file ─► segment */
 
 #include <stdio.h>
 #include <string.h>

@@ -39,7 +39,8 @@
 **    bit 1        session, sequence, sequence - first unacknowledged
 **    bit 2        the client's name: its length in one byte, its bytes
 **    bit 4        group
-**    bit 8        an idempotency key, like a name; microseconds to keep it
+**    bit 8        an idempotency key, encoded like the name; then how long
+**                 members remember the key, in microseconds
 **    bit 16       (no bytes) the client is the one that opened the session
 **                 payload
 **

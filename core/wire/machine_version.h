@@ -8,8 +8,8 @@
 **     sources = { [module] = text or hash } }
 **
 ** The XXH3-64 of this map is the hash of the version. A VERSION entry proposes
-** a version. Its payload is the code with the settings that the leader chose
-** (see struct wire_machine_version):
+** a version. The entry's payload is the code together with the settings that
+** the leader chose (see struct wire_machine_version):
 **
 **   [replaces, closes first, vm, sessions, session_bytes, session_expire_us,
 **    code]
@@ -78,8 +78,9 @@ struct wire_earlier_version {
   uint64_t hash;
 };
 
-/* The versions in a snapshot. 'current' and 'proposed' are payloads of VERSION
-** entries, or empty. */
+/* The versions in a snapshot. 'current' and 'proposed' are the payloads of the
+** VERSION entries of the active and the proposed version. Each is empty if
+** there is no such version. */
 struct wire_versions {
   raft_index index;
   struct wire_view current;

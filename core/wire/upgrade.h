@@ -29,8 +29,9 @@ enum wire_upgrade_subject {
   /* The sender stops, because it failed to convert its state for a version that
   ** is already active. */
   WIRE_UPGRADE_STOPPED,
-  /* Forwards an operator's upgrade request to the leader. 'text' holds its
-  ** params, and 'hash' is a request id that the answer repeats. */
+  /* Forwards an operator's upgrade request to the leader. 'text' holds the
+  ** request's RPC parameters, and 'hash' is a request id that the answer
+  ** repeats. */
   WIRE_UPGRADE_REQUEST,
   /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result if 'error' is 0,
   ** and otherwise the error message. The active version begins at 'index'. */

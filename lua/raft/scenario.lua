@@ -261,7 +261,8 @@ function scenario.new(given)
 end
 
 return setmetatable(scenario, { __call = function(_, given)
-  -- Avoids a tail call, which would make errors point to the wrong caller.
+  -- The local variable prevents a tail call, which would make errors point to
+  -- the wrong caller.
   local made = scenario.new(given)
   return made
 end })

@@ -183,8 +183,8 @@ function diff.place(lines, hunk, anywhere)
 end
 
 -- Counts the context lines directly before and after an edit that match the
--- file if the edit is placed at line 'at'. 'old' is the first result of
--- sides().
+-- file if the edit is placed at line 'at'. 'old' holds the lines that the hunk
+-- expects in the source, as sides() returns them.
 local function likeness(lines, at, old, edit)
   local count = 0
   for i = 1, CONTEXT do

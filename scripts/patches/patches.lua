@@ -103,7 +103,8 @@ local function reader(root)
   end
 end
 
--- Returns the patched files with all bugs added, and a list of complaints.
+-- Applies the patches in 'list' in memory. Returns a table that maps each
+-- changed file's path to its new lines, and a list of complaints.
 local function make_all(root, list)
   local found, plain, changes, made = {}, reader(root), {}, {}
   local hooks = read(root .. "/" .. SWITCH)

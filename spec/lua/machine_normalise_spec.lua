@@ -2,8 +2,9 @@
 --
 -- Only a reliable state hash can prove that states differ (see
 -- core/replica/snapshot/compare.c). Here a hash is reliable because it is
--- computed after restoring the state from a snapshot. A member that cannot fork
--- must compute the same hash as the child process of a member that can.
+-- computed after restoring the state from a snapshot. A member that can fork
+-- computes this hash in a child process. These specs check that a member that
+-- cannot fork gets the same hash.
 
 local core = require "raft.core"
 local probe = require "raft.probe"

@@ -258,8 +258,8 @@ describe("§5.3 log replication", function()
       end
       left = 2 -- the machine applies a new cluster's first two entries
       t:elect(1)
-      -- The limit allows 10 waiting commands. One more is accepted because the
-      -- first was already passed to the state machine.
+      -- unapplied_bytes allows 10 waiting commands. One more is accepted,
+      -- because the state machine has already received the first.
       assert.same({ 11, "overloaded" }, { fill() })
       left = 4
       t:free(1)

@@ -15,7 +15,8 @@
 #include "spec/probe/test_log.h"
 
 #define SCENARIO_ENTRIES 16 /* longest log of the scenario */
-/* Room for one state per write, during the scenario and after it. */
+/* Maximum number of model states in one test. Each write adds a state,
+** including the writes that a test makes after the scenario. */
 #define SCENARIO_STATES 24
 
 struct scenario_entry {
@@ -47,8 +48,8 @@ enum scenario_kind {
   SCENARIO_WRITE,
   SCENARIO_PEER,
   SCENARIO_FINISH, /* the disk performs all requests */
-  /* The log is left idle, so it writes an extra batch (a "mark"). That batch
-  ** shows recovery that the preceding batch was synced. */
+  /* The log is left idle, so it writes an extra batch (a "mark"). During
+  ** recovery, a mark proves that the preceding batch was synced. */
   SCENARIO_IDLE,
   SCENARIO_CLOSE
 };
@@ -65,11 +66,12 @@ struct scenario_step {
 
 RAFT_HIDDEN_BEGIN
 
-/* The scenario for crashes: votes, entries, a peer, a truncation, a
-** configuration, three segments of 4 KiB, batches of at most six sectors. */
+/* The steps of the crash tests. They write votes, entries, a peer and a
+** configuration, and truncate the log. The log takes three segments of 4 KiB,
+** and no batch is larger than six sectors. */
 extern const struct scenario_step scenario_steps[];
 
-/* Fills in the state after the log was made. */
+/* Sets 'state' to that of a newly created log, which holds only entry 1. */
 void scenario_first_state (struct scenario_state *state);
 /* Applies a step to the model 'state'. The step's entries get consecutive
 ** serial numbers, starting at 'serial'. */

@@ -78,10 +78,12 @@ bool replica_log_is_full (const struct replica *replica);
 /* A log position identifies a durable write batch (wal/wal.h). Members exchange
 ** positions to detect that a directory was replaced by an older copy. */
 struct wal_position replica_log_position (const struct replica *replica);
-/* Returns the latest position that the peer 'member' has reported. */
+/* Returns the latest position that the peer 'member' has reported for its own
+** log. */
 struct wal_position replica_log_noted (const struct replica *replica,
                                        raft_id member);
-/* Returns false if this log has lost the batch at 'position'. */
+/* Checks a position of this log that a peer remembers. Returns false if this
+** log has lost that batch. */
 bool replica_log_has_position (const struct replica *replica,
                                const struct wal_position *position);
 /* Records a position that the peer 'member' has reported. */
@@ -120,7 +122,7 @@ void replica_log_persist (struct replica *replica,
 ** latest configuration. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index);
-/* Returns the bytes of an entry. The slice's data is NULL if it is not
+/* Returns the bytes of an entry. The slice's data is NULL if the entry is not
 ** cached. */
 struct raft_slice replica_log_cached (const struct replica *replica,
                                       raft_index index);

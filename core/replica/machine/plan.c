@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** plan.c - checks an entry of a client against the session table, and decides
-** whether the machine gets it. This is the first pass of apply.c. */
+** plan.c - checks a client's committed entry against the session table, and
+** decides whether the machine must apply it. This is the first of the two
+** passes that apply.c makes over a batch of entries. */
 
 #include "replica/inside.h"
 #include "replica/machine/inside.h"

@@ -17,8 +17,9 @@
 #define REJECTION_OTHER_US (5 * RAFT_SECOND)
 #define REJECTION_AGAIN_US (60 * RAFT_SECOND)
 
-/* One slot per member and direction, and one for all ids outside the
-** configuration, so that unknown senders cannot fill the trace. */
+/* Each member has two slots: one for our refusals of it, and one for its
+** refusals of us. All ids outside the configuration share one slot, so that
+** unknown senders cannot fill the trace. */
 #define REPLICA_REJECTIONS_MAX (2 * RAFT_MEMBERS_MAX * 3 + 1)
 
 struct replica_rejection {

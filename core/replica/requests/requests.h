@@ -77,8 +77,9 @@ bool replica_take_call (struct replica *replica, raft_index index,
 bool replica_take_retry (struct replica *replica, raft_index index,
                          uint64_t session, uint64_t sequence,
                          struct replica_caller *caller);
-/* Called on a new leader. Finds the unapplied commands in its log, so that a
-** client's retry can wait for the existing entry. */
+/* Called on a new leader. Finds the unapplied commands in its log. If a client
+** retries one of them, the retry can then wait for the existing entry instead
+** of appending another. */
 void replica_inherit_commands (struct replica *replica);
 /* Called when the log is truncated from index 'first' on. Answers 'unknown' to
 ** the requests that wait for those entries. */
@@ -93,7 +94,8 @@ void replica_flush_reads (struct replica *replica);
 /* Called when the engine has confirmed or refused a read. */
 void replica_read_confirmed (struct replica *replica,
                              const struct raft_effect *effect);
-/* Sends the machine the queries whose read index is applied. */
+/* Passes each waiting query to the machine once the member has applied the log
+** up to the query's read index. */
 bool replica_process_reads (struct replica *replica);
 /* Returns whether the machine has queries that it has not answered yet. */
 bool replica_is_querying (const struct replica *replica);

@@ -58,7 +58,7 @@ void replica_opening_check_log (struct replica *replica);
 /* Returns the index of the newest snapshot in the directory, even if it is
 ** damaged. The log may lack the entries that this snapshot covers. */
 raft_index replica_opening_newest (const struct replica *replica);
-/* Returns the snapshot that the member starts from; 0: none. */
+/* Returns the index of the snapshot that the member starts from; 0: none. */
 raft_index replica_opening_chosen (const struct replica *replica);
 /* Returns why the newest snapshot is unusable, or "" if it is usable or there
 ** is no snapshot. */
@@ -131,17 +131,18 @@ void replica_on_state_hash (struct replica *replica, raft_id from,
 bool replica_pause_holds (const struct replica *replica);
 /* Starts to hold back clients' requests (replica_pause_holds) if 'message' is
 ** part of a leadership transfer that is probably due to a snapshot. The member
-** assumes so if its own snapshots pause its machine. Returns whether this call
-** started the hold. Call this function before the engine gets the message,
-** which makes the engine fail the reads in progress. */
+** assumes that cause if it expects its own snapshots to pause its machine for
+** more than half of limits.snapshot_pause_us. Returns whether this call started
+** the hold. Call this function before the engine gets the message, because the
+** message makes the engine fail the reads in progress. */
 bool replica_pause_on_message (struct replica *replica,
                                const struct raft_message *message);
 /* Stops holding requests back for a leadership transfer. Called when a leader
 ** is known or the transfer has failed. */
 void replica_pause_release (struct replica *replica);
-/* Returns whether this member skipped a snapshot as the leader, no longer
-** leads, and is now taking a snapshot or about to. That snapshot pauses its
-** machine. */
+/* Returns whether a snapshot is pausing this member's machine, or soon will.
+** Only a former leader that skipped a snapshot while it led (pause.c) returns
+** true. */
 bool replica_expects_pause (const struct replica *replica);
 
 /* ---- send.c ----------------------------------------------------------- */

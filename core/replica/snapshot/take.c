@@ -3,9 +3,16 @@
 ** take.c - takes a snapshot of the machine when the log has grown enough, or
 ** on request.
 **
-**   asked ─► machine ─► writing ─► … ─► naming ─► reporting ─► cleaning
-**             ▲  part      │                       engine: COMPACT
-**             └────────────┘
+** A snapshot goes through these main states (enum replica_take_state):
+**
+**   encoding ─► machine ─► writing ─► naming ─► reporting ─► cleaning
+**                  ▲          │
+**                  └──────────┘ once per piece
+**
+** The member encodes the client sessions, and then writes the machine's state
+** to a file piece by piece. It gives the file its final name, and reports the
+** snapshot to the engine, which answers with a COMPACT effect. Finally the
+** member deletes older snapshots.
 **
 ** Rule (Paper 7): no entry is removed from the log before the snapshot is
 **            durable under its name.
@@ -155,8 +162,8 @@ bool replica_is_encoding (const struct replica *replica) {
 }
 
 /* After a SNAPSHOT entry (mark.c), the member applies nothing until its
-** snapshot has begun. Ends that wait, and returns whether the member was
-** waiting. */
+** snapshot has begun. This function ends that wait, and returns whether the
+** member was waiting. */
 static bool pass_mark (struct replica *replica) {
   bool is_marked = replica_mark_is_due (replica);
   if (is_marked) {
@@ -190,9 +197,9 @@ static bool process_encoding (struct replica *replica) {
   take->log_bytes = take->declined_bytes = 0;
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
-  /* After a start, a machine that persists its own state may be ahead of the
-  ** applied index. The machine's hash is then not comparable with those of
-  ** other members. */
+  /* After the member restarts, a machine that keeps its state on disk itself
+  ** may be ahead of the applied index. The machine's hash is then not
+  ** comparable with those of other members. */
   take->request.state.is_compared
     = replica_mark_is_due (replica)
       && replica_machine_needs (replica, take->index + 1);
@@ -325,8 +332,8 @@ static void machine_refuses (struct replica *replica) {
   }
 }
 
-/* Ends a snapshot that would have paused the leader's machine for too long. A
-** request for a snapshot that has arrived meanwhile stays pending. */
+/* Abandons a snapshot that would pause the leader's machine for too long. If
+** another snapshot was requested meanwhile, that request stays pending. */
 static void machine_declines (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   bool is_asked = take->is_asked;
@@ -473,9 +480,10 @@ void replica_take_cleanup (struct replica *replica) {
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* A member that waits for a leader's snapshot has no state to save. It keeps
-** damaged snapshots, because the indexes in their file names show at the next
-** start that the missing log entries were compacted, not lost. */
+/* A member that waits for a leader's snapshot has no state to save. It does not
+** delete its damaged snapshots either. Their file names contain their indexes,
+** which tell the next start that the entries missing from the log were
+** compacted, not lost. */
 static bool process_idle (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   if (replica->snapshots->awaited > 0) {

@@ -278,9 +278,9 @@ static bool is_sync (enum fs_operation operation) {
   return operation == FS_SYNC || operation == FS_SYNC_DIRECTORY;
 }
 
-/* If 'fails' is true, the request has only the partial effect of a failed write
-** or sync, or none, and the caller replaces the returned status by the
-** error. */
+/* Performs a request. If 'fails' is true, a write or sync may take partial
+** effect, and other requests have no effect. The caller then replaces the
+** returned status by the injected error. */
 static int perform (struct sim_disk *disk, struct fs_request *request,
                     bool fails) {
   if (disk->lies && !fails && is_sync (request->operation)) {

@@ -21,11 +21,14 @@ bool sim_has_editions (const struct simulation *sim) {
 /* Returns the code that the member finds in its local machine file at this
 ** start. Once machine version 1 is committed, members must take the code from
 ** the log. To verify that, the file then varies from start to start: it is the
-** original, other code, or missing. In two cases a member needs the original
-** file, and 'lacks_file' allows the member to stop. In the first, the file is
-** missing and the member's snapshot predates version 1. In the second, the file
-** was renamed, and the member receives version 1 after its removal from the
-** cluster. */
+** original, other code, or missing.
+**
+** In two cases a member cannot run without the original file. This function
+** sets 'lacks_file' so that the simulator's checks accept it if the member
+** stops in these cases:
+** - The file is missing, and the member's snapshot predates version 1.
+** - The file has another name (the option 'renamed'), and the member receives
+**   version 1 after its removal from the cluster. */
 enum sim_edition sim_upgrade_file (struct sim_member *member) {
   struct simulation *sim = member->sim;
   uint64_t turn = (member->process + member->id) % 3;

@@ -48,12 +48,13 @@ static bool begins_log (const struct replaying *now) {
 }
 
 /* Starts the replay of a log whose oldest segments are missing, at the index in
-** its first CHECKPOINT record. Only wal_replay_end checks that a snapshot
-** covers the missing entries, because a later record may truncate some of them.
+** its first CHECKPOINT record. A snapshot must cover the missing entries. That
+** check is left to wal_replay_end, because a later record may truncate some of
+** them.
 **
 ** For example, a removed segment ended at index 330, and the snapshot covers
-** only the entries up to 325. No entry is missing if the next segment truncates
-** the log from index 321. */
+** only the entries up to 325. If the next segment truncates the log from index
+** 321, the entries 326 to 330 are no longer needed. */
 static int replay_beginning (struct replaying *now) {
   if (now->record->a > WAL_BASE_MAX) {
     return corrupt (now, "invalid start index");
@@ -138,10 +139,10 @@ static int replay_configuration (struct replaying *now) {
   const struct wal_configuration *latest
     = wal_contents_configuration (now->replay->contents);
   /* Each segment begins with a copy of the latest configuration. Normally
-  ** replay has seen the original, and only compares the two. In two cases the
-  ** original was in a removed segment, so replay adopts the copy: in the oldest
-  ** remaining segment, and after a truncation has made such an old
-  ** configuration the latest again. */
+  ** replay has seen the original, and only compares the two. If the original
+  ** was in a removed segment, replay adopts the copy instead. That happens in
+  ** the oldest remaining segment. It also happens after a truncation has made a
+  ** configuration from a removed segment the latest again. */
   if (begins_log (now)
       || (latest == NULL && now->record->a <= now->replay->begins_after)) {
     return add_configuration (now);
@@ -335,9 +336,9 @@ static int replay_batch (struct wal_replay *replay,
   return RAFT_OK;
 }
 
-/* Checks that the batch has the expected number. If the first batch of a
-** segment does not, batches are missing at the end of the previous segment, so
-** the error names that segment. */
+/* Checks that the batch has the expected number. A wrong number in a segment's
+** first batch means that batches are missing at the end of the previous
+** segment, so the error names the previous segment. */
 static int check_number (struct wal_replay *replay,
                          const struct wal_batch_head *head) {
   bool begins_log = replay->first > 1 && replay->end == WAL_SECTOR
@@ -449,8 +450,9 @@ static int begin_segment (struct wal_replay *replay, uint64_t number,
   return status;
 }
 
-/* Returns the offset of the trailing zeros between 'begin' and 'end'. Compares
-** whole sectors, since segments consist mostly of zeros. */
+/* Returns the offset at which the trailing zeros of the range from 'begin' to
+** 'end' start, or 'end' if there are none. Compares whole sectors, since
+** segments consist mostly of zeros. */
 static size_t zeros_from (const uint8_t *data, size_t begin, size_t end) {
   static const uint8_t zeros[WAL_SECTOR];
   while (end - begin >= WAL_SECTOR

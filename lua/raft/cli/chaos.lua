@@ -161,9 +161,10 @@ local GUARD = 'trap "" INT TERM HUP; exec 2> /dev/null; '
   .. 'rm -rf "$0" || { sleep 1; rm -rf "$0"; }'
 
 -- Starts a shell that removes the temporary directory 'dir' and the network
--- namespaces of a run. It does so when this process writes a line to it, or is
--- killed. The shell ignores signals. If this process is killed, the shell also
--- removes 'claim', the lock on the --keep directory.
+-- namespaces of a run. The shell does so when it reads a line from this
+-- process, or when this process is killed. The shell ignores signals. If this
+-- process is killed, the shell also removes 'claim', the lock on the --keep
+-- directory.
 local function new_guard(dir, claim)
   local guard, message = core.process_start { "/bin/sh", "-c", GUARD, dir,
     hosts.tag(), claim or dir, outlives = true }

@@ -128,7 +128,8 @@ end
 
 local FORMS = { jsonl = json_line, edn = edn_line }
 
--- Merges the start and end of each fault in 'bands' into the client events.
+-- Returns the clients' 'events' merged with a start and a stop event for each
+-- fault. 'bands' lists the faults with their time spans (nemesis.bands).
 local function with_bands(events, bands)
   local list = {}
   local function put(event, time)
@@ -136,7 +137,8 @@ local function with_bands(events, bands)
   end
   local latest = 0
   for _, event in ipairs(events) do
-    -- Times must not decrease, or sorting by time would reorder the events.
+    -- Sort each event by the highest time so far, so that the clients' events
+    -- keep their order even if their times go backwards.
     latest = math.max(latest, event.time or 0)
     put(event, latest)
   end

@@ -229,8 +229,8 @@ function run.schedule_of(self, read, runtime, cluster)
   return made
 end
 
---- Returns a copy of the scenario's options ('read') in which 'duration'
---- replaces the scenario's duration, and is added to the run's timeout.
+--- Returns a copy of the scenario's options ('read') with the given 'duration'.
+--- The copy's timeout is the original timeout plus 'duration'.
 ---@param duration integer? microseconds; nil: returns 'read' unchanged
 ---@return table read
 function run.lasting(read, duration)

@@ -39,8 +39,9 @@ limits.LIMITS = {
              has_steps = true },
 }
 
---- The base limit on the processor time of user code, in seconds. Unlike the
---- instruction limit, it also stops code that hangs inside a C function.
+--- User code may use this many seconds of processor time, multiplied by the
+--- 'patience' of its limits. Unlike the instruction limit, this time limit also
+--- stops code that hangs inside a C function.
 limits.SECONDS = 30
 
 --- A marker in the message given to limits.last_words. It is replaced with the
@@ -179,7 +180,8 @@ end
 
 --- Turns the time limit (limits.SECONDS) on or off for all user code that runs
 --- after this call.
----@param name string? the subcommand that runs it, "sim"; nil: no time limit
+---@param name string? the subcommand to name in the error message, such as
+--- "sim"; nil: no time limit
 function limits.set_time_limit(name)
   if name then
     limits.last_words(2, ("luaraft %s: %s\n"):format(name, limits.CALL))

@@ -37,8 +37,8 @@ local function whole(value, row)
   return math.floor(value)
 end
 
--- Makes a parser for durations or sizes, with the bounds 'min' and 'max' of the
--- schema.
+-- Makes a parser for durations or sizes. The parser refuses a value outside the
+-- bounds 'min' and 'max' in the option's schema entry ('row').
 local function within(noun, read, text)
   return function (value, row)
     local least, most = row.min or 0, row.max or quantity.MAX
@@ -111,7 +111,7 @@ local TYPES = {
   whole = whole,
 }
 
--- Returns the options of a schema, sorted.
+-- Returns the names of a schema's options, sorted.
 ---@param which "public"|"own"|"all" "own" leaves out aliases; "public" leaves
 --- out test-only (inner) options too
 local function names_of(schema, which)

@@ -261,8 +261,9 @@ static void expire_phase (struct http_connection *connection) {
   cut_connection (connection);
 }
 
-/* libmicrohttpd misses an end of file that arrives together with data. Shutting
-** down the read side makes the library read again and notice the end of
+/* libmicrohttpd misses an end of file that arrives together with data. So this
+** function checks the socket for an end of file. If there is one, it shuts down
+** the read side, which makes the library read again and notice the end of
 ** file. */
 static void probe_end_of_file (struct http_connection *connection) {
   char byte;
