@@ -14,8 +14,8 @@
 ** Afterwards, contents () returns the log's term, vote and range of indexes.
 **
 ** batch (offset) returns the batch of records at that byte offset in the
-** segment that was read last, or nil. look (number) loads another segment for
-** batch (), without verifying it again.
+** segment that was read last, or nil. look (number) loads a segment that
+** segment () has already verified, so that batch () can read from it.
 **
 ** snapshot (index, with_blocks, with_contents) describes a snapshot file. With
 ** 'with_blocks' it verifies the file's data as well as its head. With

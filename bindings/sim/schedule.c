@@ -72,7 +72,8 @@ static uint32_t read_scope (lua_State *L, int row, unsigned subject) {
 
 /* Reads a "keep" row of a fault schedule. The row's field 'changes' lists the
 ** numbers of the unsynced disk changes that survive a crash. 'scope' and
-** 'number' identify that crash. */
+** 'number' identify that crash, as parts of a subject
+** (sim/schedule/decision.h). */
 static void read_changes (lua_State *L, int row,
                           struct sim_schedule *schedule, uint32_t scope,
                           uint32_t number) {

@@ -4,11 +4,12 @@
 **
 ** Most commands are arrays of scalars, which are encoded in a single pass. Any
 ** other table is first traversed to see whether it must be encoded as an array
-** or as a map. For a map, a second traversal collects its keys into a userdata,
-** which is then sorted. The keys are also stored in a Lua table, so that they
-** stay alive if a finalizer (__gc) removes these keys from the map during the
-** encoding. No memory leaks if Lua raises an error. The recursion depth is
-** bounded, because values may nest at most 64 levels. */
+** or as a map. For a map, a second traversal collects its keys in a C array,
+** held in a userdata, and that array is then sorted. The keys are also stored
+** in a Lua table, so that they stay alive if a finalizer (__gc) removes these
+** keys from the map during the encoding. No memory leaks if Lua raises an
+** error. The recursion depth is bounded, because values may nest at most 64
+** levels. */
 
 #include <stdlib.h>
 #include <string.h>

@@ -8,9 +8,10 @@
 ** map, not an empty array.
 **
 ** Adding the first key to a table removes its raft.map marker, because a
-** non-empty table that is restored from a snapshot has no marker either. If the
-** marker stayed and the table was emptied later, members that had restored a
-** snapshot would encode the table as an array, and the other members as a map.
+** non-empty table that is restored from a snapshot has no marker either.
+** Suppose that the marker stayed and the table was emptied later. Members that
+** had restored a snapshot would then encode the table as an array, but the
+** other members would encode it as a map.
 **
 ** These functions may raise the Lua error "not enough memory". To avoid a leak,
 ** the output buffer must belong to a userdata (binding_buffer_push), or be

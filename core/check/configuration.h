@@ -4,14 +4,16 @@
 **
 ** A configuration is a node of the linearizability search, and is unrelated to
 ** Raft membership. It holds the next event (a call or return) of the history,
-** the state of each object (component), and one bit per pending operation: an
-** operation that was called but has not returned. The bit says whether the
-** operation has taken effect. memo.h shows the layout.
+** and the state of each object, such as a register. The code calls an object a
+** "component". An operation is pending if it was called but has not returned.
+** For each pending operation, one bit says whether it has taken effect. memo.h
+** shows the layout.
 **
 ** Observations are operations that change no state. The search lets an
 ** observation take effect as soon as the state matches its result, and tries no
-** later point. This is safe because an order that explains the history still
-** does so if an observation is moved to the earliest possible point.
+** later point. This is safe: if an order of the operations explains all
+** results, it still does so after an observation is moved to the earliest
+** possible point.
 **
 ** Invariant: after configuration_settle the next event is the return of an
 **            operation that has not taken effect, or the end of the
@@ -26,13 +28,15 @@
 struct configuration {
   const struct plan *plan;
   struct states *states;
-  /* How many elements of 'words' hold the bits of the pending operations that
-  ** will return. */
+  /* The lengths of three parts of 'words': the bits of pending operations that
+  ** return later in the history, the states of the objects, and the bits of
+  ** operations that never return. */
   size_t place_words;
   size_t state_words;
   size_t open_words;
-  /* When a function below returns CHECK_ASKING, the model of check_run's caller
-  ** must apply 'asked_operation' to 'asked_state'. */
+  /* A function below returns CHECK_ASKING if it cannot compute the effect of an
+  ** operation itself. The caller of check_run must then apply 'asked_operation'
+  ** to 'asked_state' in its own model (check.h). */
   uint32_t asked_state;
   uint32_t asked_operation;
   uint64_t *words; /* the configuration, as described in memo.h */

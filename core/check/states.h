@@ -4,9 +4,10 @@
 ** linearizability search, and the transitions between these states.
 **
 ** Each state is stored once and identified by a number, so two states are equal
-** if and only if their numbers are. Operations with the same action, object and
-** arguments share a number, their class. A transition maps a state and a class
-** to the next state. */
+** if and only if their numbers are. Operations are numbered too: those with the
+** same action (enum check_action), object and arguments share one number,
+** called their class. A transition maps a state and a class to the next
+** state. */
 
 #ifndef RAFT_CHECK_STATES_H
 #define RAFT_CHECK_STATES_H
@@ -55,7 +56,8 @@ int states_store (struct states *states, uint32_t state, uint32_t class,
 
 /* Computes the transition from 'state' by an operation of class 'class'. *next
 ** is a state, CHECK_NONE when the operation is impossible, or STATES_UNKNOWN
-** when the caller's model must decide. Returns RAFT_OK or RAFT_ENOMEM. */
+** when the caller of check_run must compute it with its own model (check.h).
+** Returns RAFT_OK or RAFT_ENOMEM. */
 int states_step (struct states *states,
                  const struct check_operation *operation, uint32_t class,
                  uint32_t state, uint32_t *next);

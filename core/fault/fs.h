@@ -9,9 +9,9 @@
 ** process. With this wrapper, a killed process loses its unsynced changes as in
 ** a power loss.
 **
-** The wrapper removes files and creates empty files at once. It need not
-** simulate the loss of these operations, because that does no harm to the
-** log. */
+** The wrapper removes files and creates empty files at once. A real power loss
+** could undo these operations. The wrapper need not simulate this, because
+** undoing them would not harm the log. */
 
 #ifndef RAFT_FAULT_FS_H
 #define RAFT_FAULT_FS_H

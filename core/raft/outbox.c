@@ -123,8 +123,8 @@ static void outbox_withhold (struct raft *raft, const struct raft_message *m,
 
 /* Returns the ticket (sequence number) of the disk write that must finish
 ** before a message with this 'need' is sent. If the current step has changed
-** the data that the message needs, that is the write which this step has yet to
-** start (log.ticket + 1). */
+** the data that the message needs, the write of that data has not started yet.
+** Its ticket will be log.ticket + 1. */
 static uint64_t outbox_ticket (const struct raft *raft, enum raft_need need) {
   switch (need) {
     case RAFT_NEED_TERM:

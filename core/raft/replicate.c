@@ -15,7 +15,8 @@
 #include "raft/state.h"
 
 /* Returns NULL unless this member leads and replicates to 'id'. The loop
-** continues after a match, which is faster than a mispredicted early exit. */
+** continues after a match, because the processor would often mispredict an
+** early exit, which costs more. */
 struct raft_progress *raft_find_progress (struct raft *raft, raft_id id) {
   struct raft_progress *found = NULL;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
@@ -61,8 +62,9 @@ void raft_append_noop (struct raft *raft) {
   raft->term_start = raft->log.last;
 }
 
-/* Returns 0 if the follower's disk is full. Otherwise returns the time since
-** which the follower has been silent, plus 1 so that the result is never 0. */
+/* Returns 0 if the follower's disk is full. Otherwise returns the point in time
+** at which the follower's silence began, plus 1 so that the result is never
+** 0. */
 static uint64_t progress_can_write (const struct raft_progress *progress) {
   return progress->disk_full ? 0 : raft_silent_since (progress) + 1;
 }
@@ -332,9 +334,9 @@ void raft_on_link_up (struct raft *raft, raft_id member) {
 /* ---- quorum check ------------------------------------------------------- */
 
 /* Steps down if no majority has responded for check_quorum_us. 'heard' is the
-** latest time since which a majority has responded. A follower that has
-** confirmed a pause of heartbeats (idle.c) counts as responding until the pause
-** ends, so 'heard' may be in the future. */
+** latest time T such that a majority has responded at or after T. A follower
+** that has confirmed a pause of heartbeats (idle.c) counts as responding until
+** the pause ends, so 'heard' may be in the future. */
 void raft_check_quorum (struct raft *raft) {
   uint64_t heard = raft_majority_value (raft, raft_silent_since, raft->now);
   raft_time limit = raft_check_quorum_us (raft);

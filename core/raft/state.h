@@ -52,8 +52,8 @@ struct raft {
   raft_term durable_term;
   raft_id durable_vote;
   uint64_t hard_ticket; /* identifies the write of the current term and vote */
-  /* For all writes up to this ticket, the term and vote are durable. Their
-  ** entries may still be pending. */
+  /* For all writes up to this ticket, the term and vote are durable. The
+  ** entries in those writes may not be durable yet. */
   uint64_t hard_ticket_done;
   struct raft_log log;
   raft_index written_from; /* first entry changed by this step; 0: none */
@@ -90,7 +90,7 @@ struct raft {
   raft_time time_floor;        /* newest entry time; new entries exceed it */
   raft_time time_floor_at;     /* 'now' when time_floor was last raised */
   raft_index snapshot_index;   /* last index in the newest snapshot; 0: none */
-  bool awaits_snapshot;        /* see raft_recovered */
+  bool awaits_snapshot;        /* see struct raft_recovered in raft.h */
   bool is_installing;
   bool disk_full;
   bool stalled;
@@ -104,9 +104,9 @@ struct raft {
   raft_time read_requested;  /* when that message was first sent */
   raft_time read_sent;   /* when that message was last sent */
 
-  /* For stale reads: every entry that the cluster had committed by the time
-  ** 'fresh' has an index up to 'fresh_index'. A change of leader does not
-  ** affect this. 'fresh' is 0 until this member has obtained a read index. */
+  /* For stale reads: at time 'fresh', the cluster had committed no entry beyond
+  ** 'fresh_index'. This stays true when the leader changes. 'fresh' is 0 until
+  ** this member has obtained a read index. */
   raft_time fresh;
   raft_index fresh_index;
 
@@ -133,7 +133,7 @@ struct raft {
   raft_time transfer_deadline;
   /* Start of a problem with this member's disk or state machine; 0: none. */
   raft_time problem_since;
-  bool has_reported_staying; /* the lack of a successor is already traced */
+  bool has_reported_staying; /* the trace record STAYS was already emitted */
   struct raft_read *reads;   /* oldest first */
   size_t read_count;
   size_t read_capacity;
@@ -258,8 +258,8 @@ void raft_note_entry_time (struct raft *raft, raft_time time);
 raft_time raft_next_entry_time (const struct raft *raft);
 
 /* ---- commit.c --------------------------------------------------------- */
-/* Returns the highest value that a majority (both, in a joint configuration)
-** has reached. 'field' gets a follower's value; 'own' is this member's. */
+/* Returns the highest value reached by a majority (in a joint configuration, by
+** both majorities). 'field' gets a follower's value; 'own' is this member's. */
 uint64_t raft_majority_value (const struct raft *raft,
                               uint64_t (*field) (const struct raft_progress *),
                               uint64_t own);

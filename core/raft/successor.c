@@ -8,10 +8,10 @@
 **   3. the time until they could answer a command, if that time clearly
 **      differs.
 **
-** A leader transfers leadership to the best one. In an election a member lets
-** better candidates start first. The member delays its own election only once,
-** because it may have the only copy of a committed entry, and then no other
-** member can win (Paper 5.4.1). */
+** A leader that transfers leadership chooses the best member in this order. In
+** an election a member lets better candidates start first. The member delays
+** its own election only once, because it may have the only copy of a committed
+** entry, and then no other member can win (Paper 5.4.1). */
 
 #include "raft/state.h"
 
@@ -138,9 +138,9 @@ static bool are_elections_slow (const struct raft *raft) {
 
 /* On slow links, two members often request pre-votes at the same time. Both
 ** would succeed and then split the real vote, which costs another long timeout.
-** So the member whose log is less up to date, or with the higher id if the logs
-** are equal, withdraws. It does so only once per term, because its rival may be
-** unable to reach a majority. */
+** So the member whose log is less up to date withdraws. If the logs are equal,
+** the member with the higher id withdraws. A member withdraws only once per
+** term, because its rival may be unable to reach a majority. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m) {
   return raft->role == RAFT_PRE_CANDIDATE && raft->gave_way_in != raft->term
          && are_elections_slow (raft)

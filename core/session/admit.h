@@ -24,8 +24,9 @@ int replica_admit_command (struct session_table *table,
 int replica_admit_close (struct session_table *table,
                          const struct wire_entry *entry);
 /* If the table has more sessions than its limit allows, expires the least
-** recently used session and returns its id. After a new machine version has
-** lowered the limit, call this function until it returns 0. */
+** recently used session and returns its id. Otherwise returns 0. After a new
+** machine version has lowered the limit, call this function until it returns
+** 0. */
 uint64_t replica_session_expire_excess (struct session_table *table);
 
 RAFT_HIDDEN_END

@@ -31,8 +31,8 @@ struct waiting_disk {
 
 struct directory_maker {
   struct waiting_disk disk;
-  /* The directory to recover from. Its path is NULL if there is no such
-  ** directory. */
+  /* The directory to recover from. Its path is NULL if the operation needs no
+  ** such directory. */
   struct waiting_disk from;
   struct port_clock clock;
   struct raft_arena arena;

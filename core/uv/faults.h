@@ -7,9 +7,9 @@
 ** per line.
 **
 ** The member reads commands only if options.is_controlled (server.h) is set, so
-** faults cannot be injected into a production member. If only
-** options.hold_unsynced is set, the sole effect is that writes stay in memory
-** until they are synced.
+** faults cannot be injected into a production member. If options.hold_unsynced
+** is set without is_controlled, the member reads no commands, but still keeps
+** its writes in memory until they are synced.
 **
 ** Standard input must be a pipe from the test. If the test's end of that pipe
 ** is closed, the member kills its own process, so as not to outlive the test.
@@ -52,7 +52,7 @@ struct real_faults {
   struct fault_disk *disk; /* NULL unless options.is_controlled is set */
   struct fault_net *net;
   uv_pipe_t pipe;
-  uv_timer_t timer;        /* for delayed operations */
+  uv_timer_t timer;        /* for delayed messages and syncs */
   bool is_open;            /* the pipe and the timer are open */
   char line[REAL_COMMAND_BYTES];
   size_t size;             /* number of bytes in 'line' */

@@ -6,10 +6,11 @@
 ** field of a value ('missing' > 0), inside the bytes of a string, number or
 ** extension ('skip' > 0), or before the first byte of a value.
 **
-** 'open' is a stack with the number of values that each open container still
-** needs, and 'owed' is their sum. Each value has at least one byte, so the
-** object has at least seen + skip + owed bytes. If that exceeds the limit, the
-** object is rejected before the rest of it arrives. */
+** 'seen' counts the bytes scanned so far. 'open' is a stack with the number of
+** values that each unfinished container (array or map) still needs, and 'owed'
+** is the sum of these numbers. Each value has at least one byte, so the object
+** has at least seen + skip + owed bytes. If that exceeds the limit, the object
+** is rejected before the rest of it arrives. */
 
 #include "wire/scan.h"
 

@@ -3,7 +3,8 @@
 -- wal_bugs_spec - tests that injecting a fault at every point exposes bugs that
 -- are known from other Raft logs.
 --
--- These specs need the build of scripts/bugs.
+-- These specs need the build that scripts/bugs makes, in which the bugs can be
+-- switched on.
 
 local probe = require "raft.probe"
 local with_bug = require "spec.with_bug"

@@ -10,11 +10,12 @@
 **
 ** A plan has one letter per job. In the result, jobs that ran inline have a
 ** capital letter. Each completion submits the next job of its plan.
-**   l  the job is not declared short
+**   l  the runner is told that the job is not short; all other jobs are short
 **   b  the job blocks until the loop has submitted the next job
 **   q  the job blocks until the loop's timer is stopped, so that only the job's
 **      completion can wake the loop
-**   u  first job of the second plan: submitted when another job has completed
+**   u  as the first letter of the second plan: the job is submitted only after
+**      a job of the first plan has completed
 **   x  the job blocks until its worker was abandoned
 **   z  the job sleeps for 3 ms
 ** Other jobs return at once. */

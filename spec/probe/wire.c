@@ -122,9 +122,9 @@ static int probe_skip (lua_State *L) {
   return 1;
 }
 
-/* cursor_take (bytes, what, max): skips one byte and reads a value of the kind
-** 'what'. 'max' is the largest value allowed for the kind "unsigned". Returns
-** the cursor's new offset, and whether the read succeeded. */
+/* cursor_take (bytes, what, max) starts at the second byte and reads a value of
+** the kind 'what'. 'max' is the largest value allowed for the kind "unsigned".
+** Returns the cursor's new offset, and whether the read succeeded. */
 static int probe_take (lua_State *L) {
   static const char *const names[] = { "next", "value", "array", "map",
                                        "unsigned", "boolean", "string", NULL };

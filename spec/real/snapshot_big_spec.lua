@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members must write, send, install and restore a snapshot with a large state
--- and large sessions without stalling the event loop. If the environment
--- variable RAFT_FULL is 1, the state has 1 GiB.
+-- Members must write, send, install and restore a snapshot without stalling the
+-- event loop, even if the state is large and the sessions hold large results.
+-- If the environment variable RAFT_FULL is 1, the state has 1 GiB.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -115,7 +115,8 @@ local function run(cluster)
   end
   cluster:start(away)
   await_installed(cluster, away)
-  -- The sender learns a little later that the snapshot was installed.
+  -- The member that sent the snapshot learns of its installation a little
+  -- later.
   cluster:wait("one to have sent it", function ()
     local sent = 0
     for _, id in ipairs(ids) do

@@ -67,8 +67,9 @@ int machine_compact_answer (const struct tree_record *record,
 bool machine_compact_is_exact (struct wire_view bytes);
 /* Decodes the snapshot in self->image and pushes it as the argument of
 ** restore(). The encoding does not say which tables were compact maps. So this
-** function calls snapshot() on the new, empty instance, and creates compact
-** maps wherever that result has compact maps. */
+** function calls snapshot() on the machine's new, empty instance, and uses the
+** result as a pattern. Where the pattern has a compact map, the table at the
+** same path is decoded as one. */
 void machine_compact_push_image (lua_State *L, struct lua_machine *self);
 /* Checks the snapshot on top of the stack, which was taken after migrate().
 ** Raises an error if it has a plain table where new() creates a compact map. A

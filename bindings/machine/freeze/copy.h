@@ -60,8 +60,8 @@ void machine_copy_free (struct machine_copy *copy);
 bool machine_copy_free_part (struct machine_copy *copy);
 
 /* Copies the value on top of the stack into the empty copy 'out'. 'heap' is the
-** heap of 'L'. The copy may point to strings in that heap, and only one such
-** copy may exist at a time. The errors are those of binding_value_encode. */
+** heap of 'L'. The copy may borrow strings from that heap. Only one copy at a
+** time may borrow from a heap. The errors are those of binding_value_encode. */
 int machine_copy_value (lua_State *L, struct machine_heap *heap,
                         struct machine_copy *out, struct raft_detail *detail);
 /* Hashes the value on top of the stack (hash.h). Fails with RAFT_EINVALID if
@@ -80,9 +80,10 @@ bool machine_values_are_alike (lua_State *L);
 ** Returns NULL if out of memory. */
 struct copy_encoder *machine_encoder_new (struct machine_copy *copy);
 void machine_encoder_free (struct copy_encoder *encoder);
-/* Sorts or encodes one table key of the copy, and appends any resulting bytes
-** to 'out'. The output of all steps together equals that of
-** binding_value_encode. Errors: RAFT_ENOMEM. */
+/* Does one small step of the encoding, such as sorting one key of a table or
+** encoding one key-value pair. Appends any resulting bytes to 'out'. The output
+** of all steps together equals that of binding_value_encode. Errors:
+** RAFT_ENOMEM. */
 int machine_encoder_step (struct copy_encoder *encoder,
                           struct raft_buffer *out);
 bool machine_encoder_is_done (const struct copy_encoder *encoder);

@@ -3,10 +3,10 @@
 ** prefetch.h - hides the cache misses of lua_next in a large table.
 **
 ** lua_next must read a string key to find the pair after it, so a traversal
-** waits for one cache miss after another. But the pairs lie in one block of the
-** machine's heap, in the order of the traversal. So this module treats the
-** words that follow the current key in that block as addresses, and prefetches
-** the memory that they point to.
+** waits for one cache miss after another. But the table's key-value pairs lie
+** in one block of the machine's heap, in the order of the traversal. So this
+** module treats the words that follow the current key in that block as
+** addresses, and prefetches the memory that they point to.
 **
 ** This layout of Lua's tables is only an assumption. If it is wrong, the
 ** traversal is slower but still correct. Only allocated memory is read, and
@@ -23,7 +23,7 @@
 struct table_prefetch {
   const struct machine_heap *heap;
   size_t keys;          /* string keys visited so far */
-  const char *at, *end; /* the part of the block that is still to be visited */
+  const char *at, *end; /* the part of the table's pairs not yet visited */
 };
 
 RAFT_HIDDEN_BEGIN

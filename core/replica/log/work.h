@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether the log may have pending work.
+** work.h - cheap tests of whether the log may have pending work.
 **
-** replica/pending.c states the rules for these tests. */
+** After an event, a member uses the *_may_work tests to skip modules that have
+** nothing to do. replica/pending.c states the rules that the tests must
+** obey. */
 
 #ifndef RAFT_REPLICA_LOG_WORK_H
 #define RAFT_REPLICA_LOG_WORK_H

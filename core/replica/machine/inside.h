@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - private declarations of the module that applies entries. */
+** inside.h - private declarations of the module that applies entries.
+**
+** Here a "batch" is a range of committed entries that are applied together,
+** with at most one request to the state machine. Each entry of the batch has a
+** "plan", which says where the entry's result comes from. */
 
 #ifndef RAFT_REPLICA_MACHINE_INSIDE_H
 #define RAFT_REPLICA_MACHINE_INSIDE_H
@@ -41,8 +45,8 @@ struct replica_apply {
                            end: there are none */
   /* The disk read that holds the entries to apply; NULL if they are cached. */
   struct replica_load *load;
-  /* References that keep the waiting entries alive after the cache has evicted
-  ** them (committed.c), or NULL. */
+  /* References that keep committed, unapplied entries in memory after the cache
+  ** has evicted them (committed.c), or NULL. */
   struct raft_slice *pinned;
   size_t pinned_count;
   raft_index batch_end; /* end (exclusive) of the batch; 0: no batch is
@@ -51,8 +55,8 @@ struct replica_apply {
   /* The applied index has yet to be reported to the engine. */
   bool must_report;
   raft_index done;      /* results up to here (exclusive) are handled */
-  /* Each loop iteration handles only a limited portion of the results. Set
-  ** while the current iteration may still handle its portion. */
+  /* Each iteration of the event loop handles only a limited number of results.
+  ** False once the current iteration may handle no more. */
   bool has_part;
   /* Set while the current loop iteration may still free a portion of the
   ** expired sessions. */
@@ -84,7 +88,8 @@ struct replica_machine {
   raft_index applied;        /* all results up to here are handled */
   raft_time applied_time;    /* time of that entry */
   struct session_table sessions;
-  /* Members have different results, and no majority has the same ones. */
+  /* The members have reported different hashes of their results, and no hash
+  ** has a majority. */
   bool is_diverged;
   /* These fields must come last. To save time, replica_machine_new zeroes this
   ** struct only up to apply.plans, and initialises the rest selectively. */

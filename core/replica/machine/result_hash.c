@@ -29,8 +29,9 @@ static size_t digest_slot (const struct replica_digest *digest,
   return (size_t)(index / digest->interval % DIGEST_POINTS);
 }
 
-/* Stores the running hash as the hash at 'index' in the history of recent
-** hashes, which starts over if an index was skipped. */
+/* Records the current value of the running hash as the hash after entry
+** 'index'. The recorded hashes must have consecutive indexes, so the older ones
+** are dropped if an index was skipped. */
 static void digest_keep (struct replica_digest *digest, raft_index index) {
   if (index != digest->kept_end) {
     digest->kept_from = index;
@@ -170,8 +171,8 @@ static void digest_poll_note (struct digest_poll *poll, raft_id member,
 
 /* Updates poll->state from the reported hashes. A member that is no longer a
 ** voter still learns the result of the comparison, but its hash does not count.
-** Former voters could otherwise outvote the remaining ones, whose majority is
-** smaller. */
+** Otherwise former voters could outvote the current ones, because the majority
+** is computed from the number of current voters. */
 static void digest_poll_decide (struct digest_poll *poll,
                                 const struct raft_id_set *voters) {
   uint32_t majority = voters->count / 2 + 1;

@@ -9,8 +9,9 @@
 **
 ** A member that is no longer the leader does not keep those clients waiting,
 ** because the new leader may have the results much sooner. The former leader
-** answers 'unknown' to all commands that are safe to repeat, and the clients
-** resend them to the new leader. */
+** answers with the error 'unknown' if a command is safe to repeat, for example
+** because it has a session or an idempotency key. The client then resends the
+** command to the new leader. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"

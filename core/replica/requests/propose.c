@@ -17,8 +17,8 @@
 #include "replica/requests/inside.h"
 
 /* A new leader scans its unapplied entries, so that a client's retry can wait
-** for the existing entry. The scan is skipped if there are more entries than
-** this, because it would take too long. */
+** for the existing entry. With more unapplied entries than this, the leader
+** skips the scan, which would take too long. */
 #define INHERITED_MAX 65536
 /* A payload buffer larger than this is freed after use instead of being
 ** reused. */
@@ -327,9 +327,10 @@ static void fail_retries (struct replica *replica, raft_index first) {
   }
 }
 
-/* This member has truncated the entries, but another member may still have
-** them, win an election and commit them (Paper Fig. 8). So the answer is
-** 'unknown'. With a session the client can safely repeat the request. */
+/* This member has truncated the entries from 'first' on, but another member may
+** still have them, win an election and commit them (Paper Fig. 8). So the
+** requests that wait for these entries get the error 'unknown'. With a session
+** the client can safely repeat the request. */
 void replica_fail_truncated (struct replica *replica, raft_index first) {
   struct replica_calls *calls = &replica->requests->calls;
   const struct replica_call *call;

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** retries.h - commands of sessions that are in the log and not applied yet.
+** retries.h - a table of the commands that have a session, and are in the log
+** but not applied yet.
 **
 ** A client that lost its connection sends its command again, with the same
 ** session and sequence. If the first attempt is still in the log, the leader
-** adds no second entry: the request waits for the result of the first one.
+** adds no second entry: the retry waits for the result of the existing entry.
 **
 ** The table of these commands is only an optimisation. A command may be missing
 ** from the table, for example after memory ran out. The command's retry is then

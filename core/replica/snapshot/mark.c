@@ -30,9 +30,10 @@ static bool uses_marks (const struct replica *replica) {
          && !replica->snapshots->take.has_no_method;
 }
 
-/* The threshold must not be a whole multiple of snapshot_bytes. Otherwise a
-** member that skipped one SNAPSHOT entry would be busy with its own snapshot at
-** every later SNAPSHOT entry too. */
+/* Returns how many bytes of entries a member applies before it takes a snapshot
+** without a mark. With marks, this threshold must not be a whole multiple of
+** snapshot_bytes. Otherwise a member that skipped one SNAPSHOT entry would be
+** busy with its own snapshot at every later SNAPSHOT entry too. */
 uint64_t replica_marks_threshold (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return uses_marks (replica) && !replica_is_full (replica)
@@ -94,8 +95,9 @@ void replica_mark_clear (struct replica *replica) {
 }
 
 /* Returns whether the due snapshot has to be skipped. No entry is applied while
-** a snapshot is due. An installation or upgrade may need entries to be applied,
-** so waiting for the installation or upgrade to end could deadlock. */
+** a snapshot is due. An upgrade, or the installation of a received snapshot,
+** may be unable to end until more entries are applied. So the member could
+** deadlock if the due snapshot waited for either. */
 static bool has_to_skip (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   enum replica_take_state state = snapshots->take.state;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** preflight.h - before an upgrade begins, the leader's machine tries the new
-** code in the background (the machine request MACHINE_PREFLIGHT). For this
-** directory only. */
+** code in the background (the machine request MACHINE_PREFLIGHT). This header
+** is private to replica/upgrade. */
 
 #ifndef RAFT_REPLICA_UPGRADE_PREFLIGHT_H
 #define RAFT_REPLICA_UPGRADE_PREFLIGHT_H

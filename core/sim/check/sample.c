@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sample.c - records a state of a machine, and compares two records. */
+** sample.c - takes a sample of a machine's state, and compares two samples. */
 
 #include "sim/check/sample.h"
 
@@ -42,9 +42,11 @@ void sim_questions_free (struct sample_questions *questions) {
 
 /* ---- recording a sample of a state ------------------------------------- */
 
-/* Asks the machine for the given view of its state, and returns whether that
-** succeeded. The answer is in *request; the caller must free request->bytes. If
-** the machine names a position in its source, that is written to 'place'. */
+/* Asks the machine for a view of its state: what digest() or snapshot()
+** returns, or the fields of its Lua object. Returns whether that succeeded. The
+** answer is in *request; the caller must free request->bytes. If the answer
+** names a file and line of the machine's source, they are written to
+** 'place'. */
 static bool look (struct machine *machine, enum machine_view view,
                   struct machine_request *request, char place[80]) {
   memset (request, 0, sizeof *request);

@@ -75,8 +75,9 @@ static void on_role (struct simulation *sim,
 }
 
 /* Counts duplicate commands among the entries up to index 'last' that the
-** member has newly applied. If a command with a session never reached any state
-** machine, it is taken to be a retry of a command that was already applied. */
+** member has newly applied. A command counts as a duplicate if it has a session
+** but was never passed to any state machine. The session is assumed to have
+** recognised it as a retry. */
 static void on_applied (struct simulation *sim, struct sim_member *member,
                         raft_index last) {
   struct sim_coverage *coverage = &sim->coverage;

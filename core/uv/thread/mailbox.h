@@ -39,7 +39,7 @@ struct real_mailbox {
   uv_mutex_t mutex;
   uv_cond_t changed;           /* signalled when 'phase' or 'call' changes */
   int descriptors[2];          /* a pipe: read end, write end */
-  struct real_record *records; /* ring buffer of REAL_RECORDS_MAX */
+  struct real_record *records; /* ring buffer with REAL_RECORDS_MAX slots */
   uint32_t first;
   uint32_t count;
   uint64_t dropped;            /* total number of dropped records */
@@ -83,7 +83,8 @@ void real_record_free (struct real_record *record);
 enum real_phase real_mailbox_phase (struct real_mailbox *mailbox,
                                     int *status, struct raft_detail *detail);
 /* Waits until the member has opened or failed to open. Returns true if it has
-** opened, even if it has ended since; its records can still be taken. */
+** opened, even if it has ended since. The application can still take the
+** records of a member that has ended. */
 bool real_mailbox_await (struct real_mailbox *mailbox);
 /* Records that the application is waiting for the response to request number
 ** 'call'. Returns 'call'. */

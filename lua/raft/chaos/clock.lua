@@ -37,8 +37,9 @@ function RealClock:now()
   return core.now() - self.began
 end
 
---- Waits once for answers to clients. Also checks the member processes every
---- CHECK_US, and calls self.progress every PROGRESS_US.
+--- Runs one iteration of the event loop, which waits for answers to client
+--- calls. Also checks the member processes every CHECK_US, and calls
+--- self.progress every PROGRESS_US.
 ---@param wait_us integer longest time to wait
 ---@return boolean any whether calls have ended
 function RealClock:run_once(wait_us)

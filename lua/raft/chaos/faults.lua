@@ -4,10 +4,10 @@
 --
 -- These methods mirror those of the simulator (raft/sim/simulation.lua). They
 -- send signals to the processes, or fault commands to the members
--- (core/uv/faults.h). The command for an ongoing fault is sent again when a
--- member restarts. A fault that cannot be injected into real processes ends the
--- run as "not applicable". Links that are cut in one iteration of the event
--- loop get the same timestamp, so that reports show them as one fault.
+-- (core/uv/faults.h). When a member restarts, it is sent the commands for its
+-- ongoing faults again. A fault that cannot be injected into real processes
+-- ends the run as "not applicable". Links that are cut in one iteration of the
+-- event loop get the same timestamp, so that reports show them as one fault.
 
 local chaos_disk = require "raft.chaos.disk"
 local not_applicable = require("raft.chaos.process").not_applicable
@@ -190,7 +190,8 @@ function RealCluster:jump(id, us)
   local member = self.members[id]
   member.wall = (member.wall or 0) + us
   member:send(("jump %.0f"):format(us))
-  -- A restart resets the member's clock, so each start repeats the total jump.
+  -- A restart resets the member's clock. So after each start, the member is
+  -- sent the sum of all its jumps.
   member:store_fault("jump", member.wall ~= 0
     and ("jump %.0f"):format(member.wall))
   self.counts.jumps = self.counts.jumps + 1
@@ -287,7 +288,7 @@ function RealCluster:may_lose(id)
 end
 
 --- Does nothing. The simulator needs this call to learn that a member has lost
---- data. On real processes, the methods wipe and rot mark the member
+--- data. On real processes, the methods wipe and rot record that loss
 --- themselves.
 function RealCluster:lose() -- luacheck: no self
 end
@@ -313,8 +314,9 @@ function RealCluster:copy_directory(id)
     dir .. ".older"))
 end
 
---- Rolls the directory of a stopped member back to the copy taken before its
---- last start. The current directory is kept for undo_set_back.
+--- Rolls the directory of a stopped member back to the copy that copy_directory
+--- made before the member's last start. The current directory is kept for
+--- undo_set_back.
 ---@param id integer
 function RealCluster:set_back(id)
   local member = self.members[id]

@@ -128,7 +128,8 @@ local function machine_text(row)
 end
 
 -- Returns the lines below the status table that show the machine's version.
--- A line names member ids only if it does not apply to all members.
+-- Members with the same description share a line. The line lists their ids,
+-- unless all members that answered share it.
 ---@param rows table[] the status of each member that answered
 ---@return string
 local function machine_lines(rows)

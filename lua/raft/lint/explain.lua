@@ -18,8 +18,9 @@ end
 
 --- Returns a text to append to the lint's error message, such as '; dead[3].why
 -- is nil, not "no"; see snapshot() at jobs.lua:112'. The function first
--- compares what digest() or snapshot() returns for the two instances. Only if
--- that is equal does it compare their own fields, which may contain caches.
+-- compares what digest() or snapshot() returns for the two instances. If those
+-- values are equal, it compares the fields of the instances. The fields come
+-- second because they may contain caches.
 ---@param handle raft.core.Machine
 ---@param original raft.core.Machine has applied the same commands
 ---@param method "apply"|"snapshot" the machine's method that probably caused

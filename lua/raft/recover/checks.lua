@@ -88,12 +88,12 @@ local function is_recovered(address, certificate)
   return ok and type(value) == "table" and value.recovered ~= nil
 end
 
--- Probes the address of a member, and refuses the recovery if a member listed
--- as lost answers. Unless accept_second is set, the check also refuses if a
--- cluster that raft.recover made answers under the old cluster's name, because
--- the recovery may have been done already. If the process at the address denies
--- access, it could be either of these, so the check refuses the recovery as if
--- it were.
+-- Requests the status at a member's address, and refuses the recovery in two
+-- cases. First, the member is listed as lost, but answers. Second, the answer
+-- comes from a cluster that raft.recover made and that has the old cluster's
+-- name, so the recovery may have been done already. accept_second allows the
+-- second case. If the process at the address denies access, the check cannot
+-- tell what it is, and assumes that it is the member or such a cluster.
 local function check_address(found, member, lost, given)
   local best, accept_second = found.best, given.accept_second
   local certificate = tls.of_member(given.tls, best.member)

@@ -2,8 +2,8 @@
 --
 -- options.lua - checks the options of raft.scenario.
 --
--- Error messages do not name a file and line here: the caller adds those of
--- the user's scenario.
+-- The errors that this module raises name no file and line. The caller adds the
+-- file and line of the user's scenario.
 
 local check = require "raft.check"
 local core = require "raft.core"
@@ -156,9 +156,9 @@ function scenario_options.check_members(flat)
 end
 
 -- Validates the recorded schedule before the run. Does nothing if the option
--- 'of' names the scenario that was recorded: that scenario may set the number
--- of members, so the schedule can be checked only after that scenario is
--- loaded.
+-- 'of' is given. That option names the file of the recorded scenario, which may
+-- set the number of members. The schedule can therefore be checked only after
+-- that file is loaded.
 local function check_schedule(read, flat)
   local ok, message = true, nil ---@type any, string?
   if read.schedule and not read.of then

@@ -2,9 +2,10 @@
 --
 -- verdict.lua - decides whether a run of a scenario succeeded.
 --
--- Only the first failure is reported. The sources are examined in this order:
--- the simulator's own checks, an error raised by the scenario's code, the
--- history of its clients, and the judge method of its workload.
+-- Only the first failure is reported. The possible sources of a failure are
+-- examined in this order: the simulator's own checks, an error raised by the
+-- scenario's code, the history of its clients, and the judge method of its
+-- workload.
 
 local user_line = require "raft.support.user_line"
 local nemesis = require "raft.nemesis"

@@ -119,10 +119,10 @@ function sim_options.mix(...)
   return mixed
 end
 
--- Adds options chosen at random from the seed, if 'given' asks for them. The
--- option swarm = 1 asks for random faults, limits, timings and optional
--- features such as leases; the option uses = 1 asks only for the features.
--- Options that the user gave keep their values.
+-- Adds options with random values derived from the seed, if 'given' asks for
+-- them. The option swarm = 1 asks for random faults, limits, timings and
+-- optional features such as leases; the option uses = 1 asks only for the
+-- features. Options that the user gave keep their values.
 local function add_drawn(given)
   local seed = tonumber(given.seed) or 1
   if given.swarm == 1 then

@@ -9,7 +9,7 @@
 --   simulation:run_for(1000 * 1000)            -- one simulated second
 --
 -- Members are numbers from 1. Times are microseconds of the simulated clock,
--- which moves only in the functions of the section "running".
+-- which advances only in the methods that run the simulation, such as run_for.
 
 local Client = require "raft.sim.client"
 local recorded = require "raft.sim.recorded"
@@ -174,7 +174,7 @@ function Simulation:heal()
   return self.handle:heal()
 end
 
---- Closes the connections between members; they are opened again.
+--- Closes the connections between members. The members then reconnect.
 ---@param from Side
 ---@param to Side
 function Simulation:reset(from, to)
@@ -235,14 +235,14 @@ function Simulation:wipe(id)
   return self.handle:wipe(id)
 end
 
---- Damages an old log segment of a stopped member.
+--- Damages one file of a stopped member, such as a log segment or a snapshot.
 ---@param id integer
 ---@param how string? "flip" flips a bit, "short" truncates the file, "gone"
 --- deletes it; default: decided by the seed
----@param where { file: integer, place: integer }? selects the segment file and
---- the position of the damage in it
----@return boolean is_damaged false: there was no old segment, or the disk has
---- unsynced changes
+---@param where { file: integer, place: integer }? selects the file and the
+--- position of the damage in it
+---@return boolean is_damaged whether a file that matters is now damaged;
+--- nothing is damaged while the disk has unsynced changes
 function Simulation:rot(id, how, where)
   return self.handle:rot(id, how, where)
 end
@@ -262,9 +262,9 @@ function Simulation:jump(id, us)
   return self.handle:jump(id, us)
 end
 
---- Makes the monotonic clock of a member run too fast.
+--- Makes the monotonic clock of a member run too fast or too slow.
 ---@param id integer
----@param ppm integer parts per million; negative: too slow; 0: correct
+---@param ppm integer parts per million; positive: too fast; 0: correct
 function Simulation:drift(id, ppm)
   return self.handle:drift(id, ppm)
 end

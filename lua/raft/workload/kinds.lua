@@ -3,16 +3,18 @@
 -- kinds.lua - the operations of each workload.
 --
 -- Each workload is a table with its machine, the model that checks its history,
--- the names of its operations ('words'), their default weights ('mix'), and the
--- reads at the end ('final'). workload/clients.lua performs the operations.
+-- the names of its operations ('words'), their default weights ('mix'), and a
+-- function that generates the reads at the end of the run ('final').
+-- workload/clients.lua performs the operations.
 --
--- For each operation, the table has a function(draw, run, options) of that name
--- which generates it. draw(n) gives a random number from 1 to n, and 'run' is a
--- WorkloadRun (clients.lua). The function returns the fields for the history,
--- such as { f = "write", key = 1, value = 7 }, plus a 'command' or a query
--- ('question') for the machine. The table's function seen[f] converts the
--- machine's result to the value recorded in the history. Without seen[f], no
--- value is recorded.
+-- Under each operation's name, the table has a function(draw, run, options)
+-- that generates such an operation. draw(n) gives a random number from 1 to n,
+-- and 'run' is a WorkloadRun (clients.lua). The function returns the fields for
+-- the history, such as { f = "write", key = 1, value = 7 }, plus a 'command' or
+-- a query ('question') for the machine. For an operation whose field 'f' is
+-- "read", say, the table's function seen.read converts the machine's result to
+-- the value recorded in the history. Without such a function, no value is
+-- recorded.
 
 local kinds = {}
 
@@ -204,7 +206,7 @@ kinds.queue = {
 local ACCOUNTS, BALANCE = 5, 10 -- as in machines/bank.lua
 
 -- Chooses the bank (a set of accounts). All clients use the same bank, and move
--- on to a new bank after some writes.
+-- on to a new bank after every o.per_key writes.
 local function bank_of(run, o, is_write)
   local writes = run.writes[1] or 0
   run.writes[1] = writes + (is_write and 1 or 0)
