@@ -110,8 +110,8 @@ static int method_feed (lua_State *L) {
 
 /* ---- operations and events --------------------------------------------- */
 
-/* Decodes the pool's entry with the index 'number' and pushes it as a Lua
-** value. Pushes nil for HISTORY_NONE. */
+/* A pool stores encoded values, each under a number. Decodes the value with
+** this 'number' and pushes it. Pushes nil for HISTORY_NONE. */
 static void push_value (lua_State *L, const struct raft_pool *pool,
                         uint32_t number) {
   struct raft_detail detail = { "" };
@@ -185,9 +185,9 @@ static int method_operation (lua_State *L) {
 }
 
 /* times (number) returns the positions of the operation's start and end among
-** all events, and then the times of these two events. The last two results are
-** the maximum age of the data, if the operation is a stale read, and the reason
-** that the file gives if the operation failed. */
+** all events, and then the times of these two events. The fifth result is the
+** maximum age of the data that a stale read may return. The sixth is the reason
+** that the file gives for a failed operation. Missing results are nil. */
 static int method_times (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history_operation *operation = check_operation (L, handle);

@@ -113,9 +113,9 @@ static bool read_flag (lua_State *L, const char *name) {
   return flag;
 }
 
-/* Stores the number, code and source hash of the version that was just loaded
-** in the struct lua_machine. Code that was loaded from the member's local file
-** counts as version 1. */
+/* Updates the struct lua_machine after a version was loaded: stores the
+** version's number, code and source hash. Code that was loaded from the
+** member's local file counts as version 1. */
 static void keep_version (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   struct machine_request *request = job->request;

@@ -73,11 +73,11 @@ enum raft_trace_level {
   X(SNAPSHOT_TRANSFER, "replica.snapshot_transfer", INFO, "to:m pause:t")
 
 /* Events of the simulator itself. They are left out of the trace hash, the
-** fingerprint by which two runs are compared. The records that members emit as
-** a result of these events are hashed. All records about one simulated message
-** carry the same message number. In such a record, raft_trace.member is the
-** message's sender or receiver. In the fields 'from' and 'to', 0 stands for all
-** clients. */
+** fingerprint by which two runs are compared. The hash does include the records
+** that members emit as a result of these events. All records about one
+** simulated message carry the same message number. In such a record,
+** raft_trace.member is the message's sender or receiver. In the fields 'from'
+** and 'to', 0 stands for all clients. */
 #define RAFT_SIM_TRACES(X)                                                  \
   X(SIM_SENT, "sim.sent", WIRE, "message:n to:m")                             \
   X(SIM_LOST, "sim.lost", WIRE, "message:n from:m to:m why:w")                \

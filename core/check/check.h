@@ -22,10 +22,10 @@
 
 #define CHECK_NONE UINT32_MAX /* no operation, no state, or no return */
 
-/* How an operation changes the state of the object (component) that it acts on.
-** A state is a byte string, and so are the operation's arguments 'first' and
-** 'second'. The three read-only actions must be listed first, because
-** plan_is_observation compares the enum values. */
+/* How an operation changes the state of the object that it acts on. An object
+** is also called a component. A state is a byte string, and so are the
+** operation's arguments 'first' and 'second'. The three read-only actions must
+** be listed first, because plan_is_observation compares the enum values. */
 enum check_action {
   CHECK_READ,     /* requires that the state is 'first' */
   CHECK_DIFFERS,  /* requires that the state is not 'first' */
@@ -61,9 +61,9 @@ struct check_operation {
   ** and CHECK_STEP it may be any number, which only the caller's model
   ** interprets. */
   uint32_t first;
-  /* The second argument, in the same form as 'first'. Operations whose four
-  ** fields are equal are treated as interchangeable, so the caller's model must
-  ** give the same answers for them. */
+  /* The second argument, in the same form as 'first'. The search treats two
+  ** operations as interchangeable if they are equal in all four fields of this
+  ** struct, so the caller's model must give the same answers for them. */
   uint32_t second;
 };
 
@@ -135,10 +135,10 @@ void check_get_counts (const struct check *check,
 
 /* Writes to 'order' the order of operations that explains the longest prefix of
 ** the history, among the orders that the search has tried. For
-** CHECK_LINEARIZABLE this is an order that contains every operation that
-** returns. For other verdicts the prefix ends before a return event that the
-** search could not explain. If the verdict is CHECK_NOT and check_be_exact was
-** called, that return ends the shortest prefix of the history that is not
+** CHECK_LINEARIZABLE this is an order that contains every operation that has a
+** return event. For other verdicts the prefix ends before a return event that
+** the search could not explain. If the verdict is CHECK_NOT and check_be_exact
+** was called, that return ends the shortest prefix of the history that is not
 ** linearizable.
 **
 ** 'order' must have space for all operations, and *count is set to the number

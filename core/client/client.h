@@ -33,8 +33,9 @@
 /* In its greeting, the client asks the member to send keep-alives at this
 ** interval while a request waits for its response (wire/greeting.h). */
 #define CLIENT_KEEP_ALIVE_MS 100
-/* Maximum size of a command. It matches the number of bytes that a member
-** allows per connection (base/limit.h). */
+/* Maximum size of a command. It equals the default of a member's limit
+** connection_bytes, on the unanswered requests of one connection
+** (base/limit.h). */
 #define CLIENT_COMMAND_MAX (8 * RAFT_MIB)
 
 struct client;
@@ -61,9 +62,9 @@ RAFT_HIDDEN_BEGIN
 /* Creates a client. Does not connect before the first call.
 ** Errors: RAFT_ENOMEM, RAFT_EINVALID. */
 int client_new (struct client **client, const struct client_options *options);
-/* Closes the session and frees the client. Pending calls fail first: with
-** RAFT_EUNKNOWN if their command may have been or may still be applied, and
-** with RAFT_ECLOSED otherwise. */
+/* Closes the session and frees the client. Before that, all pending calls fail:
+** with RAFT_EUNKNOWN if their command may have been or may still be applied,
+** and with RAFT_ECLOSED otherwise. */
 void client_free (struct client *client);
 
 /* These two functions start a call. 'command' and query->question are encoded
@@ -76,7 +77,7 @@ int client_query (struct client *client, struct client_call *call,
                   const struct wire_query *query);
 /* Sends a request, such as "status", to one specific member, leader or not.
 ** 'endpoint' is an index into the list of addresses.
-** Errors: as client_propose, RAFT_EINVALID. */
+** Errors: RAFT_EINVALID, and the errors of client_propose. */
 int client_invoke (struct client *client, struct client_call *call,
                    unsigned endpoint, const char *method,
                    struct wire_view params);

@@ -88,18 +88,19 @@ static inline raft_term raft_log_last_term (const struct raft_log *log) {
 ** least as up to date as this log (Paper 5.4.1). */
 bool raft_log_permits_vote (const struct raft_log *log, raft_index index,
                             raft_term term);
-/* Returns the last index up to 'index' whose term is at most 'term'. This finds
-** where another member's log may match this one. The term of an index up to
-** 'base' is not checked: those entries are committed, so they are the same on
-** all members. */
+/* Returns the last index up to 'index' whose term is at most 'term'. Callers
+** use this to find where another member's log may match this log. The term of
+** an index up to 'base' is not checked: those entries are committed, so they
+** are the same on all members. */
 raft_index raft_log_find (const struct raft_log *log, raft_index index,
                           raft_term term);
 bool raft_log_is_cached (const struct raft_log *log, raft_index index);
 const struct raft_entry *raft_log_entry (const struct raft_log *log,
                                          raft_index index);
-/* Returns how many of the cached entries 'first' to 'last' form one batch of at
-** most 'max_entries' entries and at most *bytes bytes. The first entry always
-** counts, even if it is larger. Sets *bytes to the size of the batch. */
+/* Returns how many of the cached entries 'first' to 'last' fit into the limits
+** of 'max_entries' entries and *bytes bytes. Entry 'first' is always included,
+** even if it exceeds *bytes. Sets *bytes to the total size of the included
+** entries. */
 uint32_t raft_log_page (const struct raft_log *log, raft_index first,
                         raft_index last, uint64_t max_entries,
                         uint64_t *bytes);

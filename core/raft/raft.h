@@ -97,7 +97,7 @@ struct raft_effect {
     ** cache. Answer with LOADED, which must contain at least the first entry,
     ** and further entries only while the total fits into max_bytes. */
     struct {
-      uint64_t ticket;
+      uint64_t ticket; /* identifies this LOAD; unrelated to write tickets */
       raft_index first;
       uint32_t count;
       uint64_t max_bytes;
@@ -282,16 +282,16 @@ struct raft_member_status {
   raft_id id;
   raft_index match;
   raft_index next;
-  raft_time heard;   /* time of the last result, or when tracking began */
+  raft_time heard;   /* time of its last reply, or when tracking began */
   raft_time rejecting_us; /* how long it has rejected every AppendEntries */
   uint64_t inflight_bytes;
   uint32_t inflight_messages;
   /* The leader is still searching for the index at which the logs match. */
   bool probing;
   bool snapshotting; /* a snapshot is being sent */
-  bool stalled;
+  bool stalled;      /* its disk or state machine is too slow */
   bool disk_full;    /* the member cannot write entries */
-  bool silent;       /* no result for check_quorum_us */
+  bool silent;       /* it has not replied for check_quorum_us */
   raft_time silent_since; /* see raft_silent_since in idle.h */
 };
 
@@ -345,10 +345,10 @@ bool raft_is_idle (const struct raft *raft);
 ** transfer_interval_us ago. If so, this member must not pass leadership on by
 ** itself. */
 bool raft_transfer_is_too_soon (const struct raft *raft);
-/* Returns the best next leader among the 'candidates' that are healthy, have
-** applied about as much as this leader, and could answer commands within
-** 'within_us' of a leadership transfer. Returns RAFT_ID_NONE if there is
-** none. */
+/* Returns the best next leader among 'candidates', or RAFT_ID_NONE. To qualify,
+** a member must be healthy and have applied about as much as this leader. It
+** must also be able to answer commands at most 'within_us' after a leadership
+** transfer. */
 raft_id raft_ready_successor (const struct raft *raft,
                               const struct raft_id_set *candidates,
                               raft_time within_us);
@@ -356,7 +356,7 @@ raft_id raft_ready_successor (const struct raft *raft,
 struct raft_timing_status {
   raft_time election_us;  /* the current election timeout */
   raft_time vote_us;      /* how long an election or a transfer may take */
-  struct raft_report own;
+  struct raft_report own; /* this member's measurements of itself */
 };
 
 void raft_get_timing (const struct raft *raft,

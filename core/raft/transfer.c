@@ -9,13 +9,13 @@
 ** other member carry the flag 'transfer', so that members vote although they
 ** still receive messages from the leader (Diss. 4.2.3).
 **
-** A leader with a full disk, or with a stalled disk or state machine,
-** transfers leadership by itself to a member without these problems. If there
-** is none, the leader stays in office and emits the trace record raft.stays.
-** Before such a transfer the leader waits one election timeout, so that the
-** followers can report whether they have stalled too, for example on the same
-** slow command. A new leader that is far behind in applying its log counts as
-** stalled.
+** A leader with a full disk, or with a stalled (too slow) disk or state
+** machine, transfers leadership by itself to a member without these problems.
+** If there is none, the leader stays in office and emits the trace record
+** raft.stays. Before such a transfer the leader waits one election timeout, so
+** that the followers can report whether they have stalled too, for example on
+** the same slow command. A new leader that is far behind in applying its log
+** counts as stalled.
 **
 ** A member that got leadership by a transfer keeps it for transfer_interval_us,
 ** unless an operator asks for another transfer. */
@@ -66,10 +66,10 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
 
 /* Returns how long a leader with a stall or a full disk waits to see whether
 ** followers report the same problem. The leader normally waits one election
-** timeout, including the time that is added for slow links. But a majority may
-** have stored an entry that the leader is still writing. That proves that the
-** followers' disks are faster, so the leader then waits without that added
-** time. */
+** timeout, including the time that is added for slow links. The added time is
+** left out if the followers' disks are known to be faster than the leader's.
+** They are faster if a majority has already stored an entry that the leader is
+** still writing. */
 static raft_time transfer_patience_us (const struct raft *raft) {
   return raft->commit > raft->log.stable ? raft->options.election_us
                                          : raft_election_us (raft);

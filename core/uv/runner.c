@@ -92,8 +92,8 @@ static bool regain_loop (struct real_runner *runner) {
 }
 
 /* Returns the worker whose short jobs the runner thread performs next, or NULL.
-** If one of the two workers had to wait last time, that worker goes first now,
-** so that neither can starve. */
+** If both workers had short jobs at the previous call, the worker that was not
+** chosen in that call goes first now, so that neither can starve. */
 static struct real_worker *choose_worker (struct real_runner *runner) {
   struct real_worker *worker = runner->passed_over;
   if (worker == NULL || !real_worker_has_inline_jobs (worker)) {

@@ -5,9 +5,10 @@
 **
 ** All operations are asynchronous. The log combines queued writes into batches.
 ** It makes each batch durable with one sync, and writes the next batch only
-** after that sync has returned. Except for a write that finds the disk full, a
-** failed write or sync is final: the log calls wal_options.failed once, and
-** reports nothing more as durable. The file format is described in record.h.
+** after that sync has returned. If a write or sync fails, the log calls
+** wal_options.failed once, and reports nothing more as durable. The exception
+** is a write that finds the disk full, which the log retries. The file format
+** is described in record.h.
 **
 ** Invariant: everything that was reported as durable is found again after any
 **            crash. If durable data is found damaged, opening the log fails
@@ -35,10 +36,11 @@ struct wal_identity {
   raft_id member;
 };
 
-/* Identifies a durable batch by its number and by a random id that the writing
-** process chose at startup. Peers remember the positions of this log. If they
-** know a batch that this log has no trace of (wal_has_position), this log's
-** directory was replaced by an older copy. */
+/* A position identifies a durable batch by its number and by a random id that
+** the writing process chose at startup. Peers remember the last position that
+** this member has reported. If a peer remembers a batch that this log has no
+** trace of (wal_has_position), this log's directory was replaced by an older
+** copy. */
 struct wal_position {
   uint64_t start; /* the random id of the process; 0: no batch is known */
   uint64_t batch;
@@ -224,9 +226,9 @@ int wal_persist_peer (struct wal *wal, uint64_t ticket,
 
 /* ---- positions --------------------------------------------------------- */
 
-/* Returns the position of the newest durable batch that changed this member's
-** own state, such as its term, vote or entries, or that has a START record.
-** wal_open writes such a record to store wal_options.start. Until that record
+/* Returns the position of the newest durable batch that either changed this
+** member's own state (such as its term, vote or entries) or has a START record.
+** wal_open writes a START record to store wal_options.start. Until that record
 ** is durable, the result's 'batch' is 0. */
 struct wal_position wal_position (const struct wal *wal);
 /* Checks a position that a peer remembers of this log. Returns false if the log
@@ -264,8 +266,9 @@ void wal_load_free (struct wal_load *load);
 void wal_compact (struct wal *wal, raft_index index);
 
 /* The owner must call this at the time that wal_deadline returns. Writes an
-** empty batch (a mark) if the log is idle, writes what wal_note has recorded,
-** and retries the allocation of space if the disk is full. */
+** empty batch (a mark) if the log is idle, writes the peers' positions that
+** wal_note has recorded, and retries the allocation of space if the disk is
+** full. */
 void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 

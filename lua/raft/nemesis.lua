@@ -104,9 +104,9 @@ local function check_weights(where, weights, count, level)
 end
 
 -- Each nemesis has a function lack(cluster) that says why it cannot run, such
--- as too few members. This combines those functions for a list of nemeses. The
--- combined function returns the first reason found, and true as a second result
--- if none of the nemeses can run.
+-- as too few members. lack_of combines those functions for a list of nemeses.
+-- The combined function returns the first reason found, and true as a second
+-- result if none of the nemeses can run.
 local function lack_of(list)
   return function (cluster)
     local first, count = nil, 0
@@ -178,9 +178,10 @@ local function in_parallel(list, cluster, method, ...)
 end
 
 --- Runs several nemeses concurrently, each with its own pauses.
----@param given table a list of nemeses. Its option 'every' matters only inside
---- a combinator such as nemesis.limit, which triggers one fault of each nemesis
---- at a time. There, 'every' is the pause between two triggers.
+---@param given table a list of nemeses. Its option 'every' matters only if the
+--- result is passed to a function such as nemesis.limit. The nemeses then act
+--- together, each injecting one fault, and 'every' is the pause between two
+--- such groups of faults.
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {

@@ -64,8 +64,8 @@ end
 
 local CODES = { no_memory = true, io = true }
 
--- Calls plan(nth), which makes the nth operation fail, for nth = 1, 1 + stride,
--- and so on, until 'plan' returns true.
+-- plan(nth) runs a test in which the nth operation fails. Calls 'plan' with
+-- nth = 1, 1 + stride, and so on, until it returns true.
 local function each(what, stride, plan)
   local nth, runs = 1, 0
   repeat

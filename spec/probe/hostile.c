@@ -5,9 +5,9 @@
 ** A seed gives a sequence of inputs: random bytes, valid messages with a few
 ** changes, message bodies with changes and a new checksum (otherwise the
 ** checksum would reject them all), deeply nested containers, and wrong lengths.
-** Each input is in a block of its exact size, so that the sanitizers detect
-** reads after its end. Every parser receives the input. Where two parsers must
-** agree, this file compares their results.
+** Each input is copied to a heap block of its exact size, so that the
+** sanitizers detect reads after its end. Every parser receives the input. Where
+** two parsers must agree, this file compares their results.
 **
 ** The Lua codec (the encoder and decoder of Lua values) runs in a separate Lua
 ** state. That state holds almost nothing else, so a leak in the codec stands
@@ -501,8 +501,8 @@ static int probe_input (lua_State *L) {
   return 1;
 }
 
-/* is_sanitized () returns whether measuring memory is useless because of a
-** sanitizer. */
+/* is_sanitized () returns whether this build has the address or thread
+** sanitizer, either of which makes measurements of memory use meaningless. */
 static int probe_is_sanitized (lua_State *L) {
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)

@@ -171,8 +171,8 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     local term = select(2, nodes[leader]:status()).term
     nodes[heir]:close()
     local admin, before = raft.admin(dir(leader)), state(leader)
-    -- The first attempts may time out, because the leader considers a member
-    -- unreachable only after an election timeout.
+    -- The first transfers may time out instead of being refused, because the
+    -- leader considers a member unreachable only after an election timeout.
     local late = ("member %d has not taken over within an election timeout;"
       .. " this one leads on"):format(heir)
     wait("the heir to be missed", function ()

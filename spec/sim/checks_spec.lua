@@ -35,9 +35,10 @@ describe("sim: checks", function ()
   end)
 
   it("do not count a leader without a majority as healthy", function ()
-    -- With heal = "bridged", the leader reaches only one of four followers, but
-    -- has not yet noticed that it lacks a majority. All logs are equal, so the
-    -- cluster looks settled although it is not.
+    -- With heal = "bridged", a minority stays partly cut off after the faults
+    -- have ended. A leader in that minority reaches only one of four followers,
+    -- but may not yet have noticed that it lacks a majority. All logs are
+    -- equal, so the cluster looks settled although it is not.
     for seed = 1, 5 do
       local result = sim.run { seed = seed, members = 5, clients = 1,
         operation_us = 100000, duration_us = 1000000, heal = "bridged" }

@@ -172,8 +172,8 @@ describe("replica: versions", function ()
     end
     cut_off(true)
     harness.client(made, one, 30):send("query", { "question", "follower" })
-    -- The read is pending, because only two of five members confirmed the
-    -- leader.
+    -- The read stays pending, because the leader reaches only one of its four
+    -- followers and so cannot confirm that it still leads.
     made:settle()
     made:kill(one)
     made:set_version(one, OLDER[1], OLDER[2], OLDER[3])

@@ -2,10 +2,10 @@
 **
 ** node.h - one node of a tree (tree.h), and the search within it.
 **
-** Each record that a search reads may be a cache miss. So a node keeps a hint
-** for each key: the four bytes after the prefix that all its keys share. A
-** search compares these hints first, and reads more than one record only if
-** several keys have the same hint. */
+** Each record that a search reads may cause a CPU cache miss. So a node keeps a
+** hint for each key: the four bytes that follow the prefix shared by all keys
+** in the node. A search compares these hints first, and reads more than one
+** record only if several keys have the same hint. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_NODE_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_NODE_H
@@ -28,8 +28,8 @@ struct tree_node {
   struct tree_node *children[];
 };
 
-/* The record at position i lies between children[i + NODE_LEFT] and children[i
-** + NODE_RIGHT]. */
+/* The record at position i lies between children[i + NODE_LEFT] and
+** children[i + NODE_RIGHT]. */
 enum node_side { NODE_LEFT, NODE_RIGHT };
 
 static inline size_t tree_node_size (bool is_leaf) {

@@ -20,9 +20,9 @@
 _Static_assert (DIGEST_SENT == WIRE_TRAIL_MAX, "a trail is sent as it is");
 
 /* Sends the result hash in 'source' to member 'to'. 'trail' is sent too, unless
-** it is NULL. It holds the hash after each of the last entries up to
-** source->index, from which the receiver can find the first entry that
-** differs. */
+** it is NULL. A trail lists the values that the result hash had after each
+** recent entry, up to source->index. The receiver uses the trail to find the
+** first entry whose result differs. */
 static void send_point (struct replica *replica, raft_id to,
                         const struct digest_point *source,
                         const struct digest_trail *trail) {
@@ -92,11 +92,11 @@ static void accept_verdict (struct replica *replica,
   }
 }
 
-/* The first call for a poll sends the majority's hash to all members that have
-** reported theirs. Later calls send it only to 'newest', the member that has
-** just reported. A member with a different hash also gets the majority's hash
-** after each of the last entries up to poll->index, so that it can find the
-** first entry that differs. */
+/* A poll collects the hashes that members report for one index. The first call
+** for a poll sends the majority's hash to all members that have reported
+** theirs. Later calls send it only to 'newest', the member that has just
+** reported. A member with a different hash also gets the poll's trail (see
+** send_point), so that it can find the first entry that differs. */
 static void report_verdict (struct replica *replica, struct digest_poll *poll,
                             raft_id newest) {
   struct digest_point verdict = { poll->index, poll->hash };
@@ -114,7 +114,7 @@ static void report_verdict (struct replica *replica, struct digest_poll *poll,
 
 /* Called when no hash can reach a majority. Finds where the results begin to
 ** differ, by comparing this member's per-entry hashes with another member's.
-** 'newest' holds the hashes that were just reported. */
+** 'newest' is the trail that a member has just reported. */
 static void note_undecidable (struct replica *replica,
                               const struct digest_poll *poll,
                               const struct digest_trail *newest) {

@@ -2,12 +2,12 @@
 **
 ** result_hash.h - compares the results of members by hashes.
 **
-** Each member keeps a running hash of the results of all commands. At each
-** multiple of an interval (a comparison index, or "point") it reports that hash
-** to the leader, which collects the reports in a "poll". A member also keeps
-** the value that the hash had after each recent entry (the "trail"). Comparing
-** two members' trails shows the first entry whose result differs. These
-** functions do no I/O.
+** Each member keeps a running hash of the results of all commands. At regular
+** log indexes, called comparison indexes or "points", the member reports that
+** hash to the leader, which collects the reports in a "poll". A member also
+** keeps the value that the hash had after each recent entry (the "trail").
+** Comparing two members' trails shows the first entry whose result differs.
+** These functions do no I/O.
 **
 ** Rule: a point is decided when a majority of the voters has reported the same
 **       hash; members with another hash are wrong. A point is undecidable when
@@ -83,8 +83,9 @@ struct replica_digest {
   bool is_partial;
   /* The last index at which this member's hash matched the majority's. */
   raft_index compared;
-  /* Set when no hash can reach a majority: the first index at which members'
-  ** results are known to differ. The difference may have begun earlier. */
+  /* The first index at which members' results are known to differ. This field
+  ** is set only when no hash can reach a majority. The difference may have
+  ** begun earlier. */
   raft_index diverged;
   /* This member's hashes at the latest comparison indexes. */
   struct digest_point points[DIGEST_POINTS];

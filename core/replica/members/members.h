@@ -34,9 +34,9 @@ int replica_members_recover (struct replica *replica,
 ** from which the engine starts. */
 void replica_members_describe (const struct replica *replica,
                                struct raft_recovered *recovered);
-/* Restores two things from a snapshot: log entry 1 ('first'), and the bit set
-** of protocol features that the cluster uses. Takes ownership of the reference
-** to 'first'. */
+/* Restores two things from a snapshot: log entry 1 ('first'), which identifies
+** the cluster, and the bit set of protocol features that the cluster uses.
+** Takes ownership of the reference to 'first'. */
 void replica_members_restore (struct replica *replica,
                               struct raft_slice first, uint64_t features);
 void replica_members_get_status (const struct replica *replica,
@@ -58,12 +58,12 @@ const struct wire_configuration *replica_configuration (
 raft_index replica_configuration_index (const struct replica *replica);
 raft_time replica_election_us (const struct replica *replica);
 /* Returns the configuration in force at 'index', and sets *own to the index of
-** its log entry. The member remembers only the last two configurations, and
-** returns NULL if both are after 'index'. */
+** the log entry that contains this configuration. The member remembers only the
+** last two configurations, and returns NULL if both are after 'index'. */
 const struct wire_configuration *replica_configuration_at (
   const struct replica *replica, raft_index index, raft_index *own);
-/* Returns whether this member would still know a configuration if all entries
-** after 'index' were truncated. */
+/* Returns whether this member would still have a configuration to use, the
+** latest or the previous one, if all entries after 'index' were truncated. */
 bool replica_configuration_is_known (const struct replica *replica,
                                      raft_index index);
 /* Returns the voters of the latest configuration. For a joint configuration
@@ -122,9 +122,11 @@ bool replica_process_peers (struct replica *replica);
 **
 **   log      1  2  3  4  5  6
 **   engine   1  2     3     4
-**   others         x     x      (incarnations of peers, a restart of the log)
+**   others         x     x      (incarnations of peers, emptying the log)
 **
-** Returns the engine's newest ticket at or before a ticket of the log. */
+** Converts the log's ticket 'wal_ticket' to the engine's ticket. For a write
+** that the engine did not request, returns the engine's ticket of the last
+** write before it: above, 5 gives 3. */
 uint64_t replica_engine_ticket (const struct replica *replica,
                                 uint64_t wal_ticket);
 /* Called when all log writes up to the given ticket are durable. */
@@ -135,9 +137,9 @@ void replica_peers_on_reset (struct replica *replica, uint64_t wal_ticket);
 bool replica_peers_await_reset (const struct replica *replica);
 
 /* ---- position.c ------------------------------------------------------- */
-/* Called when the member has opened. After this call, the member ignores Raft
-** messages until the other members have had a chance to report that this
-** member's directory is an outdated copy. */
+/* Called when the member has finished starting. After this call, the member
+** ignores Raft messages until the other members have had a chance to report
+** that this member's directory is an outdated copy. */
 void replica_positions_start (struct replica *replica);
 /* Returns whether this member may handle messages from other members, which it
 ** may once the wait begun by replica_positions_start is over. */
@@ -164,9 +166,9 @@ uint32_t replica_format (const struct replica *replica);
 bool replica_has_applied_own_term (const struct replica *replica);
 /* Returns a member that has not announced support for stored format 2, or 0. */
 raft_id replica_format_lacking (struct replica *replica);
-/* On the leader, proposes an AGREED entry, which enables protocol features for
-** the cluster, once all members have announced those features in their
-** greetings. */
+/* On the leader, proposes an AGREED entry once all members have announced new
+** protocol features in their greetings. That entry enables the features for the
+** cluster. */
 bool replica_process_features (struct replica *replica);
 /* Called when this leader has appended an AGREED entry, which enables protocol
 ** features. Records these features, so that the leader does not propose them
@@ -212,9 +214,9 @@ void replica_admin_transferred (struct replica *replica, raft_id member,
 bool replica_process_transfer (struct replica *replica);
 /* Advances or ends a configuration change. Returns whether it did anything. */
 bool replica_process_change (struct replica *replica);
-/* Appends the configuration that change.c is proposing to the log, once the
-** engine has accepted it. The caller fills in the envelope of 'entry'; this
-** function sets its kind and payload. */
+/* Called when the engine has accepted the configuration that change.c proposes.
+** Appends that configuration to the log. The caller fills in the envelope of
+** 'entry'; this function sets its kind and payload. */
 void replica_append_configuration (struct replica *replica,
                                    struct wire_entry *entry);
 

@@ -7,10 +7,11 @@
 **   idle ─► (saving) ─► prepared ─┬─ yes ─► switched
 **                                 └─ no ──► discarded
 **
-** While its log ends with the VERSION entry, a member converts its state as a
-** trial, and reports the result to the leader. If its log already continues
-** after the VERSION entry, the member waits until the entry right after VERSION
-** is committed, and converts only if that entry accepts the version.
+** While the VERSION entry is the last in its log, a member converts its state
+** as a trial, and reports the result to the leader. If its log already
+** continues after the VERSION entry, the member waits until the entry right
+** after VERSION is committed, and converts only if that entry accepts the
+** version.
 **
 ** Rule: a trial can be undone: the machine keeps the old state open, or the
 **       member first saves that state in a durable snapshot.
@@ -118,8 +119,9 @@ static void report (struct replica *replica,
 
 static void save (struct replica *replica) {
   replica->upgrade->convert.phase = CONVERT_SAVING;
-  /* The status is ignored. prepare_if_saved detects a failed snapshot later,
-  ** because the newest snapshot's index has then not advanced. */
+  /* The result of replica_snapshot is ignored. prepare_if_saved detects a
+  ** failed snapshot later, because the newest snapshot's index has then not
+  ** advanced. */
   (void)replica_snapshot (replica);
 }
 
@@ -169,9 +171,9 @@ raft_time replica_convert_deadline (const struct replica *replica) {
 
 /* ---- acting on the leader's decision ----------------------------------- */
 
-/* Stops a member that failed to convert to an accepted version. A majority has
-** converted its state with the same code. So if that code raises an error here,
-** this member's state must differ from the majority's. */
+/* Stops a member that failed to convert to an accepted version. A majority of
+** the members have converted their states with the same code. So if that code
+** raises an error here, this member's state must differ from the majority's. */
 static void stop_unconverted (struct replica *replica) {
   const struct machine_request *request = &replica->upgrade->convert.request;
   bool differs = request->status == RAFT_EAPPLY_FAILED;
@@ -264,7 +266,7 @@ bool replica_convert_admits (struct replica *replica, struct raft_slice next) {
   }
   if (wire_entry_decode (next.data, next.size, &entry) != RAFT_OK
       || !wire_entry_is_intact (&entry)) {
-    return true; /* applying the damaged entry stops the member */
+    return true; /* the member will stop when it applies this damaged entry */
   }
   if (entry.kind == RAFT_ENTRY_SWITCH
       && wire_switch_is_yes (

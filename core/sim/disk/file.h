@@ -20,7 +20,9 @@
 struct sim_change;
 
 struct sim_file {
-  uint32_t owners; /* references from names, name operations and handles */
+  /* Counts the references from directory entries, from unsynced changes to
+  ** directory entries (names.c), and from open handles. */
+  uint32_t owners;
   struct sim_image seen;
   struct sim_image stored;
   struct sim_change *changes;
@@ -47,7 +49,9 @@ struct sim_file *sim_file_copy_durable (const struct sim_file *file);
 ** these calls write to the same sector, they form a single unsynced change,
 ** which a crash keeps or loses as a whole. */
 void sim_file_begin (struct sim_file *file);
-/* Writes only the sectors that 'policy' keeps, or all sectors if it is NULL. */
+/* Writes 'data' at 'offset'. To simulate a partly failed write, pass a 'policy'
+** (disk.h): only the sectors that it keeps are written. If 'policy' is NULL,
+** all sectors are written. */
 void sim_file_write (struct sim_file *file, uint64_t offset,
                      const uint8_t *data, size_t size,
                      struct sim_keep_policy *policy);

@@ -31,8 +31,8 @@ static struct sim_subject next_subject (struct sim_net *net,
   return sim_next_subject (net->sim, kind, sim_scope_client (client, member));
 }
 
-/* Returns the arrival time of an event that may overtake messages. 'slow' is an
-** additional delay. */
+/* Returns the arrival time of an event that may arrive before messages that
+** were sent earlier. 'slow' is an additional delay. */
 static raft_time arrival (struct sim_net *net, struct sim_subject subject,
                           raft_time slow) {
   raft_time ignored = 0;

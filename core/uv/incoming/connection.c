@@ -227,8 +227,8 @@ static void hang_up (struct port_net *net, uint64_t number) {
 
 /* Records whether 'member' was removed from the configuration. If it still
 ** counts as removed at the end of this loop iteration, its connections to us
-** are closed. When the removed member reconnects, our refusal informs it of the
-** removal. */
+** are closed. When the removed member reconnects, this member refuses the
+** connection and thereby informs it of the removal. */
 void real_connections_set_removed (struct real_server *server, raft_id member,
                                    bool yes) {
   for (size_t i = 0; i < server->slot_count; i++) {

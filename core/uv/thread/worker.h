@@ -11,8 +11,9 @@
 ** the event loop's thread, in the order of submission, and never from inside
 ** real_worker_submit.
 **
-** One wakeup of the loop covers all jobs that finish before the loop collects
-** them. The callback 'can_wait' can also put off the wakeup until the next job
+** The worker wakes the event loop when a job has finished. Further jobs that
+** finish before the loop responds need no further wakeup. If the callback
+** 'can_wait' returns true, the worker puts off the wakeup until the next job
 ** has finished. The worker's thread blocks all POSIX signals.
 **
 ** With a runner (uv/runner.h), short jobs run "inline": the "runner thread",
@@ -37,8 +38,8 @@ enum real_worker_state {
 struct real_worker {
   enum real_worker_state state;
   uv_thread_t thread;
-  /* Protects the following fields, except 'wakeup' and those that the caller
-  ** sets. */
+  /* Protects the following fields, except 'wakeup' and those that the caller of
+  ** real_worker_start sets. */
   uv_mutex_t mutex;
   uv_cond_t changed;
   struct real_wakeup wakeup; /* wakes the loop */
@@ -108,8 +109,8 @@ void real_worker_allow_inline (struct real_worker *worker, bool yes);
 bool real_worker_has_inline_jobs (const struct real_worker *worker);
 /* Reserves the queued jobs for the calling thread, which then runs them with
 ** real_worker_perform_claimed. Call this before leaving the event loop, because
-** another thread may take the loop over while the jobs run. If that thread
-** calls real_worker_end, the reservation makes that call wait for the jobs. */
+** another thread may take the loop over while the jobs run. If the other thread
+** then calls real_worker_end, it waits for the reserved jobs. */
 void real_worker_claim (struct real_worker *worker);
 void real_worker_perform_claimed (struct real_worker *worker);
 /* Calls 'complete' for the jobs that are done. */

@@ -5,9 +5,9 @@
 -- remove members and clients are in members.lua.
 --
 -- A reduction is a function that takes a schedule and returns a smaller copy.
--- Functions such as plainer_options return a list of reductions. The schedule
--- may shrink further after the list was made, so a reduction returns nil if it
--- no longer applies.
+-- Functions such as plainer_options return a list of reductions. Other
+-- reductions may shrink the schedule after such a list was made. A reduction
+-- that no longer applies then returns nil.
 
 local rows = require "raft.shrink.rows"
 

@@ -5,9 +5,10 @@
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
 
--- This prelude repeats each curl call until it succeeds. On a busy computer the
--- leader may change, and idempotency keys are refused until the last member has
--- started. curl's own --retry would wait at least a second between attempts.
+-- This prelude repeats each curl call until it succeeds. A call can fail for
+-- two reasons: on a busy computer the leader may change, and idempotency keys
+-- are refused until the last member has started. curl's own --retry would wait
+-- at least a second between attempts.
 local PRELUDE = [[
 set -e
 trap 'kill -KILL $(jobs -p); wait' EXIT
@@ -43,7 +44,7 @@ local function commands_of(page)
   return table.concat(blocks)
 end
 
--- Runs commands in a folder of their own. @return what they printed
+-- Runs shell commands in a new directory. @return what they printed
 local function run(commands)
   local dir, _, root = Cluster.folder(), web.run { "pwd" }
   finally(function ()

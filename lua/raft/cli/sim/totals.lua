@@ -10,7 +10,8 @@ local core = require "raft.core"
 
 local totals = {}
 
--- The last seed if --time is given without --seeds. It stands for "no limit".
+-- If --time is given without --seeds, the range of seeds ends at this number,
+-- which stands for "no limit".
 local UNLIMITED = 2 ^ 53 - 1
 
 -- Faults that the simulator counts, in the order in which they are shown.
