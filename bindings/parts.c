@@ -71,7 +71,7 @@ static struct handle *parts_handle (lua_State *L) {
   return handle;
 }
 
-/* Pushes the Lua results for 'status', which are true or nil, message, code.
+/* Pushes true if 'status' is RAFT_OK, and otherwise nil, a message and a code.
 ** Raises an error after a failed assertion. */
 static int answer (lua_State *L, const struct handle *handle, int status) {
   if (status == PANICKED) {
@@ -109,10 +109,10 @@ static int body_add (struct handle *handle, struct call *call) {
 }
 
 /* add (number, key, action, first, second) -> true; or nil, message, code. Adds
-** the operation with that 'number' in the history to the part for 'key'. Its
-** arguments 'first' and 'second' are numbers for the actions "look" and "step",
-** and strings otherwise. The caller must add operations in ascending order of
-** 'number'. */
+** the operation with that 'number' in the history to the part for 'key'. The
+** operands 'first' and 'second' are strings, except for the actions "look" and
+** "step". A model in Lua evaluates those two actions, and their operands are
+** numbers. The caller must add operations in ascending order of 'number'. */
 static int method_add (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .number = 0 };

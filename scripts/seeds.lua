@@ -17,8 +17,9 @@ local CHUNK = 1000
 local TWICE = 100          -- every hundredth seed runs twice
 local LEAST_US = 30000000  -- the shortest simulated time with faults
 
--- Returns the path of the file with the results. Coverage runs use a separate
--- file, because they must not skip seeds that have run before.
+-- Returns the path of the file with the results. Runs with --coverage use a
+-- separate file, so that they do not skip the seeds that have passed in
+-- ordinary runs.
 local function path_of(given)
   return ("build/seeds/%s%s.%s"):format(given.profile,
     given.seconds and "-" .. given.seconds or "",

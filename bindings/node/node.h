@@ -2,9 +2,9 @@
 **
 ** node.h - members (core/uv) for Lua: the userdata raft.node.
 **
-** Declares what luaopen_raft_core adds to its table, and what the files of
-** this directory share. Lua programs use raft.node through
-** lua/raft/node.lua. */
+** Declares the function that adds these bindings to the Lua module raft.core,
+** and the functions that the files of this directory share. Lua programs use
+** raft.node through lua/raft/node.lua. */
 
 #ifndef RAFT_BINDINGS_NODE_NODE_H
 #define RAFT_BINDINGS_NODE_NODE_H
@@ -31,8 +31,8 @@ void binding_node_open (lua_State *L);
 /* ---- options.c: reading options ---------------------------------------- */
 
 /* Reads a member's options, except 'machine', from the Lua table at 'index'.
-** The strings are valid as long as the table. Raises an error for an invalid
-** option. */
+** The strings in *options are not copied, so they are valid only as long as the
+** table exists. Raises an error for an invalid option. */
 void binding_node_read_options (lua_State *L, int index,
                                 struct real_server_options *options);
 /* Reads the options for a new cluster from the Lua table at 'index': this

@@ -16,8 +16,8 @@
 
 /* ---- states that no later operation can distinguish -------------------- */
 
-/* Returns the event after the return of an operation, or CHECK_NONE if it never
-** returns. */
+/* Returns the number of the event that follows the return event of 'viewer', or
+** CHECK_NONE if that operation has no return event. */
 static uint32_t until_of (const struct plan_operation *viewer) {
   return viewer->end == CHECK_NONE ? CHECK_NONE : viewer->end + 1;
 }
@@ -68,8 +68,8 @@ static int seen_until (struct configuration *configuration,
   }
   *until = 0;
   /* If the component has no appends or inserts, visible_begin has already
-  ** cached every state that an operation observes. So no operation observes
-  ** this state. */
+  ** cached every state that an operation observes. This state is not in the
+  ** cache, so no operation observes it. */
   if (one->kind == CHECK_WRITE) {
     return RAFT_OK;
   }
@@ -117,10 +117,11 @@ static bool may_lead_to (const struct configuration *configuration,
   return states_may_become (configuration->states, made, seen, kind);
 }
 
-/* Returns whether an operation in plan->lists, from index 'at' to before 'end',
-** may lead to the state that 'read' returned. Only operations that have not
-** taken effect and are called before 'read' returns are considered. If
-** LOOK_AHEAD operations were examined without an answer, the result is true. */
+/* Returns whether an operation may lead to the state that 'read' observed. The
+** candidates are in plan->lists, from index 'at' to before 'end'. A candidate
+** counts only if it has not taken effect yet, and its call precedes the return
+** of 'read'. If LOOK_AHEAD operations were examined without an answer, the
+** result is true. */
 static bool one_may_lead (const struct configuration *configuration,
                           uint32_t at, uint32_t end,
                           const struct plan_operation *read) {

@@ -19,9 +19,10 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Records, for the values of registers, until which event an operation can
-** still observe them. Call this function after plan_finish, and before the
-** functions below. Returns RAFT_OK or RAFT_ENOMEM. */
+/* For each value that an operation observes in a register, records the event
+** after which no operation can observe that value any more. Call this function
+** after plan_finish, and before the functions below. Returns RAFT_OK or
+** RAFT_ENOMEM. */
 int visible_begin (struct configuration *configuration);
 
 /* Replaces the component's state by STATES_MERGED if no remaining operation
@@ -32,9 +33,9 @@ int visible_merge_state (struct configuration *configuration,
 
 /* Returns whether the next read of the component can no longer succeed. This is
 ** the case if no appends or inserts can turn the current state into the value
-** that was read, and no operation called before the read returns can produce
-** that value. 'waiting' is the operation whose return is the next event; that
-** operation must act on 'component'. */
+** that was read, and that value also cannot come from an operation whose call
+** precedes the return of the read. 'waiting' is the operation whose return is
+** the next event; that operation must act on 'component'. */
 bool visible_read_is_impossible (const struct configuration *configuration,
                                  uint32_t component, uint32_t waiting);
 

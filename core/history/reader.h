@@ -51,8 +51,8 @@ void reader_init (struct reader *reader, struct history *history,
 void reader_free (struct reader *reader);
 
 /* Reads the next part of the text. 'is_last' is true for the last part.
-** Errors: RAFT_ENOMEM, RAFT_ETOO_LARGE; RAFT_EMALFORMED with reader->line and
-** an explanation in *detail. */
+** Errors: RAFT_ENOMEM, RAFT_ETOO_LARGE, RAFT_EMALFORMED. After RAFT_EMALFORMED,
+** reader->line is the line of the mistake, and *detail explains it. */
 int reader_feed (struct reader *reader, const void *data, size_t size,
                  bool is_last, struct raft_detail *detail);
 
@@ -80,7 +80,9 @@ int reader_add_event (struct reader *reader,
 /* Reads the log line from parse->at to parse->size (log.c). Returns one of the
 ** codes listed in parse.h. */
 int reader_read_line (struct reader *reader);
-/* Parses the "message" field of a JSON log record as a line of a Jepsen log. */
+/* Handles a Jepsen log that was written as JSON. Each 'record' of such a log
+** names a logger instead of a process. Parses the first line of the record's
+** field "message" as a line of a plain log. */
 int reader_read_record (struct reader *reader,
                         const struct reader_event *record);
 

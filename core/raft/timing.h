@@ -42,8 +42,8 @@ void raft_on_measured (struct raft *raft, const struct raft_event *event);
 ** measurements no longer affect timeouts or the choice of the next leader. */
 void raft_timing_forget (struct raft *raft, raft_id member);
 
-/* Returns the measurements of another voter regardless of their age, or
-** NULL. */
+/* Returns the measurements of another voter, however old they are. Returns NULL
+** if there are none. */
 const struct raft_measured *raft_measured_of (const struct raft *raft,
                                               raft_id member);
 /* Returns the latest measurements reported by 'member', which may be this

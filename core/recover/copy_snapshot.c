@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** copy_snapshot.c - reads the snapshot of the old directory, and writes it
-** into the new one.
+** copy_snapshot.c - copies a snapshot during recovery from a lost majority,
+** from the surviving member's old directory into the new cluster's directory.
 **
 ** The machine's state is copied unchanged. The header gets the identity of the
 ** new directory, the metadata gets the new cluster's first log entry, and the

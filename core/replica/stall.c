@@ -2,10 +2,10 @@
 **
 ** stall.c - detects that the disk or the machine is too slow for a leader.
 **
-** This file watches the age of the oldest entry that is committed but not
-** applied, and the age of the pending sync. If either age exceeds its limit,
-** the stall is traced, shown in the status page and reported to the engine,
-** which then transfers leadership.
+** This file watches two ages: the time since the oldest unapplied entry was
+** committed, and the time since the pending sync began. If either age exceeds
+** its limit, the stall is traced, shown in the status page and reported to the
+** engine, which then transfers leadership.
 **
 ** To know the age of an unapplied entry, the member records the time of each
 ** commit in a ring of REPLICA_MARKS records. Commits that are close in time

@@ -295,11 +295,10 @@ struct port_clock *real_faults_clock (struct real_server *server) {
   return &server->faults.clock.port;
 }
 
-/* Delivers an extra copy of a message as if a third member had sent it, and
-** asserts that this member reports an error. No error is expected if this
-** member ignores all messages from the third member. To recognise that case, a
-** truncated copy is delivered too: that copy causes an error unless the sender
-** is ignored. */
+/* Checks that this member detects a forged sender. Delivers an extra copy of a
+** message as if a third member had sent it, and asserts that the copy causes an
+** error. The exception is a third member whose messages are all ignored. So if
+** there is no error, a truncated copy is delivered, and must be ignored too. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size) {
   struct real_faults *faults = &server->faults;

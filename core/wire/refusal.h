@@ -5,8 +5,9 @@
 **   [2, "refused", [code, cluster, member, "expected …, got …"]]
 **
 ** The member closes the connection afterwards. The receiver accepts a refusal
-** only on a connection that it opened itself. It replaces all unprintable
-** characters in the text, which is meant for people to read. */
+** only on a connection that it opened itself. The text in the last field is
+** meant for people to read, so the receiver replaces its unprintable
+** characters. */
 
 #ifndef RAFT_WIRE_REFUSAL_H
 #define RAFT_WIRE_REFUSAL_H

@@ -149,8 +149,8 @@ local function add_searcher(searcher)
 end
 
 -- Prepares the lua_State for a machine without a sandbox: it uses Lua's own
--- libraries and require. In simulations, the libraries behave differently on
--- each member.
+-- libraries and require. In simulations, the libraries are made to behave
+-- differently on each member, as in a real cluster (nondeterminism.lua).
 ---@param loader raft.machine.Loader
 ---@param options raft.machine.Options
 local function prepare_plain(loader, options)

@@ -164,8 +164,9 @@ describe("a client of three real members", function()
       start(true)
       for _, mebibytes in ipairs { 1, 2, 7, 9 } do
         local ok, message, code
-        -- Retry until the first attempt is answered. With a slow leader, the
-        -- client resends, and cannot know that the first attempt was refused.
+        -- If the leader is slow, the client resends the command and warns that
+        -- an earlier attempt may be applied. Propose again until that does not
+        -- happen.
         cluster:wait("an answer to a first attempt", function()
           ok, message, code = client:propose { "set", "big",
             ("x"):rep(mebibytes * 1024 * 1024) }
@@ -243,9 +244,10 @@ describe("a client whose member ends in the middle of a command", function()
 end)
 
 -- After the peer has sent a FIN and a TCP reset, the first write fails with
--- EPIPE, which must not raise SIGPIPE. The spec pauses the client by creating a
--- file, resets the connection, and removes the file. The client therefore
--- writes before it has noticed the reset.
+-- EPIPE, which must not raise SIGPIPE. The client's process waits for as long
+-- as a certain file exists. The spec creates that file, resets the connection,
+-- and removes the file. The client therefore writes before it has noticed the
+-- reset.
 describe("a client whose connection was reset", function()
   for count = 1, 2 do -- one request uses send(2); two use sendmsg(2)
     it("raises no signal with small requests: " .. count, function()

@@ -50,8 +50,8 @@ describe("a live port", function ()
         socket = assert(probe.socket_connect(cluster.host, PORT))
         said = 0
       end
-      -- hostile_input(seed, n) also generates the seed's first n - 1 inputs, so
-      -- keep n small.
+      -- hostile_input(seed, n) must generate n - 1 other inputs before the one
+      -- that it returns, so a large n would be slow.
       local taken = probe.socket_send(socket,
         probe.hostile_input(helper.seed * 1000003 + i, 1 + i % 20))
       said = said + 1

@@ -26,9 +26,10 @@ describe("luaraft members #once", function ()
     return cluster:ready()
   end
 
-  -- Starts three members with a long election timeout, which also limits a
-  -- leadership transfer, and returns the leader. To get a first leader quickly,
-  -- member 1 runs with the default timeout until it has transferred leadership.
+  -- Starts three members with a long election timeout, and returns the leader.
+  -- That timeout is also the time limit of a leadership transfer. To get a
+  -- first leader quickly, member 1 runs with the default timeout until it has
+  -- transferred leadership.
   local function new_with_timeout(election_timeout)
     local timings = { election_timeout = election_timeout }
     cluster = Cluster.new { member = { machine = "raft.kv", limits = {

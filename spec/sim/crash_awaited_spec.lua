@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A member whose only snapshot is damaged must obtain the leader's snapshot and
--- keep all entries that it acknowledged, whenever its power fails.
+-- keep all entries that it acknowledged, no matter when it loses power.
 --
 -- One of three members is down, so only the leader and the damaged member store
 -- the last seven commands. The damaged member loses power after the Nth change

@@ -165,9 +165,9 @@ describe("shrink", function ()
 
   -- Returns a schedule of 2042 rows. It models a run that changes completely
   -- when one message is removed. The function 'draw' below stands for the
-  -- simulator, and reports a failure if all rows remain. With fresh random
-  -- decisions, 'draw' also reports a failure for some seeds, provided that the
-  -- kill and the restart remain.
+  -- simulator, and reports a failure if all rows remain. The shrinker can also
+  -- ask for fresh random decisions (candidate.redraw). Then 'draw' reports a
+  -- failure for some seeds, provided that the rows "kill" and "start" remain.
   local function chaotic(kill_at)
     local whole = schedule_of(helper.random(1), 2000, {
       { at = kill_at or 900000, "kill", 1 }, { at = 950000, "start", 1 } })
@@ -212,8 +212,8 @@ describe("shrink", function ()
     end)
     assert.equal(3, #best.schedule)
     assert.is_true(info.runs < 1000)
-    -- The shrinker must set bits_by_time, which derives the members' random
-    -- numbers from the time, so that removing an event does not change them.
+    -- The shrinker must set bits_by_time. With this option, the members' random
+    -- numbers depend on the time, so removing an event does not change them.
     assert.equal(1, by_time)
   end)
 

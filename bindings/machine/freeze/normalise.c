@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
 ** normalise.c - restores a snapshot and saves it again until its hash is
-** stable, so that members with equal states get equal hashes. If a child
-** process takes the snapshot, the child does this instead (freeze.c).
+** stable, so that members with equal states get equal hashes. This file handles
+** snapshots that are taken without forking. A child process that takes a
+** snapshot does the same work itself (freeze.c).
 **
 ** Commands have to wait during this work, so a member requests the work only
 ** after the state hashes of members have differed. The snapshot is restored in
 ** a second Lua state, because restore() may change variables that all instances
-** share. A machine without the sandbox is never restored in this way, because
-** its code could change the machine's files. */
+** of the machine in one Lua state share. A machine without the sandbox is never
+** restored in this way, because its code could change the machine's files. */
 
 #include "bindings/machine/freeze/normalise.h"
 

@@ -86,10 +86,10 @@ static int transfer_step (struct replica *replica, raft_id member,
 }
 
 /* A leader may start a transfer by itself, to keep a snapshot from pausing
-** commands (snapshot/pause.c). If such a transfer is under way, makes 'caller',
-** who named no successor, wait for that transfer and returns true. A member
-** that requests a transfer in order to shut down thus keeps running until the
-** new leader is known. */
+** commands (snapshot/pause.c). This function handles a request from 'caller'
+** that names no successor. If such a transfer is under way, the function makes
+** the request wait for it, and returns true. A member that requests a transfer
+** in order to shut down thus keeps running until the new leader is known. */
 static bool transfer_join (struct replica *replica,
                            const struct replica_caller *caller) {
   struct replica_admin *admin = &replica->members->admin;

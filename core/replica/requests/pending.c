@@ -36,7 +36,8 @@ static size_t connection_home (size_t slots, uint64_t number) {
   return (size_t)raft_mix (number) & (slots - 1);
 }
 
-/* Returns the slot of 'number', or the free slot where it belongs. */
+/* Returns the slot of the connection with this 'number' in the hash table. If
+** the connection is absent, returns the free slot where it belongs. */
 static struct replica_connection *connection_slot (
   struct replica_connection *table, size_t slots, uint64_t number) {
   size_t at = connection_home (slots, number);

@@ -6,17 +6,17 @@
 **            ▲  │                        └─► cancelling ─► idle
 **            └──┘ each block except the last
 **
-** Rule: only blocks from the leader of the current term are accepted, in order
-**       and once. The member drops any other block, and may tell the leader
-**       which block it needs next.
+** Rule: the member accepts blocks only from the leader of the current term,
+**       only in order, and each only once. The member drops any other block,
+**       and may tell the leader which block it needs next.
 ** Rule: the member acknowledges a block once the block is written. The member
 **       keeps only the snapshot's metadata and up to SNAPSHOT_HELD_MAX
 **       unwritten blocks in memory, and drops further blocks.
 ** Rule: after a lost link an incomplete snapshot is kept for SNAPSHOT_IDLE_US,
 **       so that the transfer can resume.
 ** Rule: a leader does not offer a snapshot to a follower that can catch up from
-**       log entries. So a member that has lost its own snapshots asks the
-**       leader for one, until one arrives. */
+**       log entries. So a member that has lost its own snapshots must ask the
+**       leader for one. It repeats the request until a snapshot arrives. */
 
 #include <string.h>
 
@@ -262,8 +262,8 @@ static bool is_of_use (const struct replica *replica, raft_index index) {
 void replica_on_snapshot (struct replica *replica, raft_id from,
                           const struct wire_snapshot *snapshot) {
   if (snapshot->term != replica->term || from != replica->leader) {
-    /* Not from the leader that this member knows. A valid leader will offer its
-    ** snapshot again. */
+    /* This member does not know the sender as its leader. If the sender does
+    ** lead, it will offer its snapshot again. */
     return;
   }
   if (is_same (&replica->snapshots->receive, from, snapshot)) {

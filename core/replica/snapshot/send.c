@@ -6,9 +6,9 @@
 **   leader   offer ─►       blocks 7 8 9 ─►    10 11 ─►  (lost)  offer ─►
 **   follower       ◄─ 7 missing   ◄─ 8, ◄─ 9 missing …           ◄─ 10 missing
 **
-** Rule: at most snapshot_window blocks are sent but not yet written by the
-**       follower. The leader reads the next block when this window has room and
-**       the rate limit (snapshot_rate) allows it.
+** Rule: the leader sends at most snapshot_window blocks beyond those that the
+**       follower has written. The leader reads the next block when this window
+**       has room and the rate limit (snapshot_rate) allows it.
 ** Rule: the leader does not store which blocks a follower has. After a timeout,
 **       a lost link or a leader change, the leader offers the snapshot again,
 **       and the follower replies with the number of the block that it needs.
@@ -165,7 +165,8 @@ static void fail (struct replica *replica, struct replica_send *send,
 /* ---- the phases of sending a snapshot ---------------------------------- */
 
 /* Handles a follower that needs a newer snapshot than this leader has. The
-** leader takes a new snapshot once it has applied index send->least. */
+** snapshot must cover index send->least, so the leader takes it once it has
+** applied that index. */
 static bool process_missing (struct replica *replica,
                              struct replica_send *send) {
   if (replica->now >= send->give_up_at) {
@@ -373,10 +374,10 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   }
 }
 
-/* Handles a follower's request for a snapshot, which it sends when it has lost
-** its own. The engine would not start this transfer, because the follower lacks
-** no log entries. The request is ignored if a snapshot is already being
-** sent. */
+/* Handles the request for a snapshot that a follower sends after it has lost
+** its own snapshots. The engine would not start this transfer, because the
+** follower lacks no log entries. The request is ignored if a snapshot is
+** already being sent. */
 void replica_on_snapshot_wanted (struct replica *replica, raft_id from,
                                  const struct wire_snapshot_request *wanted) {
   if (replica->role == RAFT_LEADER && wanted->term == replica->term

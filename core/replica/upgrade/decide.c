@@ -107,10 +107,10 @@ static bool process_appended (struct replica *replica) {
 
 /* ---- proposing the VERSION entry --------------------------------------- */
 
-/* Checks whether an upgrade can start now. Unapplied entries of earlier terms
-** may still change the version. If the leader is taking a snapshot, it also
-** waits for that to end, because the other members are probably taking theirs
-** too, and cannot convert their states meanwhile. */
+/* Checks whether an upgrade can start now. The leader must have applied all
+** entries of earlier terms, because they may change the version. The leader
+** must also not be taking a snapshot: the other members are then probably
+** taking theirs too, and cannot convert their states meanwhile. */
 static int check_moment (const struct replica *replica,
                          struct raft_detail *why) {
   raft_term term = 0;

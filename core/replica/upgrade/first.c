@@ -14,10 +14,10 @@
 **       cluster without older builds, a majority is enough: no member can have
 **       applied a command with other code.
 ** Rule: a member whose log has no version applies nothing until it becomes
-**       leader or learns that the leader's log has none either. Otherwise it
-**       might apply entries with a source file that was edited while the member
-**       was down, although an entry that the member lacks records the right
-**       code. */
+**       leader or learns that the leader's log has none either. The reason is
+**       that the member's source file may have been edited while the member was
+**       down, and the right code may be in an entry that the member has yet to
+**       receive. */
 
 #include <string.h>
 
@@ -29,9 +29,9 @@
 #define ANNOUNCE_US RAFT_SECOND
 /* How long a new leader waits for the other members to announce their code.
 ** Meanwhile the leader holds back the cluster's first command, so that version
-** 1 can precede all commands. Such a version 1 can use the newest revision of
-** the sandbox, since there are no earlier results to reproduce, and members
-** need not take a snapshot after that version. */
+** 1 can precede all commands. This has two benefits. Version 1 can use the
+** newest revision of the sandbox, since there are no earlier results to
+** reproduce. And the members need not take a snapshot after version 1. */
 #define EXPECT_US RAFT_SECOND
 /* Replaces EXPECT_US if only a majority has to announce its code, not every
 ** member. A leader is in contact with a majority, so this timeout expires only
@@ -293,8 +293,9 @@ bool replica_first_version_holds (const struct replica *replica) {
 }
 
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
-** the leader waits until the whole log is applied, because version 1 may use
-** the newest sandbox rules only if no command precedes that version. */
+** the leader waits until the whole log is applied, to learn whether the log
+** holds a command. Version 1 may use the newest revision of the sandbox only if
+** no command precedes it. */
 static bool lead (struct replica *replica) {
   const struct upgrade_code *code = &replica->upgrade->code;
   struct wire_machine_version version = { 0 };

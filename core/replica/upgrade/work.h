@@ -12,8 +12,9 @@
 #include "replica/inside.h"
 #include "replica/upgrade/inside.h"
 
-/* Returns false for a member that is limited to stored format 1 and runs its
-** local source file, because its log never gets a version of the code. */
+/* Tests for work in first.c, which writes version 1 of the code to the log.
+** Returns false for a member that is limited to stored format 1 and runs its
+** local source file, because that member's log never gets a version. */
 static inline bool replica_first_may_work (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0

@@ -28,11 +28,11 @@
 #include "sim/simulation.h"
 
 /* The check answer_of_upgrade must know which upgrade request produced a
-** VERSION entry, but the entry has no field for a request id. So the simulator
-** puts SIM_UPGRADE_TAG(id) into request 'id' as the value of session_bytes, an
-** unrelated limit that the entry does store. Requests are tagged only with the
-** simulator option 'forwards', under which followers forward upgrade requests
-** to the leader. */
+** VERSION entry, but the entry has no field for a request id. The entry does
+** store the unrelated limit session_bytes. So the simulator tags request 'id'
+** by setting that limit to SIM_UPGRADE_TAG(id). Requests are tagged only with
+** the simulator option 'forwards', under which followers forward upgrade
+** requests to the leader. */
 #define SIM_UPGRADE_TAG(id) (((uint64_t)1 << 30) + (id))
 
 struct check_versions;

@@ -55,8 +55,8 @@ struct http_queue {
 RAFT_HIDDEN_BEGIN
 
 /* Starts the queue on 'loop', the receiving thread's event loop. The caller
-** must have zeroed the lists and set the wakeup's 'received' and 'owner'.
-** Errors: RAFT_ENOMEM. */
+** must have zeroed the queue's three lists, and set the fields 'received' (a
+** callback) and 'owner' of queue->wakeup. Errors: RAFT_ENOMEM. */
 int http_queue_start (struct http_queue *queue, uv_loop_t *loop);
 /* Drops all messages. The other thread must no longer use the queue. */
 void http_queue_end (struct http_queue *queue);

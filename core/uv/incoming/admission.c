@@ -7,10 +7,10 @@
 #include <netinet/in.h>
 #include <string.h>
 
-/* Maximum number of TLS handshakes per loop iteration, counted separately for
-** members' addresses and for all others. Each handshake needs a signature and a
-** key exchange, and hundreds at once would delay heartbeats long enough to
-** cause an election. */
+/* Maximum number of TLS handshakes per loop iteration. The members' addresses
+** share one such quota, and all other addresses share a second one. Each
+** handshake needs a signature and a key exchange, and hundreds at once would
+** delay heartbeats long enough to cause an election. */
 #define HANDSHAKES_MAX 4u
 
 /* ---- addresses ---------------------------------------------------------- */

@@ -68,9 +68,9 @@ static void send_refusal (struct real_connection *connection,
 /* Handles a member that connects again although we still have a connection from
 ** it. Sends a refusal message on that old connection, 'older', and closes that
 ** connection. 'ours' is this member's own greeting. Normally the other member
-** has already lost the old connection and never reads the refusal. If a process
-** does read the refusal, that process learns that a second process is running
-** with the same identity. */
+** has already lost the old connection and never reads the refusal. If the old
+** connection is still in use, two processes run with the same identity, and the
+** refusal tells the first one so. */
 static void replace (struct real_connection *older,
                      const struct wire_greeting *ours) {
   struct wire_refusal refusal;

@@ -10,9 +10,9 @@
 
 #include "base/limit.h"
 
-/* The result of a command must be copied into its response. From this size on,
-** the thread that applied the command makes the copy, instead of the event
-** loop, because allocating and filling a new MiB takes milliseconds. */
+/* The result of a command must be copied into its response. A result of at
+** least this size is copied by the thread that applied the command, not by the
+** event loop, because allocating and filling a new MiB takes milliseconds. */
 #define APART_BYTES (16 * RAFT_KIB)
 
 static void submit (struct port_machine *port,

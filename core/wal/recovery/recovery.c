@@ -7,9 +7,9 @@
 **
 ** Data that recovery reads may exist only in the page cache, because the
 ** previous process was killed before it synced the data, or because the sync
-** failed. Only a later batch proves that a batch is durable. The following
-** steps therefore make the end of the log durable before the log counts as
-** open:
+** failed. A batch is known to be durable only if another batch follows it. The
+** following steps therefore make the end of the log durable before the log
+** counts as open:
 ** 1. A last segment without a batch is removed and later created again,
 **    because its name may not be durable either.
 ** 2. The sector after the last valid batch, and all data after it that is not
@@ -87,8 +87,8 @@ void wal_recovery_free (struct wal *wal) {
   }
 }
 
-/* Reports that opening has failed. The owner may free the log in 'opened',
-** unless wal_close has been called. */
+/* Reports to the callback 'opened' that opening has failed. That callback may
+** free the log, unless wal_close has been called. */
 static void fail_opening (struct wal_recovery *recovery, int status) {
   struct wal *wal = recovery->wal;
   uint64_t fields[2] = { (uint64_t)(int64_t)status, 0 };

@@ -76,7 +76,8 @@ static void count_batch (struct wal_segment_summary *summary,
   }
 }
 
-/* Counts the batches up to the end that replay has accepted. */
+/* Counts the batches of segment 'number' in *summary. Stops after the last
+** batch that wal_replay_segment has accepted. */
 static void count (const struct wal_survey *survey, uint64_t number,
                    const struct wal_bytes *bytes,
                    struct wal_segment_summary *summary) {

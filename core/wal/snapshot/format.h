@@ -86,8 +86,9 @@ raft_index wal_snapshot_index (const char *name);
 
 void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
                                uint8_t *bytes);
-/* Decodes and verifies a header. 'name' is used in messages. Errors, with an
-** explanation in *detail: RAFT_ECORRUPT, RAFT_EUNSUPPORTED. */
+/* Decodes and verifies a header. 'name' is used in messages. On failure,
+** returns RAFT_ECORRUPT or RAFT_EUNSUPPORTED, and explains the error in
+** *detail. */
 int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
                               const char *name,
                               struct wal_snapshot_head *head,
@@ -127,8 +128,9 @@ struct wal_snapshot_writer {
   /* Set if the sync of the directory failed after the rename. Recent renames of
   ** other files, such as log segments, may be lost as well. */
   bool is_directory_lost;
-  /* Set by the owner if a snapshot with the same final name exists. The writer
-  ** then keeps the new file even if the sync of the directory fails. */
+  /* Set by the owner if a snapshot with the same final name exists. The rename
+  ** replaces that snapshot, so the writer keeps the new file even if the sync
+  ** of the directory fails. */
   bool replaces;
   struct raft_detail detail;
   /* Called when the requested operation has finished: more content can be

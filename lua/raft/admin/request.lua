@@ -52,9 +52,9 @@ end
 ---@field problems string[]
 ---@field is_denied boolean?
 
---- Looks for the leader, or for target.member if that is set. Asks the given
---- addresses for the member list, and follows the address that an answer gives
---- for the wanted member.
+--- Looks for the leader, or for target.member if that is set. Asks the
+--- addresses in target.to for the member list. If an answer has the address of
+--- the wanted member, asks that address too.
 ---@param target raft.admin.Target
 ---@return raft.admin.Search
 local function search(target)

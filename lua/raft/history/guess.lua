@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- guess.lua - chooses the model (register, queue, …) against which a history
--- file is checked. It goes by the names of the operations and by sample values
--- for each name.
+-- file is checked. The choice depends on the names of the operations, and on
+-- the values of one sample operation with each name.
 
 local kinds = require "raft.workload.kinds"
 local NIL = require("raft.core").null
@@ -19,8 +19,9 @@ local function is_transaction(value)
     and PARTS[value[1][1]] ~= nil
 end
 
--- Returns whether a value is { nil, value }, the form of a Jepsen versioned
--- register's { version, value } before the version is known.
+-- Returns whether 'value' is a pair that begins with null. Jepsen's versioned
+-- registers use pairs { version, value }, in which the version is null until it
+-- is known.
 local function has_version(value)
   return type(value) == "table" and #value == 2 and value[1] == NIL
 end

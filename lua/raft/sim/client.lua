@@ -51,7 +51,7 @@ end
 ---@param given { timeout: string? }|integer|nil a table with a 'timeout' such
 --- as "5s", or the timeout in microseconds; default: the simulation's option
 --- deadline_us
----@return integer? number of the call; nil: it was refused
+---@return integer? number of the call, or nil if the call failed at once
 ---@return string? message
 ---@return string? code
 function Client:propose(value, given)
@@ -68,7 +68,7 @@ end
 --- 'max_age' and 'timeout', or just the kind of read: "read" (linearizable, the
 --- default), "stale", "lease", "follower" or "bounded"
 ---@param timeout_us integer? the timeout, if 'given' is a string
----@return integer? number of the call; nil: it was refused
+---@return integer? number of the call, or nil if the call failed at once
 ---@return string? message
 ---@return string? code
 function Client:query(value, given, timeout_us)

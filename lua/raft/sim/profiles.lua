@@ -76,10 +76,11 @@ profiles.slow = {
 }
 
 --- Tests extreme values. The log retains no entries that a snapshot covers, and
---- the state spans several snapshot blocks. A leader remembers the send times
---- of only 16 heartbeats for its lease, and this profile can delay a message
---- for longer than 16 heartbeats. Some messages also arrive on the connection
---- of a member that did not send them.
+--- the state spans several snapshot blocks. To extend its lease, a leader needs
+--- the send time of the heartbeat that was answered. It keeps only the last 16
+--- such times, and this profile can delay an answer by more than 16 heartbeats.
+--- Some messages also arrive on the connection of a member that did not send
+--- them.
 profiles.extremes = {
   clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
   lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
@@ -216,10 +217,10 @@ profiles.bulk = {
     snapshot_bytes = 65536, retained_entries = 16 },
 }
 
---- The limits are too low for the load. Sessions are evicted or expire early
---- under clock skew, requests are refused, and slow disks and machines count as
---- stalled. The final fault-free phase is skipped (calm_us = 0), because with
---- these limits requests may fail even without faults.
+--- The limits are too low for the load. Sessions are evicted, clock skew makes
+--- them expire early, requests are refused, and slow disks and machines count
+--- as stalled. The final fault-free phase is skipped (calm_us = 0), because
+--- with these limits requests may fail even without faults.
 profiles.tight = {
   members = 3, clients = 6, burst = 4, operation_us = 5 * MS, calm_us = 0,
   slow_sync = 30, slow_sync_us = 200 * MS, slow_apply = 30,
@@ -311,9 +312,9 @@ profiles.idle = changing {
   crash = 10, pause = 4, read_ahead_bytes = 1024,
 }
 
---- Taking a snapshot pauses a member's machine (copy_us), so a leader skips the
---- snapshot and transfers its leadership. Faults of all kinds and upgrades
---- occur meanwhile.
+--- Taking a snapshot pauses a member's machine (copy_us). To hide that pause
+--- from clients, a leader skips one snapshot, and transfers its leadership
+--- before the next one. Faults of all kinds and upgrades occur meanwhile.
 profiles.copies = changing(profiles.upgrades)
 for name, value in pairs {
   copy_us = 40 * MS, duration_us = 6000 * MS, fault_us = 200 * MS, upgrade = 2,

@@ -2,7 +2,8 @@
 --
 -- ledger.lua - versions of a machine that stores each answer that it gives,
 -- and clients that keep it busy. A command that is lost, applied twice or
--- replayed with other code makes the state differ from what clients received.
+-- replayed with other code makes the stored answers differ from the answers
+-- that the clients received.
 
 local assert = require "luassert"
 local raft = require "raft"

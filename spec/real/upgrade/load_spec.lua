@@ -20,9 +20,9 @@ local function restart(cluster, id, more)
   end)
 end
 
--- Each round starts an upgrade, and kills one member or all of them while it is
--- in progress or just after it. Members restart with the newest machine file or
--- without one.
+-- Each round starts an upgrade, and kills one member or all of them during the
+-- upgrade or just after it. Each killed member restarts at random either with
+-- the newest machine file or with no machine file.
 local function upgrade_amid_kills(rounds)
   local random = helper.random(helper.seed)
   local cluster = Cluster.new {}
@@ -77,9 +77,10 @@ describe("upgrades under load with SIGKILL", function ()
   end)
 end)
 
--- Starts a cluster that member 1 leads, and sends member 'through' an upgrade
--- whose migrate never returns. The sandbox is off, because otherwise the leader
--- would try the code in a child process first, and never log the upgrade.
+-- Starts a cluster that member 1 leads, and requests an upgrade from the member
+-- with the id 'through'. The new code's function migrate never returns. The
+-- sandbox is off, because otherwise the leader would try the code in a child
+-- process first, and never log the upgrade.
 -- @return the cluster, and a pipe with the output of luaraft upgrade
 local function start_endless_upgrade(through)
   local cluster = Cluster.new { steady = true }
@@ -119,8 +120,8 @@ describe("a follower", function ()
         { machine = ledger.write(cluster, 2, "error 'no'") }, learner))))
     local _, second = assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, (" "):rep(1e6)) }, learner))
-    -- Wait until the learner has version 2. If it lagged, it would propose to
-    -- replace version 1 after its restart, and the leader would refuse.
+    -- Wait until the learner has version 2. Otherwise, after its restart, it
+    -- would ask to replace the outdated version 1, and the leader would refuse.
     ledger.await(cluster, 2)
     restart(cluster, learner,
       { machine = ledger.write(cluster, 3), upgrade = true })

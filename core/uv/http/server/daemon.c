@@ -10,8 +10,9 @@
 #include "wire/value.h"
 
 #define DEADLINES_MS 50 /* how often deadlines are checked */
-/* Interval of MHD_run while a connection waits for the member without being
-** suspended (HTTP_POLLED). */
+/* A connection that waits for the member's answer is either suspended in
+** libmicrohttpd, or polled (HTTP_POLLED). While any connection is polled,
+** MHD_run is called at this interval. */
 #define POLL_MS 5
 /* libmicrohttpd needs this many calls of MHD_run to pick up a response, send
 ** it, finish the request and read the next request. */
@@ -99,8 +100,8 @@ static void on_wait_over (uv_timer_t *timer) {
 
 static uint64_t time_to_next_run (struct http_daemon *daemon) {
   MHD_UNSIGNED_LONG_LONG wait_ms;
-  /* MHD_get_timeout always reports 0 while a connection waits for the member
-  ** without being suspended. Using that value would make the loop spin. */
+  /* MHD_get_timeout always reports 0 while a connection is polled (see
+  ** POLL_MS). Using that value would make the loop spin. */
   if (daemon->polled > 0) {
     return daemon->advanced > 0 ? 0 : POLL_MS;
   }
