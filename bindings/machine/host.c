@@ -4,8 +4,10 @@
 **
 ** This file provides the deterministic random numbers of a log entry. It also
 ** provides the functions with which lua/raft/machine/guard.lua tells ordinary
-** errors from fatal errors. A fatal error may occur on one member only, so such
-** an error halts the machine, and the machine's code must not catch the error:
+** errors from fatal errors. An error is fatal if it might occur on one member
+** but not on the others, such as a lack of memory. A fatal error halts the
+** machine, and the machine's code is not allowed to catch it. The functions
+** are:
 **
 **   handler (message)      called for each error, where it is raised
 **   caught (message)       called after a protected call has failed

@@ -54,12 +54,12 @@ void binding_sim_push_records (lua_State *L, const struct simulation *sim,
 ** result in 'result_bytes'. */
 void binding_sim_push_operations (lua_State *L,
                                   const struct simulation *sim);
-/* Pushes a list with one table for each member's log. The field 'terms' lists
-** the terms of the entries from index 'first' to 'last'. Only a window of
-** 'most' indexes is reported, which ends at the highest last index of any
-** member. A member's log may start inside the window because of a snapshot, or
-** end before the window because the member lags. The data comes from the
-** invariant checker's copy of each log. */
+/* Pushes a list with one table for each member's log. In each table, 'terms'
+** lists the terms of the entries from index 'first' to 'last'. All members are
+** reported for the same window of 'most' indexes. The window ends where the
+** longest log ends. A member's log may start inside the window because of a
+** snapshot, or end before the window because the member lags. The data comes
+** from the invariant checker's copy of each log. */
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
 /* Returns the simulation in the userdata at stack index 1. Raises an error if
@@ -111,8 +111,8 @@ int binding_sim_begin_turn (lua_State *L);
 /* sim_unwatch () removes the limits that sim_watch set, and returns whether the
 ** coroutine exceeded its instruction or memory limit. */
 int binding_sim_end_turn (lua_State *L);
-/* sim_watch_step () gives the watched coroutine its full instruction and time
-** limits again. */
+/* sim_watch_step () restarts the count of instructions and of processor time
+** for the coroutine that was passed to sim_watch. */
 int binding_sim_restart_turn (lua_State *L);
 /* sim_followed () -> the line that ran last in the file that sim_watch tracks,
 ** as "file:line: ", or nil */

@@ -3,7 +3,11 @@
 ** plan.c - preparing a history for the search.
 **
 ** The preparation takes linear time, except for sorting the operations, and
-** uses no recursion. plan.h describes the result. */
+** uses no recursion. plan.h describes the result.
+**
+** An "object", or component, is what an operation acts on, such as one
+** register. Each operation has a call event. It also has a return event, unless
+** its outcome is unknown. */
 
 #include "check/plan.h"
 
@@ -99,8 +103,8 @@ static int compare_meaning (const struct plan_operation *a,
   return order != 0 ? order : compare (a->what.second, b->what.second);
 }
 
-/* Sorts equal operations next to each other, ordered by their return and then
-** by their call. */
+/* Sorts operations with the same action, object and arguments next to each
+** other. Among these, the earlier return comes first, then the earlier call. */
 static int compare_operations (const void *left, const void *right) {
   const struct plan_operation *a = *(struct plan_operation *const *)left;
   const struct plan_operation *b = *(struct plan_operation *const *)right;
@@ -200,8 +204,8 @@ static void update_kind (struct plan_component *component,
 }
 
 /* Tracks in component->change whether the operations that change the state are
-** all inserts or all additions, so that their order does not matter. The value
-** CHECK_STEP records that the order may matter. */
+** all CHECK_INSERT or all CHECK_ADD. If so, their order does not matter. The
+** value CHECK_STEP records that the order may matter. */
 static void update_change (struct plan_component *component,
                            enum check_action action) {
   if (plan_is_observation (action) || action == component->change) {
@@ -246,9 +250,10 @@ static void fill_lists (struct plan *plan) {
 
 /* ---- values for each event --------------------------------------------- */
 
-/* How far walk_events has got in two lists of one object (struct
-** plan_component): 'oldest' indexes the operations that return, and 'reads' the
-** reads. */
+/* The progress of walk_events in two lists of one object (struct
+** plan_component). Both fields are indexes into plan->lists. 'oldest' points
+** into the list 'closed', whose operations have a return event. 'reads' points
+** into the list of reads. */
 struct walk {
   uint32_t oldest;
   uint32_t reads;

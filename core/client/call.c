@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** call.c - assigns ids to requests and moves requests between the lists. */
+** call.c - assigns ids to requests and moves requests between the client's
+** lists of waiting, sent and finished requests. */
 
 #include <stddef.h>
 
@@ -37,9 +38,9 @@ void client_request_move (struct client *client, struct client_call *request,
   }
 }
 
-/* Returns the next id whose slot is free. The id 0 is reserved for requests
-** whose results the client ignores: close_session, and the status request of
-** client_probe. */
+/* Returns the next id whose place in client->slots is free. The id 0 is
+** reserved for requests whose results the client ignores: close_session, and
+** the status request of client_probe. */
 static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;

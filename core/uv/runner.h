@@ -43,11 +43,12 @@ struct real_runner {
   uv_loop_t *loop;
   struct real_loop_time *loop_time;
   /* If both workers get a short job at the same time, the runner thread
-  ** performs the job of workers[0] first. */
+  ** performs the job of workers[0] first, unless 'passed_over' is set. */
   struct real_worker *workers[REAL_RUNNER_WORKERS];
 
   bool allows_inline; /* the runner thread was the last to run the loop */
-  /* The worker whose short jobs last had to wait for the other's, or NULL. */
+  /* If both workers had short jobs last time, this is the worker that had to
+  ** wait; otherwise NULL. It goes first next time, so that neither starves. */
   struct real_worker *passed_over;
   uint64_t inline_runs; /* how often the runner thread has performed jobs */
   uint64_t takeovers;   /* how often the standby thread continued the loop */

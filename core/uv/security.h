@@ -32,16 +32,17 @@ bool real_security_is_ready (const struct real_server *server);
 void real_security_refresh (struct real_server *server);
 
 /* Calls 'add' for each figure about TLS or authentication that the member's
-** status should show. 'key' is the figure's name in the status, 'numbers'
-** points to its value, and 'count' is 0 for a single number. */
+** status should show. 'key' is the figure's name in the status, and 'numbers'
+** points to its value. 'count' is always 0, which means that the value is a
+** single number. */
 void real_security_describe (struct real_server *server,
                              void (*add) (struct real_server *server,
                                           const char *key,
                                           const uint64_t *numbers,
                                           uint32_t count));
 
-/* Formats the reason why a connection was denied, and has the member count and
-** trace the denial (replica_deny). */
+/* Formats the reason why a connection was denied, and passes it to
+** replica_deny, which counts and traces the denial. */
 void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
 

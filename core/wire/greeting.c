@@ -33,8 +33,9 @@ static int put_text (struct raft_buffer *out, const char *text) {
   return wire_value_string (out, text, strlen (text));
 }
 
-/* Returns whether the key "oldest" must be sent. Without this key, the receiver
-** assumes that 'protocol' is the only supported version. */
+/* Returns whether to send the key "oldest", the oldest protocol version that
+** the sender supports. Without this key, the receiver assumes that 'protocol'
+** is the only supported version. */
 static bool has_oldest (const struct wire_greeting *greeting) {
   return greeting->oldest != 0 && greeting->oldest != greeting->protocol;
 }
@@ -162,8 +163,8 @@ static bool read_cluster_text (struct wire_cursor *cursor, uint64_t *cluster) {
   return true;
 }
 
-/* Decodes the value of one key. 'value' is a copy of the cursor, so this
-** function need not read the value to its end. */
+/* Decodes the value of one key. 'value' is a copy of the caller's cursor, so
+** the caller is not affected if this function reads only part of the value. */
 static int read_value (struct wire_view key, struct wire_cursor value,
                        struct wire_greeting *greeting,
                        struct raft_detail *detail) {

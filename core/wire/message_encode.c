@@ -17,8 +17,8 @@
 #include "wire/value.h"
 
 /* Upper bound for the size of a message without its entries or other data of
-** variable length. It allows for 22 numbers and headers of at most 9 bytes
-** each. */
+** variable length. It leaves room for 22 items, each a number or a MessagePack
+** header of at most 9 bytes. */
 #define MESSAGE_FRAME_MAX 256
 
 struct message_frame {
@@ -82,8 +82,9 @@ static inline void put_binary (struct message_frame *frame, const uint8_t *data,
   frame_resume (frame, wire_value_binary (frame_flush (frame), data, size));
 }
 
-/* A message begins with WIRE_ENVELOPE_PREFIX, the header of an array of 5, and
-** a uint 64 for the checksum. The body is always encoded as a bin 32. */
+/* A message begins with WIRE_ENVELOPE_PREFIX. Then comes an array of five
+** elements: checksum (a uint 64), group, sender, receiver and body. The body is
+** always encoded as a bin 32. */
 #define PARAMS_AT WIRE_ENVELOPE_PREFIX_BYTES
 #define CHECKSUM_AT (PARAMS_AT + 2)
 static const char message_head[CHECKSUM_AT + 8]

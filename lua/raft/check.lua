@@ -210,8 +210,9 @@ end
 --- Like check.run, but takes validated options and returns errors instead of
 -- raising them.
 ---@param history History
----@param o table the fields of CheckOptions; progress(what, count, total): is
----  called often, with "operations", "objects" or "states"
+---@param o table the fields of CheckOptions. The optional function
+--- o.progress(what, count, total) is called often; 'what' says what is being
+--- counted: "operations", "objects" (parts of the history) or "states"
 ---@return CheckResult?
 ---@return string? message
 ---@return table? operation the one that caused the error, if an operation does

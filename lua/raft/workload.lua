@@ -164,7 +164,7 @@ end
 
 -- ---- combining workloads ---------------------------------------------------
 
---- Runs several workloads on one cluster, whose machine must be
+--- Runs several workloads on one cluster. The cluster must run the machine
 --- "raft.machines.rooms", which contains the machines of all workloads. In the
 --- history, each operation name is prefixed with the name of its workload:
 --- "bank.transfer".

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests how a snapshot of plain Lua tables avoids long pauses of the machine.
--- After forking the child process that encodes the snapshot, the machine takes
--- the copy-on-write page faults early, and postpones garbage collection, which
--- would write to the shared pages. Without a fork, the snapshot refers to long
--- strings instead of copying them.
+-- The machine forks a child process to encode the snapshot. A garbage
+-- collection would then cause a copy-on-write fault on nearly every page. So
+-- the machine postpones the collection, and meanwhile triggers these faults a
+-- few at a time. Without a fork, the snapshot refers to long strings instead of
+-- copying them.
 
 local core = require "raft.core"
 local version = require "raft.upgrade.version"
@@ -120,7 +121,8 @@ describe("the garbage collector of a forked machine", function()
     -- machine:preflight tries an upgrade in a child process, and postpones
     -- garbage collection. Cancelling the upgrade must resume the collector. The
     -- collector also resumes once all pages shared with the child are copied,
-    -- so the heap must be too large for that to happen during the two calls.
+    -- so the heap must be too large for that to happen during the two calls of
+    -- machine:preflight below.
     apply(machine, "fill", 1000, 4000, "a")
     cycle(machine)
     local usual = cycle(machine)

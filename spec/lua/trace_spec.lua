@@ -56,8 +56,9 @@ describe("trace: messages", function()
   end)
 
   it("that were randomly dropped match the loss counter", function()
-    -- 'older' is a bit mask of member ids. With 14, members 1 to 3 run an older
-    -- build, which sends no messages to measure round-trip times.
+    -- 'older' is a bit mask of member ids. With 14 (bits 1 to 3), members 1 to
+    -- 3 run an older build, which sends no messages to measure round-trip
+    -- times.
     local simulation = cluster { loss = 200, older = 14 }
     simulation:run_for(3000 * 1000)
     local lost = simulation:result().lost

@@ -47,8 +47,8 @@ struct probe_request {
   char target[64];
 };
 
-/* Decides which unsynced changes survive. Must live as long as the disk uses
-** it. */
+/* Decides which unsynced changes survive a power loss. The disk keeps a pointer
+** to this struct, so the struct must stay valid while the disk uses it. */
 struct probe_policy {
   struct sim_keep_mask mask;
 };
@@ -286,7 +286,8 @@ static int disk_kill (lua_State *L) {
 
 /* disk:trouble (faults) injects the faults given in a table. 'slow' delays each
 ** sync by that many microseconds. 'left' limits the free space in bytes, or
-** removes the limit if negative. A 'fail' of n fails the nth write or sync. */
+** removes the limit if negative. If 'fail' is n, the nth write or sync from now
+** on fails. */
 static int disk_trouble (lua_State *L) {
   struct fault_disk *trouble = probe_disk_check (L, 1)->trouble;
   lua_getfield (L, 2, "slow");

@@ -113,8 +113,9 @@ end }
       .. "[^\n]*address already in use\n0 seeds ran;"), said)
   end)
 
-  -- Runs a scenario in this process, and calls tell(member) while member 2 is
-  -- down, to make its restart fail. Returns the error that the run raised.
+  -- Runs a scenario in this process that kills and restarts member 2. In
+  -- between it calls tell(member), which must arrange for the restart to fail.
+  -- Returns the error that the run raised.
   local function failure_of(tell, port)
     local _, message = pcall(chaos.run, raft.scenario { nodes = 2,
       run = function (cluster)

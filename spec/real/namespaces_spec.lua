@@ -25,7 +25,8 @@ describe("luaraft chaos --namespaces #once", function ()
 
   -- Writes the Lua module "count" for the scenarios. It runs a command in a
   -- member's network namespace, and counts the matches of a pattern in the
-  -- output. A scenario cannot read output, so the count is an exit code.
+  -- output. A scenario cannot read the output of a process, so a shell does the
+  -- counting and returns the count as its exit code.
   before_each(function ()
     runs = Runs.new()
     runs:write("count", [[

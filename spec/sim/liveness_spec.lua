@@ -59,7 +59,7 @@ describe("sim: when a majority is healed, and the rest is", function ()
 
   -- With a long check-quorum timeout, a leader whose links go up and down would
   -- never step down, and would serve clients slowly. With such a timeout, the
-  -- simulator therefore keeps the flapping links down.
+  -- simulator therefore cuts these links permanently instead.
   it("flapping, it stays disconnected if the quorum check is long", function ()
     for seed = 1, helper.full and 1000 or 30 do
       local result = run("partitions", seed, "flapping", { lease_us = 1500000,

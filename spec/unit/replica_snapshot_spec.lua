@@ -72,10 +72,11 @@ describe("replica: a snapshot", function ()
   end)
 
   it("is normalised at once for a new difference, later rarely", function ()
-    -- One follower reports the state hash 'earlier' for 'count' commands and
-    -- then the hash 20, while the other members report 10. For the test
-    -- machine, the hashes 10 to 19 stand for equivalent states. Returns how
-    -- many more snapshots the leader takes until that follower stops.
+    -- Two members always report the state hash 10. The third, a follower,
+    -- reports the hash 'earlier' during the first 'count' commands, and 20
+    -- afterwards. For the test machine, the hashes 10 to 19 stand for
+    -- equivalent states. Returns how many more snapshots the leader takes until
+    -- that follower stops.
     local function snapshots_until_stop(earlier, count)
       local made = harness.new({ members = 3, limits = SMALL }, 2)
       local leader = harness.leader(made, 3)

@@ -6,8 +6,9 @@ local probe = require "raft.probe"
 local scan = probe.wire_scan
 local bytes_of = canonical.bytes
 
--- A simple recursive reference for the scanner. It computes the size of the
--- first object, which must be complete.
+-- The specs compare the scanner with size_of below, a simple recursive
+-- function. It computes the size of one MessagePack object, which must be
+-- complete.
 local FIXED = { [0xc0] = 0, [0xc2] = 0, [0xc3] = 0, [0xca] = 4, [0xcb] = 8,
   [0xcc] = 1, [0xcd] = 2, [0xce] = 4, [0xcf] = 8, [0xd0] = 1, [0xd1] = 2,
   [0xd2] = 4, [0xd3] = 8, [0xd4] = 2, [0xd5] = 3, [0xd6] = 5, [0xd7] = 9,
@@ -52,8 +53,8 @@ local function size_of(bytes, at)
   return size
 end
 
--- Generates a random object using all header types, including ext and long
--- forms.
+-- Generates a random MessagePack object. It may use any type of header,
+-- including ext types and length fields that are wider than necessary.
 local function random_object(random, depth)
   local kind = random:integer(1, depth < 5 and 6 or 4)
   if kind == 1 then

@@ -54,8 +54,9 @@ static void name_place (lua_State *L, struct machine_request *request,
   }
 }
 
-/* Encodes the result of digest(), or else of snapshot(), for hashing. A machine
-** whose snapshot() returns an iterator can be hashed only with digest(). Once
+/* Encodes the result of the machine's digest() for hashing. If the machine has
+** no such method, encodes the result of snapshot() instead. A machine whose
+** snapshot() returns an iterator can be hashed only with digest(). Once
 ** snapshot() has returned an iterator, it is not called here again, because the
 ** call could disturb a snapshot in progress. */
 static void body_hash (lua_State *L, struct machine_job *job) {

@@ -2,10 +2,10 @@
 **
 ** inside.h - private declarations of a member's log module.
 **
-** Each log write has a sequence number, its ticket. Not only the writes that
-** the engine requests get a ticket, but also those that record a peer's
-** incarnation or reset the log after a snapshot (see members/members.h). Three
-** fields of struct replica_log hold tickets, always in this order:
+** Each log write has a sequence number, its ticket. This includes the writes
+** that the engine did not request: those that record a peer's incarnation, or
+** that empty the log after a snapshot (see members/members.h). The tickets in
+** these three fields of struct replica_log always satisfy:
 **
 **   stepped <= durable <= ticket */
 
@@ -17,7 +17,7 @@
 #include "replica/requests/requests.h"
 
 /* Maximum number of pending log reads: one per follower, and one for the state
-** machine. */
+** machine. The factor 3 covers voters, outgoing voters and learners. */
 #define REPLICA_LOADS (RAFT_MEMBERS_MAX * 3 + 1)
 
 /* The state of an operator's request for log entries (export.c). */

@@ -20,7 +20,7 @@ struct replica_log *replica_log_new (const struct replica *replica) {
   return log;
 }
 
-/* Releases the entries that were read from disk before it frees the log. */
+/* Frees the log, after releasing the entries that were read from disk. */
 void replica_log_free (struct replica *replica) {
   struct raft_memory *memory = replica->memory;
   struct replica_log *log = replica->log;
@@ -160,9 +160,9 @@ void replica_log_begin_after (struct replica *replica,
     replica_first_version_cut (replica, 0);
   }
   if (log->term < head->term) {
-    /* The power failed after the snapshot became durable but before the
-    ** snapshot's term did. This member cannot have voted in that term, because
-    ** a vote is synced together with its term. */
+    /* The power failed when the snapshot was durable, but the log did not yet
+    ** record the snapshot's term as the current term. This member cannot have
+    ** voted in that term, because a vote is synced together with its term. */
     log->term = head->term;
     log->vote = 0;
   }

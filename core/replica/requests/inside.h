@@ -58,8 +58,11 @@ bool replica_sender_may_join (const struct replica *replica, uint64_t session,
                               struct wire_view client);
 /* Checks the session, client name and idempotency key of an entry that the
 ** leader is to propose, and removes the client's name if the entry does not
-** need to store the name. Errors, some of them explained in *why: RAFT_EDENIED,
-** RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
+** need to store the name. Fails with RAFT_EDENIED if another client owns the
+** session, and with RAFT_EUNSUPPORTED if the stored format cannot hold the key.
+** Fails with RAFT_EOVERLOADED if there are too many keys, or if the leader is
+** about to switch to stored format 2. Except in that last case, *why explains
+** the error. */
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,
                           struct raft_detail *why);
 

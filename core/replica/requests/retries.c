@@ -36,7 +36,8 @@ static size_t home_of (size_t slot_count, uint64_t session,
   return (size_t)raft_mix (raft_mix (session) + sequence) & (slot_count - 1);
 }
 
-/* Returns the slot that has this command, or the free slot for it. */
+/* Returns the slot of the command with this session and sequence. If there is
+** no such command, returns the free slot in which to insert it. */
 static struct replica_command *slot_of (struct replica_command *slots,
                                         size_t slot_count, uint64_t session,
                                         uint64_t sequence) {
@@ -101,9 +102,9 @@ struct replica_command *replica_commands_find (
   return slot->session != 0 ? slot : NULL;
 }
 
-/* A lookup stops at a free slot, so a command from a following slot moves into
-** the freed one, unless that would put the command before the slot that it
-** hashes to. */
+/* A lookup stops at the first free slot, so it could miss the commands after
+** the slot that is freed here. Those commands are therefore moved back to fill
+** the gap. No command is moved to before the slot that it hashes to. */
 void replica_commands_remove (struct replica_commands *commands,
                               struct replica_command *command) {
   struct replica_command *slots = commands->slots;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether requests may have pending work.
+** work.h - cheap tests of whether the module that serves requests has work.
 **
 ** replica/pending.c states the rules for these tests. */
 
@@ -21,7 +21,8 @@ static inline raft_time replica_keep_alive_deadline (
   return replica->requests->keep_alive_at;
 }
 
-/* Returns whether proposals or reads have arrived since the last flush. */
+/* Returns whether proposals or reads have arrived since replica_flush last
+** ran. */
 static inline bool replica_has_requests (const struct replica *replica) {
   const struct replica_requests *requests = replica->requests;
   return requests->calls.proposal_count > 0

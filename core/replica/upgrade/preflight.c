@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** preflight.c - has the leader's machine try an upgrade in the background,
-** before the VERSION entry makes commands wait (MACHINE_PREFLIGHT).
+** preflight.c - asks the leader's machine to try an upgrade in the background
+** (MACHINE_PREFLIGHT). This happens before the leader appends the VERSION
+** entry, because commands must wait from that entry on.
 **
 ** Rule: this trial, the preflight, can reject an upgrade but not accept one.
 **       The trial converts a state from before the VERSION entry, so all
@@ -12,7 +13,7 @@
 
 #include "replica/upgrade/inside.h"
 
-/* Time between two requests for the result. */
+/* How often the leader asks its machine whether the preflight has ended. */
 #define POLL_US (5 * RAFT_MILLISECOND)
 
 static void on_machine (struct machine_request *request);

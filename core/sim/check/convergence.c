@@ -80,9 +80,9 @@ bool sim_check_waits_for_old_leader (const struct sim_member *member,
 }
 
 /* Returns whether a majority of the voters, and every healed member that is
-** expected to run, have the leader's log. In some runs a member keeps a few
-** broken links forever and may still lead, so healed members may be unable to
-** reach the leader. In those runs the majority is enough. */
+** expected to run, have the leader's log. In some runs, a member that is not
+** healed has enough working links to be leader. Some healed members may then be
+** unable to reach the leader, so in those runs the majority is enough. */
 static bool have_log (struct simulation *sim,
                       const struct sim_member *leader,
                       const struct raft_status *leading) {
@@ -182,7 +182,8 @@ bool sim_check_converged (struct simulation *sim) {
          /* not in a joint configuration */
          && leading.configuration->outgoing.count == 0
          && is_preferred (sim, leader, &leading)
-         /* The term of a commit is recorded only if checks are enabled. */
+         /* The last entry must have been committed in the leader's term or
+         ** later. That term, 'by', is recorded only if checks are enabled. */
          && (sim->options.checks == 0
              || sim->checks->committed[leading.commit].by >= leading.term);
 }

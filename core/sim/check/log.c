@@ -79,8 +79,8 @@ static void check_format (struct simulation *sim,
 }
 
 /* Checks that all entries with this index and term, in any log, have equal
-** bytes and follow an entry of the same term ('previous'). Log Matching follows
-** from that by induction. */
+** bytes. The entry just before each of them must have the term 'previous'. Log
+** Matching follows from that by induction. */
 static void check_matching (struct simulation *sim,
                             const struct sim_member *member,
                             raft_index index, struct check_entry entry,
@@ -236,9 +236,10 @@ static bool is_on_quorums (const struct simulation *sim,
                           self, status);
 }
 
-/* Checks that a newly committed entry is durable on a majority. A majority of
-** the configuration from before this event is enough too, because the next
-** configuration change can begin in the same event as the commit. */
+/* Checks that a newly committed entry is durable on a majority. The member may
+** commit the entry and begin the next configuration change while it handles a
+** single event. So the check also accepts a majority of the configuration that
+** the member had before that event. */
 static void check_first_commit (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status,

@@ -21,8 +21,8 @@
 
 #include "sim/check/internal.h"
 
-/* The follower must have the leader's entries up to the follower's match index,
-** unless the follower has moved on to a later term. */
+/* Checks that a follower really has the leader's entries up to the match index
+** that the leader keeps for it. A follower in a later term is not checked. */
 static void check_match_is_true (struct simulation *sim,
                                  const struct sim_member *member,
                                  const struct raft_status *status,
@@ -57,7 +57,8 @@ static unsigned runs_of (const struct check_member *own) {
 }
 
 /* A leader may lower a follower's next index once for each term in the leader's
-** log, and this many times more, because responses can be duplicated. */
+** log, plus STEPS_FREE times. The extra steps allow for duplicated
+** responses. */
 #define STEPS_FREE 8
 
 static void check_steps (struct simulation *sim, struct check_member *own,

@@ -12,10 +12,11 @@
 ** last durable batch, because that batch proves that all earlier data was
 ** written completely. Truncation is always detectable, because the header of a
 ** segment states its size. A segment is removed only if a later segment exists.
-** The first segment is removed only if there are at least four, so that a later
-** segment contains a batch even if the last two are empty. A member can detect
-** all such damage and must refuse to start (faults/loss_limit.h), unless a
-** snapshot has made the damaged segment unnecessary.
+** The first segment is removed only if there are at least four segments. The
+** last two may be empty, so this leaves at least one that contains a batch. A
+** member can detect all such damage and must refuse to start
+** (faults/loss_limit.h), unless a snapshot has made the damaged segment
+** unnecessary.
 **
 ** Files other than segments may be damaged at any position. If a snapshot file
 ** is damaged but not removed, the member must start and fetch a snapshot from
@@ -140,9 +141,9 @@ static bool damage_other (struct sim_disk *disk, const char *name,
          && flip (disk, name, action->more % (bytes->size * 8));
 }
 
-/* Returns whether a snapshot may have made segment 'which' unnecessary, which
-** is assumed if any snapshot file exists. The last segment is always necessary,
-** because it also stores the term and vote. */
+/* Returns whether a snapshot may have made segment 'which' unnecessary. This
+** function assumes so if any snapshot file exists. The last segment is always
+** necessary, because it also stores the term and vote. */
 static bool is_covered (const struct files *files, size_t which) {
   size_t at = files->segments;
   while (at < files->count

@@ -39,8 +39,8 @@ bool sim_upgrade_goes_on (const struct sim_member *member,
                           const struct machine_request *request);
 /* Returns whether the request converts the state for an upgrade and is to fail
 ** for lack of memory. If so, and the request has 'closes_first' set, this
-** function also closes the machine, because such a conversion loses the old
-** state when it fails. */
+** function also closes the machine, because such a conversion may close the old
+** state before it builds the new one. */
 bool sim_upgrade_lacks_memory (struct sim_member *member,
                                const struct machine_request *request);
 

@@ -4,8 +4,8 @@
 **
 ** A register holds the value of one key, and the log index of the entry that
 ** wrote it last. Keys and values are stored as MessagePack, without decoding.
-** The digest depends only on the contents, not on the order in which keys were
-** added. */
+** The digest, a hash of all registers, depends only on their contents, not on
+** the order in which keys were added. */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -25,8 +25,8 @@ static raft_time dial_delay (struct sim_net *net, enum sim_subject_kind kind,
 
 /* ---- sending ----------------------------------------------------------- */
 
-/* Notifies 'member' at 'time' that its dial or link to 'other' has ended.
-** 'epoch' identifies the dial or link. */
+/* Notifies 'member' at 'time' that its link to 'other', or its attempt to
+** connect, has ended. 'epoch' identifies the link or the attempt. */
 static void push_link_down (struct sim_net *net, struct sim_member *member,
                             raft_id other, uint64_t epoch, enum net_down why,
                             raft_time time) {
@@ -182,9 +182,9 @@ static bool is_removed (const struct simulation *sim, int status) {
          && (status == RAFT_EREMOVED || status == RAFT_ENOT_FOUND);
 }
 
-/* Returns whether 'member' was right to refuse the greeting with 'status',
-** because the sender was not in the first configuration and lacks a feature
-** that the cluster has already enabled. */
+/* Returns whether 'member' was right to refuse the greeting with 'status'
+** because the sender lacks a feature that the cluster has already enabled. Only
+** a sender that was not in the first configuration may lack such a feature. */
 static bool is_outdated (const struct sim_member *member,
                          const struct wire_greeting *greeting, int status) {
   struct replica_status own;

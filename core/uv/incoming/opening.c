@@ -86,9 +86,9 @@ static enum raft_access plain_access (const struct real_server *server) {
 
 /* ---- reading ------------------------------------------------------------ */
 
-/* Reads one chunk. A peer without access rights is disconnected once it has
-** sent more than limits.greeting_bytes. Peers with access rights have no such
-** limit, because their first message may be a large command. */
+/* Reads one chunk. A peer that has not shown the required certificate is
+** disconnected once it has sent more than limits.greeting_bytes. Other peers
+** have no such limit, because their first message may be a large command. */
 static void read_within_limits (struct real_connection *connection) {
   uint64_t most = connection->server->options.limits.greeting_bytes;
   struct real_stream *stream = &connection->stream;

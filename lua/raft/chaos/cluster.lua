@@ -61,7 +61,7 @@ local chaos_cluster = {}
 local TROUBLE = { address_in_use = true, denied = true, invalid = true }
 
 local POLL_US = 1000
--- How long to wait for the first member to listen.
+-- How long to wait for member 1 to listen on its port.
 local OPENING_US = 10 * 1000 * 1000
 
 local function violate(self, name, text)
@@ -167,8 +167,8 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
--- Waits until the first member listens. If two runs use the same ports, one of
--- them fails here, before it can talk to the members of the other run.
+-- Waits until member 1 listens on its port. If two runs use the same ports, one
+-- of them fails here, before it can talk to the members of the other run.
 local function await_ports(self, member)
   local ends = self:now() + OPENING_US
   while member.state == "opening" and self:now() < ends

@@ -27,9 +27,9 @@ local function finding_line(report, given)
       given.commands, given.no_sandbox and " --no-sandbox" or "")
 end
 
--- Returns the verdict for the summary line. A failing command exercises little
--- of the machine's code, so the machine is not called "fine" if half or more of
--- the commands failed.
+-- Returns the verdict for the summary line. The lint sends test commands to the
+-- machine, and a command that fails exercises little of the machine's code. So
+-- the verdict is not "fine" if half or more of them failed.
 ---@param report table see raft/lint.lua
 ---@return string
 local function verdict(report)

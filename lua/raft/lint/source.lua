@@ -2,8 +2,9 @@
 --
 -- source.lua - searches the source text of a machine, without running it.
 --
--- It finds calls of functions that behave differently on each member, and the
--- words from which random commands can be built.
+-- It finds calls of functions that behave differently on each member. It also
+-- collects words, such as strings and function names, from which the lint
+-- builds random commands to test the machine.
 
 local lint_source = {}
 

@@ -220,7 +220,7 @@ local function strobe(cluster, id, by)
     while cluster:now() < ends and cluster:is_running() do
       cluster:clock(id, { jump = sign .. by })
       sign = sign == "" and "-" or ""
-      -- On real processes, time may have passed 'ends' since the loop's test.
+      -- On real processes, the clock keeps running and may now be past 'ends'.
       local left = math.max(ends - cluster:now(), 1)
       cluster:sleep(text_of(math.min(STROBE_US, left)))
     end
@@ -292,9 +292,9 @@ end
 
 -- Wipes, damages or rolls back the disk of a member, with the cluster method
 -- 'verb'. Returns the affected resource and a function that ends the fault, or
--- nil if the cluster might not survive the loss. Members detect a wiped peer by
--- the changed id of its directory. Two wiped members would both have forgotten
--- the other's old id, so at most one disk is wiped in a run.
+-- nil if the cluster might not survive the loss. At most one disk is wiped in a
+-- run: members detect a wiped peer by its changed incarnation, and two wiped
+-- members would each have forgotten the other's old incarnation.
 local function lose(cluster, active, id, verb)
   if not active:may_lose(cluster, id) or active:is_held("process", id)
      or verb == "wipe" and not active:take("wipe", 1) then
@@ -340,8 +340,9 @@ add("wipe", {}, function (cluster, active, o)
   return what and { targets = { id }, what = what, finish = finish }
 end)
 
--- The rolled-back member is expected to stop itself during this fault. To
--- detect the rollback, it must reach a peer that has seen its newer log.
+-- Replaces a member's directory by an older copy. The member is expected to
+-- detect that and to stop itself during this fault. It can do so only if it
+-- reaches a peer that has seen its newer log.
 add("set_back", {}, function (cluster, active, o)
   local id = active:pick(cluster, o.target, "process")
   if not id or not lose(cluster, active, id, "set_back") then

@@ -92,7 +92,7 @@ function Site:issue(name, role, valid)
 end
 
 --- Uses the site's CA to sign a certificate that raft.cert would refuse to
--- issue.
+--- issue. Writes the files STEM.crt and STEM.key, and returns the first path.
 -- @param order as for core.cert_issue
 function Site:forge(stem, order)
   local base = self.tls .. "/" .. stem
