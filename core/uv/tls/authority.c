@@ -66,7 +66,9 @@ static int end_work (struct work *work, bool ok, struct raft_buffer *out) {
   if (ok) {
     char *data = NULL;
     long size = BIO_get_mem_data (work->text, &data);
-    work->status = raft_buffer_append (out, data, (size_t)size);
+    work->status = raft_buffer_append (out, data, (size_t)size) == RAFT_OK
+                     ? RAFT_OK
+                     : raft_fail (work->why, RAFT_ENOMEM, "out of memory");
   } else if (work->status == RAFT_OK) {
     work->status = raft_fail (work->why, RAFT_EINVALID, "OpenSSL failed: %s",
                               reason != NULL ? reason : "no reason given");
