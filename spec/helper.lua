@@ -15,10 +15,6 @@ helper.full = os.getenv "RAFT_FULL" == "1"
 --- The seed for all specs of a run. scripts/spec prints it at the start.
 helper.seed = tonumber(os.getenv "SPEC_SEED" or "1")
 
---- A number above any real log index. It stands for the highest index that a
--- majority has replicated when the set of voters is empty.
-helper.NO_LIMIT = 2 ^ 53 - 1
-
 -- ---- random numbers ------------------------------------------------------
 
 -- Two multiplicative generators combined (L'Ecuyer 1988). All products stay
