@@ -26,8 +26,11 @@
 **     (configuration.h). Of several equal pending operations, only one is tried
 **     (plan.h). A configuration is skipped if a visited configuration allows
 **     all the same steps (memo.h).
-** (5) A configuration is dropped if the next read cannot succeed any more.
-**     States that no later operation can distinguish are merged (visible.h). */
+** (5) After a step has changed a component, the search looks ahead to that
+**     component's next read. The configuration is skipped if a quick test shows
+**     that this read can no longer get the result that the history records.
+** (6) States that no later operation can distinguish are merged. Rules 5 and 6
+**     are in visible.h. */
 
 #include <string.h>
 

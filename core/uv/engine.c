@@ -484,7 +484,7 @@ static int start_replica (struct real_server *server) {
 }
 
 /* Raises the priority of this thread. Only Linux can do this for a single
-** thread. Without the permission the priority stays as it is. */
+** thread. If the system does not permit it, the priority stays as it is. */
 static void come_first (void) {
 #ifdef __linux__
   int nice = 0;

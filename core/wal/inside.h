@@ -59,7 +59,7 @@ struct wal_segment {
   int64_t file;
   uint64_t size;
   uint64_t salt;
-  /* Offset of the next batch; WAL_SECTOR if the segment has no batch yet. */
+  /* Offset of the next batch; at first WAL_SECTOR, after the segment's head. */
   uint64_t offset;
 };
 
