@@ -90,7 +90,7 @@ describe("raft.node and raft.init: limits", function ()
       refuses("raft.node: limits: option " .. limit.name .. ": expected a ",
         node, { limits = { [limit.name] = limit.unit == "microseconds"
           and (limit.name == "key_expire_us" and "721h" or "2h")
-          or 2 ^ 31 } })
+          or limit.name == "snapshot_bytes" and 2 ^ 41 or 2 ^ 31 } })
     end
   end)
 
@@ -102,6 +102,11 @@ describe("raft.node and raft.init: limits", function ()
     refuses("raft.init: limits: option segment_bytes: expected a size of at "
       .. "most 1GiB", raft.init, { id = 1, dir = "nowhere",
       members = { "127.0.0.1:7101" }, limits = { segment_bytes = "2GiB" } })
+  end)
+
+  it("allow a log of many GiB between snapshots", function ()
+    assert.same({ snapshot_bytes = 2 ^ 40 },
+      bounds.limits("raft.node", { snapshot_bytes = "1024GiB" }, 1))
   end)
 
   it("accept human-readable values", function ()

@@ -76,6 +76,10 @@ local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 -- header and session data, so a lower limit would leave no space for commands.
 local ENTRY = { "size", min = 1024, max = 2 ^ 30 }
 
+-- The limit snapshot_bytes bounds the log on disk, not memory. Each snapshot
+-- rewrites the whole state, so a large state needs a large value.
+local LOG = { "size", min = 1, max = 2 ^ 40 }
+
 --- Returns the user-facing name of a limit. Users write durations with a unit
 -- ("5s"), so the suffix "_us" is dropped: close_us becomes close.
 ---@param limit { name: string, unit: string } an element of core.limits
@@ -103,6 +107,7 @@ function bounds.limits(where, given, level)
     schema[name] = UNITS[limit.unit] or COUNT
   end
   schema.entry_bytes = ENTRY
+  schema.snapshot_bytes = LOG
   schema.key_expire = { "microseconds", min = 1, max = 30 * 24 * HOUR }
   local read, limits = options.check(where .. ": limits", given, schema,
     level), {}
