@@ -6,6 +6,9 @@
 -- killed at first, so that it needs a snapshot later. After the keys are
 -- written, the client keeps one put under way, and 64 in the last phase. FORM
 -- selects the machine (lib/forms.lua).
+--
+-- A second cluster then gets the same load for the same time, and takes no
+-- snapshot. Its waits come from the machine's own code and from the computer.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
@@ -22,12 +25,26 @@ local WRITERS = 64
 local IDLE_SECONDS = 3
 local LIMIT_SECONDS = 600 -- time limit of one phase
 
-local cluster = load.cluster { dir = arg[1], machine = FORM.machine,
-  flags = { "--memory", "4GiB", not FORM.sandbox and "--no-sandbox" or nil } }
-local client = cluster:client("60s")
-local sent = 0
+local cluster, client, sent
 
--- Sends puts until is_done returns true, and prints the longest wait.
+-- Starts a cluster with the given limits, and kills one of its followers.
+---@param dir string
+---@param limits string JSON
+---@return integer leader, integer follower, integer absent
+local function start(dir, limits)
+  cluster = load.cluster { dir = dir, machine = FORM.machine, flags = {
+    "--memory", "4GiB", "--limits", limits,
+    not FORM.sandbox and "--no-sandbox" or nil } }
+  client, sent = cluster:client("60s"), 0
+  local leader = cluster:wait_leader()
+  local follower, absent = leader % 3 + 1, (leader + 1) % 3 + 1
+  cluster:settle()
+  cluster:kill(absent)
+  return leader, follower, absent
+end
+
+-- Sends puts until is_done returns true, and prints the longest wait. Returns
+-- the seconds that this took.
 local function phase(name, outstanding, is_done)
   -- Only the longest wait is kept. Growing a table of all waits would pause
   -- this client and distort the measurement.
@@ -49,6 +66,13 @@ local function phase(name, outstanding, is_done)
   print(("  %-22s %8.1f %9d %11.1f"):format(name, now() - started,
     sent - first, longest * 1000))
   io.flush()
+  return now() - started
+end
+
+local function write_keys()
+  phase("written, " .. WRITERS .. " at a time", WRITERS, function()
+    return sent >= KEYS
+  end)
 end
 
 -- Returns a numeric field from a member's latest status.
@@ -57,17 +81,13 @@ local function status(id, key)
   return (cluster.rows[id] or {})[key] or 0
 end
 
-local leader = cluster:wait_leader()
-local follower, absent = leader % 3 + 1, (leader + 1) % 3 + 1
-cluster:settle()
-cluster:kill(absent)
+local DIR = arg[1] .. "/with"
+local leader, follower, absent = start(DIR, "{}")
 
 print(("waits of a client of %s with %d keys, 3 members")
   :format(FORM.title, KEYS))
 print("  while keys are          seconds      puts  longest ms")
-phase("written, " .. WRITERS .. " at a time", WRITERS, function()
-  return sent >= KEYS
-end)
+write_keys()
 phase("only changed", 1, function(seconds)
   cluster:poll()
   return seconds > IDLE_SECONDS
@@ -76,7 +96,7 @@ end)
 local last = status(leader, "applied")
 for _, id in ipairs { leader, follower } do -- retries if the member is busy
   assert(shell.run("for try in $(seq 60); do lua5.4 scripts/luaraft snapshot"
-    .. " --dir %s/%d && break; sleep 1; done > /dev/null 2>&1 &", arg[1], id))
+    .. " --dir %s/%d && break; sleep 1; done > /dev/null 2>&1 &", DIR, id))
 end
 phase("saved", 1, function()
   return math.min(status(leader, "snapshot_index"),
@@ -91,12 +111,29 @@ end)
 -- The other snapshots were requested, or taken while a member was down. This
 -- phase lasts until the first leader has taken two routine snapshots.
 local taken = status(leader, "snapshots_taken")
-phase("saved routinely, " .. WRITERS, WRITERS, function()
+local duration = phase("saved routinely, " .. WRITERS, WRITERS, function()
   return status(leader, "snapshots_taken") >= taken + 2
 end)
 print(("  snapshot of %.1f MiB; the leader took %d, %d of them forked;"
   .. " %d installed"):format(status(leader, "snapshot_bytes") / 2 ^ 20,
   status(leader, "snapshots_taken"), status(leader, "snapshots_forked"),
   status(absent, "snapshots_installed")))
+client:close()
+cluster:stop()
+
+print("the same without snapshots")
+leader, follower, absent = start(arg[1] .. "/without",
+  '{"snapshot_bytes":"1024GiB"}')
+write_keys()
+cluster:start(absent)
+phase("sent as entries", 1, function()
+  return status(absent, "applied") >= KEYS
+end)
+phase("changed, " .. WRITERS .. " at a time", WRITERS, function(seconds)
+  cluster:poll()
+  return seconds > duration
+end)
+assert(status(leader, "snapshots_taken") + status(follower, "snapshots_taken")
+  + status(absent, "snapshots_taken") == 0, "the control took a snapshot")
 client:close()
 cluster:stop()
