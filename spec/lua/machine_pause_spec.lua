@@ -104,6 +104,15 @@ describe("the garbage collector of a forked machine", function()
     assert.near(1.5, cycle(machine) / usual, 0.25)
   end)
 
+  it("leaves the processor to commands while it copies pages", function()
+    local machine = settled()
+    fork(machine)
+    repeat
+      local piece, progress = assert(machine:pull())
+      assert.not_equal("working", progress)
+    until piece == "" and progress == "end"
+  end)
+
   for name, ending in pairs {
     ["is complete"] = finish,
     ["is dropped"] = function(machine) assert(machine:snapshot()) end,

@@ -362,10 +362,11 @@ static void pull_from_child (struct lua_machine *self,
   struct child_result result;
   int status = machine_child_read (self->frozen->child, &request->bytes,
                                    MACHINE_PIECE_MAX, &result);
-  if ((status == RAFT_EBUSY || status == RAFT_OK)
-      && machine_collector_unshare (self)) {
-    request->state.progress = MACHINE_WORKING;
-  } else if (status == RAFT_EBUSY) {
+  bool has_shared_pages = (status == RAFT_EBUSY || status == RAFT_OK)
+                          && machine_collector_unshare (self);
+  if (has_shared_pages || status == RAFT_EBUSY) {
+    /* The delay keeps the copying of pages from occupying a whole core, for
+    ** which commands would then have to compete. */
     request->state.progress = MACHINE_WAITING;
   } else if (status == RAFT_OK) {
     request->status = result.status;
