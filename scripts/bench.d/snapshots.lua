@@ -69,6 +69,18 @@ local function phase(name, outstanding, is_done)
   return now() - started
 end
 
+-- Kills the members and waits until their memory is freed, which would
+-- otherwise disturb the next measurement.
+local function finish()
+  client:close()
+  for id, pid in pairs(cluster.pids) do
+    cluster:kill(id)
+    shell.run("while grep -qs '^State:.[RSD]' /proc/%s/task/*/status;"
+      .. " do sleep 0.1; done", pid)
+  end
+  cluster:stop()
+end
+
 local function write_keys()
   phase("written, " .. WRITERS .. " at a time", WRITERS, function()
     return sent >= KEYS
@@ -118,8 +130,7 @@ print(("  snapshot of %.1f MiB; the leader took %d, %d of them forked;"
   .. " %d installed"):format(status(leader, "snapshot_bytes") / 2 ^ 20,
   status(leader, "snapshots_taken"), status(leader, "snapshots_forked"),
   status(absent, "snapshots_installed")))
-client:close()
-cluster:stop()
+finish()
 
 print("the same without snapshots")
 leader, follower, absent = start(arg[1] .. "/without",
@@ -135,5 +146,4 @@ phase("changed, " .. WRITERS .. " at a time", WRITERS, function(seconds)
 end)
 assert(status(leader, "snapshots_taken") + status(follower, "snapshots_taken")
   + status(absent, "snapshots_taken") == 0, "the control took a snapshot")
-client:close()
-cluster:stop()
+finish()
