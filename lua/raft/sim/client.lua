@@ -40,6 +40,10 @@ local SCHEMA = {
 -- Maps a value of the option 'read' to raft.core's name, where the two differ.
 local KINDS = { linear = "read" }
 
+-- The kinds that Client:query accepts in place of options.
+local BARE = { read = { "one_of", default = "read", words = { "linear", "read",
+  "lease", "follower", "stale", "bounded", "write" } } }
+
 local function invoke(client, kind, value, timeout_us, max_age_us)
   local _, bytes = assert(core.encode(value))
   return client.simulation.handle:invoke(client.number, kind, bytes, timeout_us,
@@ -65,15 +69,17 @@ end
 --- Starts a read and returns without waiting for it.
 ---@param value any the query for the replicated machine
 ---@param given raft.client.QueryOptions|string|nil the options 'read',
---- 'max_age' and 'timeout', or just the kind of read: "read" (linearizable, the
---- default), "stale", "lease", "follower" or "bounded"
+--- 'max_age' and 'timeout', or just the kind of read: "linear" (the default;
+--- also "read"), "stale", "lease", "follower" or "bounded"
 ---@param timeout_us integer? the timeout, if 'given' is a string
 ---@return integer? number of the call, or nil if the call failed at once
 ---@return string? message
 ---@return string? code
 function Client:query(value, given, timeout_us)
   if type(given) ~= "table" then
-    return invoke(self, given or "read", value, timeout_us)
+    local read = options.check("client:query", { read = given or nil },
+      BARE).read
+    return invoke(self, KINDS[read] or read, value, timeout_us)
   end
   local o = options.check("client:query", given, SCHEMA)
   if o.max_age and o.read ~= "stale" then

@@ -58,8 +58,9 @@ end
 ---@param name string an option of the simulator
 ---@param value any as the user wrote it
 ---@param level integer stack level at which to report an error, as in error()
+---@param alias string? the name that the user wrote, if it is not 'name'
 ---@return any
-function sim_options.value_of(name, value, level)
+function sim_options.value_of(name, value, level, alias)
   if name == "heal" and type(value) == "string" then
     return heal_of(value, level + 1)
   end
@@ -67,14 +68,14 @@ function sim_options.value_of(name, value, level)
   if type(value) ~= "string" or not read then
     if SCHEMA[name][1] == "any" and (type(value) ~= "number" or value < 0
                                      or value % 1 ~= 0) then
-      error(("option %s: %s"):format(name, select(2,
+      error(("option %s: %s"):format(alias or name, select(2,
         messages.expected("a whole number from 0", value))), level + 2)
     end
     return value
   end
   local number, message = read(value)
   if not number then
-    error(("option %s: %s"):format(name, message), level + 2)
+    error(("option %s: %s"):format(alias or name, message), level + 2)
   end
   return number
 end
@@ -89,7 +90,7 @@ local function is_group(name)
 end
 
 -- Flattens groups of options such as { faults = { crash = 3 } }, and resolves
--- aliases.
+-- aliases. The second result has, for each option, the alias that was used.
 local function flatten(given)
   local flat = {}
   for name, value in pairs(given or {}) do
@@ -101,8 +102,11 @@ local function flatten(given)
       flat[name] = value
     end
   end
-  local renamed, message = options.rename(flat, ALIASES)
-  return renamed or error((user_line.place() or "") .. message, 0)
+  local renamed, written = options.rename(flat, ALIASES)
+  if not renamed then
+    error((user_line.place() or "") .. written, 0)
+  end
+  return renamed, written --[[@as table]]
 end
 
 --- Merges option tables. Where two tables set the same option, the later one
@@ -112,7 +116,7 @@ end
 function sim_options.mix(...)
   local mixed = {}
   for i = 1, select("#", ...) do
-    for name, value in pairs(flatten((select(i, ...)))) do
+    for name, value in pairs((flatten((select(i, ...))))) do
       mixed[name] = value
     end
   end
@@ -150,12 +154,14 @@ end
 --- caller
 ---@return table flat
 function sim_options.read(where, given, level)
+  local written = {}
   if type(given) == "table" then
-    given = add_drawn(flatten(given))
+    given, written = flatten(given)
+    given = add_drawn(given)
   end
   local result = options.check(where, given, SCHEMA, level + 1)
   for name, value in pairs(result) do
-    result[name] = sim_options.value_of(name, value, level + 1)
+    result[name] = sim_options.value_of(name, value, level + 1, written[name])
   end
   if result.limits then
     local limits, message = node_limits.plain_limits(result.limits)
