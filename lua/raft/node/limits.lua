@@ -76,8 +76,8 @@ local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 -- header and session data, so a lower limit would leave no space for commands.
 local ENTRY = { "size", min = 1024, max = 2 ^ 30 }
 
--- The limit snapshot_bytes bounds the log on disk, not memory. Each snapshot
--- rewrites the whole state, so a large state needs a large value.
+-- The range of the limit snapshot_bytes. Each snapshot rewrites the whole
+-- state, so a large state needs a large value.
 local LOG = { "size", min = 1, max = 2 ^ 40 }
 
 --- Returns the user-facing name of a limit. Users write durations with a unit
