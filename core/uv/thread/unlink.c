@@ -32,6 +32,19 @@
 ** user may run several members. */
 #define WAITING_MAX 96u
 #define WAITING_HUGE_MAX 100u
+/* The pause after each step. A disk that discards hundreds of MiB per second
+** syncs slowly for a long time afterwards, so the short pause is used only in a
+** hurry (is_urgent). */
+#define PAUSE_MS 16
+#define URGENT_PAUSE_MS 2
+#define URGENT_WAITING (WAITING_MAX * 3 / 4)
+#define URGENT_AGE_NS ((uint64_t)60 * 1000 * 1000 * 1000)
+
+static bool has_ample_space (int file) {
+  struct statvfs disk;
+  return fstatvfs (file, &disk) == 0
+         && (uint64_t)disk.f_bavail * disk.f_frsize >= AMPLE_BYTES;
+}
 
 /* ---- the queue ---------------------------------------------------------- */
 
@@ -41,13 +54,13 @@
 struct queue_message {
   struct msghdr head;
   struct iovec data;
-  char byte; /* a message must not be empty */
+  uint64_t removed_ns; /* when the file was removed, by uv_hrtime */
   _Alignas (struct cmsghdr) char control[CMSG_SPACE (sizeof (int))];
 };
 
 static struct cmsghdr *prepare_message (struct queue_message *message) {
   memset (message, 0, sizeof *message);
-  message->data = (struct iovec){ &message->byte, 1 };
+  message->data = (struct iovec){ &message->removed_ns, sizeof (uint64_t) };
   message->head.msg_iov = &message->data;
   message->head.msg_iovlen = 1;
   message->head.msg_control = message->control;
@@ -62,13 +75,14 @@ static bool send_file (int socket, int file) {
   rights->cmsg_type = SCM_RIGHTS;
   rights->cmsg_len = CMSG_LEN (sizeof file);
   memcpy (CMSG_DATA (rights), &file, sizeof file);
-  return sendmsg (socket, &message.head, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+  message.removed_ns = uv_hrtime ();
+  return sendmsg (socket, &message.head, MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
 }
 
 /* Waits for the next file. Returns false when the queue was shut down and is
 ** empty. If the process has no free descriptor, the kernel closes the file, and
 ** *file is -1. */
-static bool receive_file (int socket, int *file) {
+static bool receive_file (int socket, int *file, uint64_t *removed_ns) {
   struct queue_message message;
   struct cmsghdr *rights;
   ssize_t size;
@@ -77,10 +91,11 @@ static bool receive_file (int socket, int *file) {
     size = recvmsg (socket, &message.head, MSG_CMSG_CLOEXEC);
   } while (size < 0 && errno == EINTR);
   *file = -1;
-  if (size == 1 && rights->cmsg_len == CMSG_LEN (sizeof *file)) {
+  if (size > 0 && rights->cmsg_len == CMSG_LEN (sizeof *file)) {
     memcpy (file, CMSG_DATA (rights), sizeof *file);
   }
-  return size == 1;
+  *removed_ns = message.removed_ns;
+  return size > 0;
 }
 
 /* ---- on the background thread ------------------------------------------- */
@@ -110,7 +125,17 @@ static bool make_removal_durable (int directory) {
   return is_synced;
 }
 
-static void free_in_steps (const struct real_unlinker *unlinker, int file) {
+/* Returns whether files are removed faster than they are freed, or their space
+** is needed. */
+static bool is_urgent (const struct real_unlinker *unlinker, int file,
+                       uint64_t removed_ns) {
+  return unlinker->waiting > URGENT_WAITING
+         || uv_hrtime () - removed_ns > URGENT_AGE_NS
+         || !has_ample_space (file);
+}
+
+static void free_in_steps (const struct real_unlinker *unlinker, int file,
+                           uint64_t removed_ns) {
   struct stat about;
   if (fstat (file, &about) != 0 || !make_removal_durable (unlinker->directory)
       || !is_last_user (file, &about)) {
@@ -119,7 +144,8 @@ static void free_in_steps (const struct real_unlinker *unlinker, int file) {
   for (off_t size = about.st_size - STEP_BYTES;
        size > 0 && !unlinker->is_finishing && ftruncate (file, size) == 0;
        size -= STEP_BYTES) {
-    uv_sleep (2);
+    uv_sleep (is_urgent (unlinker, file, removed_ns) ? URGENT_PAUSE_MS
+                                                     : PAUSE_MS);
   }
 }
 
@@ -127,10 +153,11 @@ static void free_in_steps (const struct real_unlinker *unlinker, int file) {
 ** blocks. */
 static void free_files (void *argument) {
   struct real_unlinker *unlinker = argument;
+  uint64_t removed_ns;
   int file;
-  while (receive_file (unlinker->queue[0], &file)) {
+  while (receive_file (unlinker->queue[0], &file, &removed_ns)) {
     if (file >= 0) {
-      free_in_steps (unlinker, file);
+      free_in_steps (unlinker, file, removed_ns);
       (void)close (file);
     }
     unlinker->waiting--;
@@ -173,13 +200,11 @@ static void pass_to_thread (struct real_unlinker *unlinker, int file) {
 
 static bool may_free_later (unsigned waiting, int directory, const char *name) {
   struct stat file;
-  struct statvfs disk;
   return fstatat (directory, name, &file, AT_SYMLINK_NOFOLLOW) == 0
          && file.st_size >= STEP_BYTES
          && waiting < (file.st_size < HUGE_BYTES ? WAITING_MAX
                                                  : WAITING_HUGE_MAX)
-         && fstatvfs (directory, &disk) == 0
-         && (uint64_t)disk.f_bavail * disk.f_frsize >= AMPLE_BYTES;
+         && has_ample_space (directory);
 }
 
 int real_unlink (struct real_unlinker *unlinker, int directory,
