@@ -12,10 +12,16 @@ void raft_limits_default (struct raft_limits *limits) {
 #define X(name, value, unit, reason) limits->name = (value);
   RAFT_LIMITS (X)
 #undef X
+  limits->has_set_percent = false;
 }
 
 int raft_limits_set (struct raft_limits *limits, const char *name,
                      uint64_t value) {
+  if (strcmp (name, "snapshot_percent") == 0) {
+    limits->has_set_percent = true;
+  } else if (strcmp (name, "snapshot_bytes") == 0 && !limits->has_set_percent) {
+    limits->snapshot_percent = 0;
+  }
 #define X(field, standard, unit, reason) \
   if (strcmp (name, #field) == 0) {      \
     limits->field = value;               \

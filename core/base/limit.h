@@ -33,6 +33,8 @@
   X(cached_bytes, 64 * RAFT_MIB, "bytes", "log entries kept in memory")       \
   X(snapshot_bytes, 64 * RAFT_MIB, "bytes",                                   \
     "applied since the last snapshot before the next one is taken")           \
+  X(snapshot_percent, 100, "percent",                                         \
+    "of the last snapshot's size must be applied before the next one too")    \
   X(snapshot_rate, 64 * RAFT_MIB, "bytes/s",                                  \
     "for writing a snapshot, and for sending all snapshots together")         \
   X(snapshot_pause_us, 20 * RAFT_MILLISECOND, "microseconds",                 \
@@ -99,6 +101,7 @@ struct raft_limits {
 #define X(name, value, unit, reason) uint64_t name;
   RAFT_LIMITS (X)
 #undef X
+  bool has_set_percent; /* raft_limits_set has set snapshot_percent */
 };
 
 /* At most this many applied entries stay in memory, however small they are. The
@@ -110,7 +113,9 @@ RAFT_HIDDEN_BEGIN
 
 void raft_limits_default (struct raft_limits *limits);
 
-/* Sets the limit called 'name'. Errors: RAFT_ENOT_FOUND. */
+/* Sets the limit called 'name'. Setting snapshot_bytes turns off the default of
+** snapshot_percent, so that a user who asks for an interval between snapshots
+** gets exactly that interval. Errors: RAFT_ENOT_FOUND. */
 int raft_limits_set (struct raft_limits *limits, const char *name,
                      uint64_t value);
 

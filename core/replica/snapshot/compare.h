@@ -67,6 +67,9 @@ RAFT_HIDDEN_BEGIN
 /* ---- mark.c ----------------------------------------------------------- */
 bool replica_process_marks (struct replica *replica);
 raft_time replica_marks_deadline (const struct replica *replica);
+/* Returns how many bytes of entries are applied between two snapshots. That is
+** at least the limit snapshot_bytes. */
+uint64_t replica_marks_interval (const struct replica *replica);
 /* Returns a threshold in bytes. Once the entries applied since this member's
 ** last snapshot reach that size, the member takes a snapshot even without a
 ** SNAPSHOT entry. */

@@ -11,10 +11,10 @@
 ** Rule: a member that is still busy with another snapshot skips the mark, so
 **       that the commands after the mark do not have to wait.
 ** Rule: compaction does not depend on marks. If no mark arrives, a member takes
-**       a snapshot by itself once it has applied 1.75 * snapshot_bytes bytes of
-**       entries since its last snapshot, or snapshot_bytes if its disk is full.
-**       A leader that has skipped a mark to avoid a pause (pause.c) counts the
-**       1.75 * snapshot_bytes from that mark. */
+**       a snapshot by itself once it has applied 1.75 intervals of entries
+**       since its last snapshot, or snapshot_bytes if its disk is full. A
+**       leader that has skipped a mark to avoid a pause (pause.c) counts the
+**       1.75 intervals from that mark. */
 
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
@@ -30,15 +30,27 @@ static bool uses_marks (const struct replica *replica) {
          && !replica->snapshots->take.has_no_method;
 }
 
+/* The interval grows with the state (Diss. 5.1.2). With a fixed interval, a
+** large state would be rewritten without a break, and those writes would delay
+** the syncs of the log. */
+uint64_t replica_marks_interval (const struct replica *replica) {
+  const struct raft_limits *limits = &replica->options.limits;
+  uint64_t share = replica->snapshots->bytes * limits->snapshot_percent / 100;
+  return share > limits->snapshot_bytes ? share : limits->snapshot_bytes;
+}
+
 /* Returns how many bytes of entries a member applies before it takes a snapshot
 ** without a mark. With marks, this threshold must not be a whole multiple of
-** snapshot_bytes. Otherwise a member that skipped one SNAPSHOT entry would be
+** the interval. Otherwise a member that skipped one SNAPSHOT entry would be
 ** busy with its own snapshot at every later SNAPSHOT entry too. */
 uint64_t replica_marks_threshold (const struct replica *replica) {
-  uint64_t limit = replica->options.limits.snapshot_bytes;
-  return uses_marks (replica) && !replica_is_full (replica)
-           ? replica->snapshots->take.declined_bytes + limit + limit / 4 * 3
-           : limit;
+  uint64_t interval = replica_marks_interval (replica);
+  if (replica_is_full (replica)) {
+    return replica->options.limits.snapshot_bytes;
+  }
+  return uses_marks (replica) ? replica->snapshots->take.declined_bytes
+                                  + interval + interval / 4 * 3
+                              : interval;
 }
 
 /* ---- proposing SNAPSHOT entries on the leader -------------------------- */
@@ -46,8 +58,7 @@ uint64_t replica_marks_threshold (const struct replica *replica) {
 static bool has_to_propose (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   const struct replica_marks *marks = &snapshots->marks;
-  return (marks->is_wanted
-          || marks->bytes >= replica->options.limits.snapshot_bytes)
+  return (marks->is_wanted || marks->bytes >= replica_marks_interval (replica))
          && replica->role == RAFT_LEADER && marks->term != replica->term
          && snapshots->take.state == TAKE_IDLE && marks->due == 0
          && uses_marks (replica) && !replica_upgrade_holds (replica);

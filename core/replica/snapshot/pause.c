@@ -115,12 +115,12 @@ static void transfer (struct replica *replica, raft_id successor) {
 
 /* Returns whether the leader must stop looking for a successor and propose the
 ** SNAPSHOT entry. The search ends after SEARCH_US, or once the log has grown by
-** 1.5 times snapshot_bytes. This leaves a margin: at 1.75 times, followers take
+** 1.5 intervals (mark.c). This leaves a margin: at 1.75, followers take
 ** snapshots without such an entry, and those snapshots are not compared. */
 static bool is_overdue (const struct replica *replica) {
-  uint64_t limit = replica->options.limits.snapshot_bytes;
+  uint64_t interval = replica_marks_interval (replica);
   return replica->now >= replica->snapshots->pause.search_until
-         || replica->snapshots->marks.bytes >= limit + limit / 2;
+         || replica->snapshots->marks.bytes >= interval + interval / 2;
 }
 
 bool replica_pause_avoid (struct replica *replica) {

@@ -31,6 +31,9 @@ raft_time replica_rate_next (const struct replica_rate_limit *rate);
 /* Charges 'bytes' against the limit, which delays further data. */
 void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,
                          size_t bytes);
+/* Delays further data if the last write, which took 'took_us', was slow. */
+void replica_rate_back_off (struct replica_rate_limit *rate, raft_time now,
+                            raft_time took_us);
 
 RAFT_HIDDEN_END
 

@@ -195,6 +195,7 @@ static bool process_encoding (struct replica *replica) {
   take->index = replica_applied (replica);
   take->covered_bytes = take->log_bytes;
   take->log_bytes = take->declined_bytes = 0;
+  take->syncs = take->synced_log_bytes = 0;
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
   /* After the member restarts, a machine that keeps its state on disk itself
@@ -281,6 +282,7 @@ raft_time replica_take_deadline (const struct replica *replica) {
 static void add (struct replica *replica, const void *data, size_t size) {
   struct replica_take *take = &replica->snapshots->take;
   replica_rate_spend (&take->rate, replica->now, size);
+  take->write_began = replica->now;
   if (wal_snapshot_add (&take->writer, data, size)) {
     take->state = TAKE_WRITING;
     take->is_busy = true;
@@ -356,6 +358,7 @@ static void process_machine (struct replica *replica) {
       replica_pause_on_frozen (replica, state);
     }
     take->forked += state->is_forked;
+    take->write_began = replica->now;
     take->state = TAKE_WRITING;
     take->is_busy = true;
     wal_snapshot_begin (&take->writer);
@@ -376,12 +379,30 @@ static void process_machine (struct replica *replica) {
   }
 }
 
+/* A slow sync shows that the disk is saturated. The snapshot then pauses,
+** because clients wait for the log's syncs on the same disk. It does not pause
+** if no commands arrive, or if the log would outgrow it. */
+static void maybe_back_off (struct replica *replica) {
+  struct replica_take *take = &replica->snapshots->take;
+  if (take->syncs == take->writer.syncs) {
+    return;
+  }
+  if (take->log_bytes > take->synced_log_bytes
+      && take->log_bytes < take->writer.head.size) {
+    replica_rate_back_off (&take->rate, replica->now,
+                           replica->now - take->write_began);
+  }
+  take->syncs = take->writer.syncs;
+  take->synced_log_bytes = take->log_bytes;
+}
+
 static void process_written (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   if (take->status != RAFT_OK) {
     take->failed = take->status;
     ask_machine (replica, MACHINE_DROP, TAKE_DROPPING);
   } else if (!add_meta (replica)) {
+    maybe_back_off (replica);
     want_piece (replica);
   }
 }

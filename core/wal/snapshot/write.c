@@ -240,6 +240,7 @@ static void on_synced_so_far (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (is_good (writer)) {
     writer->unsynced = 0;
+    writer->syncs++;
     go_on (writer);
   }
 }
