@@ -69,9 +69,18 @@ local function phase(name, outstanding, is_done)
   return now() - started
 end
 
--- Kills the members and waits until their memory is freed, which would
--- otherwise disturb the next measurement.
+-- Returns a numeric field from a member's latest status.
+local function status(id, key)
+  cluster:poll()
+  return (cluster.rows[id] or {})[key] or 0
+end
+
+-- Prints how long the disk took at worst. Then kills the members and waits
+-- until their memory is freed, which would disturb the next measurement.
 local function finish()
+  print(("  longest sync of each member's log: %.1f, %.1f, %.1f ms"):format(
+    status(1, "sync_longest_us") / 1000, status(2, "sync_longest_us") / 1000,
+    status(3, "sync_longest_us") / 1000))
   client:close()
   for id, pid in pairs(cluster.pids) do
     cluster:kill(id)
@@ -85,12 +94,6 @@ local function write_keys()
   phase("written, " .. WRITERS .. " at a time", WRITERS, function()
     return sent >= KEYS
   end)
-end
-
--- Returns a numeric field from a member's latest status.
-local function status(id, key)
-  cluster:poll()
-  return (cluster.rows[id] or {})[key] or 0
 end
 
 local DIR = arg[1] .. "/with"

@@ -1,0 +1,19 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The benchmark of snapshots runs through all its phases. No time is checked.
+
+local Cluster = require "spec.real.cluster"
+
+describe("scripts/bench snapshots #once", function ()
+  it("prints the longest wait with and without snapshots", function ()
+    local code, out = Cluster.sh("scripts/bench snapshots 100 100000")
+    assert.equal(0, code, out)
+    local with, without = out:match "^(.*)the same without snapshots(.*)$"
+    for _, phase in ipairs { "written, 64 at a time", "saved",
+                             "sent and installed", "saved routinely, 64" } do
+      assert.matches("\n  " .. phase .. " +[%d.]+ +%d+ +[%d.]+\n", with)
+    end
+    assert.matches("\n  changed, 64 at a time +[%d.]+ +%d+ +[%d.]+\n", without)
+    assert.matches("longest sync of each member's log: [%d.]+,", without)
+  end)
+end)
