@@ -11,6 +11,9 @@
 ** that to matter, so its collection is not postponed. */
 #define OBSERVED_BYTES ((uint64_t)1024 * 1024)
 #define PART_PAGES 256 /* this many page faults take about a millisecond */
+/* However little memory is free, the collector waits until commands have
+** allocated the size of the live data divided by this number. */
+#define LEAST_EXTRA_DIVISOR 8
 /* Lua 5.4 marks or sweeps this many objects for every 16 bytes that it
 ** allocates (incstep in lgc.c). With the default of 100, one batch of commands
 ** can sweep a million objects. With 4, a cycle advances about as fast as in
@@ -91,14 +94,22 @@ void machine_collector_hold (struct lua_machine *self) {
   struct machine_collector *collector = &self->collector;
   uint64_t due = with_garbage (self, 1);
   uint64_t start = due > self->bytes ? due : self->bytes;
-  uint64_t extra = is_observed (self) ? extra_garbage (self, start) : 0;
+  uint64_t extra = extra_garbage (self, start);
+  uint64_t least_extra = (due - collector->least) / LEAST_EXTRA_DIVISOR;
   machine_heap_share (&self->heap);
   collector->paced_bytes = self->bytes;
-  if (extra != 0) {
+  if (!is_observed (self)) {
+    return;
+  }
+  if (extra > least_extra) {
     collector->restart_at = start + extra;
     collector->exempt_bytes = collector->restart_at - due;
-    (void)lua_gc (self->L, LUA_GCSTOP, 0);
+  } else {
+    /* Near the limit, 'due' is too rough an estimate to wait for. */
+    collector->restart_at = self->bytes + least_extra;
+    collector->exempt_bytes = least_extra;
   }
+  (void)lua_gc (self->L, LUA_GCSTOP, 0);
 }
 
 bool machine_collector_unshare (struct lua_machine *self) {

@@ -54,9 +54,9 @@ void machine_collector_configure (lua_State *L);
 ** Called at the start of each protected call. May raise a memory error. */
 void machine_collector_observe (lua_State *L, struct lua_machine *self);
 /* Call this function in the parent after a fork. It stops the collector, unless
-** the Lua state is small, unsandboxed or too close to its memory limit. The
-** collector restarts by itself once the garbage is twice the live data, or
-** earlier if the memory limit requires it. */
+** the Lua state is small or unsandboxed. The collector restarts by itself once
+** the garbage is twice the live data, or earlier if the memory limit requires
+** it. */
 void machine_collector_hold (struct lua_machine *self);
 /* Writes to a few heap pages after a fork, so that their copy-on-write faults
 ** happen now and not during garbage collection. Returns true if this function
