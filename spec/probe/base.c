@@ -67,14 +67,17 @@ static int base_error_detail (lua_State *L) {
   return 2;
 }
 
-/* limits_set (name, value) changes one of the default limits, and returns all
-** limits by name. If the change is refused, returns nil and an error code. */
+/* limits_set (name, value, ...) changes default limits in this order, and
+** returns all limits by name. If a change is refused, returns nil and an error
+** code. */
 static int base_limits_set (lua_State *L) {
   struct raft_limits limits;
-  int status;
+  int status = RAFT_OK;
   raft_limits_default (&limits);
-  status = raft_limits_set (&limits, luaL_checkstring (L, 1),
-                            (uint64_t)luaL_checknumber (L, 2));
+  for (int i = 1; status == RAFT_OK && i <= lua_gettop (L); i += 2) {
+    status = raft_limits_set (&limits, luaL_checkstring (L, i),
+                              (uint64_t)luaL_checknumber (L, i + 1));
+  }
   if (status != RAFT_OK) {
     lua_pushnil (L);
     lua_pushstring (L, raft_error_name (status));

@@ -71,6 +71,10 @@ describe("raft_limits", function ()
       local limits = probe.limits_set(row.name, 3)
       for _, other in ipairs(core.limits) do
         local expected = other.name == row.name and 3 or other.value
+        if row.name == "snapshot_bytes"
+            and other.name == "snapshot_percent" then
+          expected = 0 -- a given interval between snapshots is fixed
+        end
         assert.equal(expected, limits[other.name])
       end
     end

@@ -4,6 +4,8 @@
 -- with the state (Diss. 5.1.2), and writing pauses while the disk is slow.
 
 local harness = require "spec.harness"
+local probe = require "raft.probe"
+local sim = require "raft.sim"
 
 local MS = 1000
 
@@ -49,8 +51,36 @@ describe("replica: the interval between snapshots", function ()
     assert.near(3.5, last_growth(indexes(3, 300)[1]), 0.5)
   end)
 
+  it("is at least snapshot_bytes", function ()
+    assert.same(indexes(3), indexes(3, 1))
+  end)
+
+  it("is 100 percent by default", function ()
+    assert.equal(100, probe.limits_set("reads", 3).snapshot_percent)
+  end)
+
+  it("does not depend on the order of the two limits", function ()
+    assert.equal(50, probe.limits_set("snapshot_percent", 50,
+      "snapshot_bytes", 9).snapshot_percent)
+    assert.equal(50, probe.limits_set("snapshot_bytes", 9,
+      "snapshot_percent", 50).snapshot_percent)
+  end)
+
   it("is fixed if only snapshot_bytes is set", function ()
     assert.is_true(#indexes(3)[1] >= 44)
+  end)
+
+  it("is safe amid faults", function ()
+    local taken = 0
+    for _, name in ipairs { "everything", "full_disks", "copies" } do
+      for seed = 1, 4 do
+        local result = sim.run(sim.mix(sim.profiles[name], { seed = seed,
+          limits = { snapshot_bytes = 1024, snapshot_percent = 400 } }))
+        assert.is_nil(result.violation)
+        taken = taken + result.snapshots_taken
+      end
+    end
+    assert.is_true(taken > 12, taken)
   end)
 
   it("shrinks to snapshot_bytes when the disk is full", function ()
@@ -65,24 +95,35 @@ describe("replica: the interval between snapshots", function ()
   end)
 end)
 
-describe("replica: writing a snapshot of 3 MiB", function ()
+describe("replica: writing a snapshot of 4 MiB", function ()
   local LARGE = ("x"):rep(100000)
+  local FAST_ROUNDS = 24 -- enough for the first MiB and its sync
 
-  -- Writes the snapshot to a disk that completes its requests every 'delay'
-  -- microseconds, while a client sends 'command' at the same pace. Returns how
-  -- many such rounds the snapshot takes.
-  local function rounds(delay, command)
-    local made = harness.new { limits = { segment_bytes = 2 ^ 23,
-      sync_stall_us = 3600e6 } }
+  -- Writes a routine snapshot to a disk that completes its requests once per
+  -- round. Returns how many rounds the snapshot takes.
+  --   first, later   duration of the first FAST_ROUNDS rounds, and of the rest
+  --   command        is sent in each round up to the round 'last'; false: none
+  --   ask            a function that is called with a client after FAST_ROUNDS
+  --   is_requested   an operator has asked for the snapshot
+  local function rounds(given)
+    local made = harness.new { limits = { segment_bytes = 2 ^ 24,
+      snapshot_bytes = 4350000, sync_stall_us = 3600e6 } }
     local client = harness.client(made, 1)
-    harness.fill(made, 1, 33, LARGE)
+    harness.fill(made, 1, 43, LARGE)
     made:hold_disk(1, true)
-    assert(made:snapshot(1))
+    if given.is_requested then
+      assert(made:snapshot(1))
+    else
+      client:propose(LARGE)
+    end
     for round = 1, 200 do
-      if command then
-        client:propose(command)
+      if given.command ~= false and round <= (given.last or round) then
+        client:propose(given.command or "a")
       end
-      made:run(delay)
+      if round == FAST_ROUNDS and given.ask then
+        given.ask(client)
+      end
+      made:run(round <= FAST_ROUNDS and (given.first or MS) or given.later)
       made:finish_disk(1)
       if made:status(1).snapshots_taken == 1 then
         return round
@@ -93,25 +134,30 @@ describe("replica: writing a snapshot of 3 MiB", function ()
 
   local unpaused
 
-  lazy_setup(function () unpaused = rounds(5 * MS) end)
-
-  it("does not pause on a fast disk", function ()
-    assert.equal(unpaused, rounds(5 * MS, "a"))
-  end)
+  lazy_setup(function () unpaused = rounds { later = MS } end)
 
   it("pauses after each slow sync for 8 times as long", function ()
-    assert.near(unpaused + 3 * 8, rounds(40 * MS, "a"), 3)
+    assert.near(unpaused + 3 * 8, rounds { later = 40 * MS }, 3)
   end)
 
   it("pauses for at most a second", function ()
-    assert.near(unpaused + 3 * 2, rounds(500 * MS, "a"), 3)
+    assert.near(unpaused + 3 * 2, rounds { later = 500 * MS }, 3)
   end)
 
-  it("does not pause if no commands arrive", function ()
-    assert.equal(unpaused, rounds(40 * MS))
-  end)
-
-  it("does not pause if the log grows faster than the snapshot", function ()
-    assert.equal(unpaused, rounds(40 * MS, LARGE))
-  end)
+  for name, given in pairs {
+    ["a sync takes less than 10 ms"] = { later = 9 * MS },
+    ["the disk is always slow"] = { first = 20 * MS },
+    ["no commands arrive"] = { command = false },
+    ["commands have ceased"] = { last = 5 },
+    ["the log grows faster"] = { command = LARGE },
+    ["an operator waits"] = { is_requested = true },
+    ["a backup waits"] = { ask = function (client)
+      client:send("backup", { "stale" })
+    end },
+  } do
+    it("does not pause if " .. name, function ()
+      given.later = given.later or 40 * MS
+      assert.near(unpaused, rounds(given), 3)
+    end)
+  end
 end)

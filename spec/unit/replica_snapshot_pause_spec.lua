@@ -42,6 +42,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     made = harness.new({ members = count, traces = true, limits = {
       snapshot_bytes = 7800, retained_entries = 2, segment_bytes = 8192,
       batch_bytes = 2048, snapshot_pause_us = given.limit,
+      snapshot_percent = given.percent,
       transfer_interval_us = given.interval or 100 * MS } }, 2)
     if given.probes then
       for id = 1, count do
@@ -117,6 +118,20 @@ describe("replica: a leader whose snapshots pause its machine", function ()
       assert_paused()
     end)
   end
+
+  it("waits for missing hashes for longer if the state is large", function ()
+    local second, third = open { percent = 400 }
+    write(2 * INTERVAL) -- the new leader's interval is 4 * INTERVAL
+    assert.same({ second, 1 }, { leader(), taken(second) })
+    made:crash(third)
+    local commands = 0
+    while taken(second) == 1 do
+      write(1)
+      commands = commands + 1
+    end
+    -- It skips a mark after 3 * INTERVAL, and waits for 1.5 of its intervals.
+    assert.near((3 + 1.5 * 4) * INTERVAL, commands, INTERVAL / 2)
+  end)
 
   it("tries the skipped snapshot as soon as its disk is full", function ()
     open()

@@ -4,10 +4,13 @@
 
 #include "replica/snapshot/rate_limit.h"
 
-/* An SSD that is not saturated writes and syncs 1 MiB in less than this. */
+/* A sync shows a saturated disk if it takes longer than SLOW_US, and
+** SLOW_FACTOR times as long as the fastest sync. Pausing would not help a disk
+** that is always slow. */
 #define SLOW_US (10 * RAFT_MILLISECOND)
-#define BACK_OFF_FACTOR 8
-#define BACK_OFF_MAX_US RAFT_SECOND
+#define SLOW_FACTOR 4
+#define PAUSE_FACTOR 8
+#define PAUSE_MAX_US RAFT_SECOND
 
 raft_time replica_rate_next (const struct replica_rate_limit *rate) {
   return rate->paid > RATE_AHEAD_US ? rate->paid - RATE_AHEAD_US : 0;
@@ -21,11 +24,15 @@ void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,
   rate->paid += (uint64_t)bytes * RAFT_SECOND / rate->limit;
 }
 
-void replica_rate_back_off (struct replica_rate_limit *rate, raft_time now,
-                            raft_time took_us) {
-  raft_time pause = BACK_OFF_FACTOR * took_us;
-  raft_time until = now + (pause < BACK_OFF_MAX_US ? pause : BACK_OFF_MAX_US);
-  if (took_us > SLOW_US && rate->paid < until) {
+void replica_rate_on_sync (struct replica_rate_limit *rate, raft_time now,
+                           raft_time took_us, bool may_pause) {
+  raft_time pause = PAUSE_FACTOR * took_us;
+  raft_time until = now + (pause < PAUSE_MAX_US ? pause : PAUSE_MAX_US);
+  if (rate->fastest_us == 0 || took_us < rate->fastest_us) {
+    rate->fastest_us = took_us + 1;
+  }
+  if (may_pause && took_us > SLOW_US && took_us > SLOW_FACTOR * rate->fastest_us
+      && rate->paid < until) {
     rate->paid = until;
   }
 }

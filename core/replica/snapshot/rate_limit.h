@@ -22,6 +22,7 @@
 struct replica_rate_limit {
   uint64_t limit;      /* bytes per second */
   raft_time paid;
+  raft_time fastest_us; /* the shortest sync so far, plus 1; 0: none yet */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -31,9 +32,10 @@ raft_time replica_rate_next (const struct replica_rate_limit *rate);
 /* Charges 'bytes' against the limit, which delays further data. */
 void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,
                          size_t bytes);
-/* Delays further data if the last write, which took 'took_us', was slow. */
-void replica_rate_back_off (struct replica_rate_limit *rate, raft_time now,
-                            raft_time took_us);
+/* Reports that writing and syncing some data took 'took_us'. If that shows a
+** saturated disk and 'may_pause' is set, further data is delayed. */
+void replica_rate_on_sync (struct replica_rate_limit *rate, raft_time now,
+                           raft_time took_us, bool may_pause);
 
 RAFT_HIDDEN_END
 

@@ -194,8 +194,7 @@ static bool process_encoding (struct replica *replica) {
   put_head (replica);
   take->index = replica_applied (replica);
   take->covered_bytes = take->log_bytes;
-  take->log_bytes = take->declined_bytes = 0;
-  take->syncs = take->synced_log_bytes = 0;
+  take->log_bytes = take->declined_bytes = take->synced_log_bytes = 0;
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
   /* After the member restarts, a machine that keeps its state on disk itself
@@ -297,6 +296,7 @@ static bool add_meta (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   struct wire_view data;
   while (replica_meta_take (&take->meta, &data)) {
+    take->write_began = replica->now;
     if (wal_snapshot_add (&take->writer, data.data, data.size)) {
       take->is_busy = true;
       return true;
@@ -358,7 +358,6 @@ static void process_machine (struct replica *replica) {
       replica_pause_on_frozen (replica, state);
     }
     take->forked += state->is_forked;
-    take->write_began = replica->now;
     take->state = TAKE_WRITING;
     take->is_busy = true;
     wal_snapshot_begin (&take->writer);
@@ -379,21 +378,24 @@ static void process_machine (struct replica *replica) {
   }
 }
 
-/* A slow sync shows that the disk is saturated. The snapshot then pauses,
-** because clients wait for the log's syncs on the same disk. It does not pause
+/* Returns whether the snapshot may pause for the sake of clients, who wait for
+** the log's syncs on the same disk. It may not if somebody waits for its end,
 ** if no commands arrive, or if the log would outgrow it. */
+static bool may_yield (const struct replica *replica) {
+  const struct replica_take *take = &replica->snapshots->take;
+  return !take->is_asked && !replica_is_upgrading (replica)
+         && take->log_bytes > take->synced_log_bytes
+         && take->log_bytes < take->writer.head.size;
+}
+
 static void maybe_back_off (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
-  if (take->syncs == take->writer.syncs) {
-    return;
+  if (take->writer.has_synced) {
+    replica_rate_on_sync (&take->rate, replica->now,
+                          replica->now - take->write_began,
+                          may_yield (replica));
+    take->synced_log_bytes = take->log_bytes;
   }
-  if (take->log_bytes > take->synced_log_bytes
-      && take->log_bytes < take->writer.head.size) {
-    replica_rate_back_off (&take->rate, replica->now,
-                           replica->now - take->write_began);
-  }
-  take->syncs = take->writer.syncs;
-  take->synced_log_bytes = take->log_bytes;
 }
 
 static void process_written (struct replica *replica) {

@@ -49,7 +49,6 @@ struct replica_take {
   bool is_marked;           /* this snapshot is cluster-wide (mark.c) */
   struct replica_rate_limit rate; /* limits the rate of writing */
   raft_time write_began;    /* when the writer received the current piece */
-  uint64_t syncs;           /* 'writer.syncs' after the previous piece */
   uint64_t synced_log_bytes; /* 'log_bytes' at the last sync of the file */
   uint64_t taken;           /* snapshots taken since the process started */
   uint64_t forked;          /* snapshots begun in a child process */

@@ -111,7 +111,7 @@ struct wal_snapshot_writer {
   uint64_t blocks;               /* number of blocks written */
   size_t written;                /* size of the block being written */
   uint64_t unsynced;             /* bytes written since the last sync */
-  uint64_t syncs;                /* number of those syncs so far */
+  bool has_synced; /* the last wal_snapshot_add has caused such a sync */
   uint64_t offset;
   /* Content not written yet; uses raft_memory_plain. */
   struct raft_buffer buffer;

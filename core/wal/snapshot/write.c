@@ -145,6 +145,7 @@ static void write_block (struct wal_snapshot_writer *writer) {
 bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
                        size_t size) {
   raft_assert (writer->is_open && !writer->is_busy);
+  writer->has_synced = false;
   if (raft_buffer_append (&writer->buffer, data, size) != RAFT_OK) {
     (void)raft_fail (&writer->detail, RAFT_ENOMEM, "%s: out of memory",
                      WAL_SNAPSHOT_NEW);
@@ -240,7 +241,7 @@ static void on_synced_so_far (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (is_good (writer)) {
     writer->unsynced = 0;
-    writer->syncs++;
+    writer->has_synced = true;
     go_on (writer);
   }
 }
