@@ -52,6 +52,13 @@ describe("removed segments are freed #once", function ()
     end)
   end
 
+  local function wait_for_removal()
+    cluster:wait("the segments to be removed", function ()
+      local _, names = Cluster.sh("ls " .. cluster:dir_of(1))
+      return select(2, names:gsub("log%-", "")) < 6
+    end)
+  end
+
   it("slowly", function ()
     remove_segments(8, "none")
     assert.same({ 16, 16, 16 }, pauses(3))
@@ -62,6 +69,12 @@ describe("removed segments are freed #once", function ()
     assert.same({ 16, 2, 2 }, pauses(3))
   end)
 
+  it("at once if the disk is full", function ()
+    remove_segments(8, "always_full")
+    wait_for_removal()
+    assert.is_nil((io.open(record)), "a thread has paused between steps")
+  end)
+
   it("quickly when they have waited for a minute", function ()
     remove_segments(8, "late")
     assert.same({ 16, 2, 2 }, pauses(3))
@@ -70,10 +83,7 @@ describe("removed segments are freed #once", function ()
   it("quickly while many of them wait", function ()
     remove_segments(90, "held")
     pauses(1)
-    cluster:wait("the segments to be removed", function ()
-      local _, names = Cluster.sh("ls " .. cluster:dir_of(1))
-      return select(2, names:gsub("log%-", "")) < 6
-    end)
+    wait_for_removal()
     os.remove(record)
     local list = pauses(40)
     assert.same({ 2, 16 }, { list[1], list[40] })

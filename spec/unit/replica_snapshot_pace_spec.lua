@@ -144,6 +144,11 @@ describe("replica: writing a snapshot of 4 MiB", function ()
     assert.near(unpaused + 3 * 2, rounds { later = 500 * MS }, 3)
   end)
 
+  it("waits for the pause or the rate limit, whichever ends later", function ()
+    assert.near(9 * 40 * MS, probe.rate_after_sync(1000, 100, 40 * MS), 10 * MS)
+    assert.near(2000 * MS, probe.rate_after_sync(1000, 2000, 40 * MS), 10 * MS)
+  end)
+
   for name, given in pairs {
     ["a sync takes less than 10 ms"] = { later = 9 * MS },
     ["the disk is always slow"] = { first = 20 * MS },
