@@ -14,7 +14,7 @@ local core = require("raft.core")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
 
-local ROUNDS, SECONDS, OUTSTANDING = 5, 1, 64
+local ROUNDS, SECONDS, OUTSTANDING = 10, 1, 64
 local ENTRIES, KEYS = 5000000, 1000000
 
 local parts = {}
@@ -46,8 +46,10 @@ local function print_costs(sizes)
     end
   end
   for i, sum in ipairs(sums) do
-    print(("%-16s %7.1f us per put, %5.1f of them outside the kernel"):format(
-      sizes[i].title, sum.all / sum.puts * 1e6, sum.user / sum.puts * 1e6))
+    local cost = sum.all / sum.puts
+    print(("%-16s %7.1f us per put (%.2f x), %5.1f of them outside the kernel")
+      :format(sizes[i].title, cost * 1e6, cost / (sums[1].all / sums[1].puts),
+        sum.user / sum.puts * 1e6))
     sizes[i].cluster:stop()
   end
   io.flush()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- snapshots.lua [KEYS [BYTES [FORM]]] - client latency during snapshots.
+-- snapshots.lua [KEYS [BYTES [FORM [SEGMENT]]]] - waits during snapshots.
 --
 -- Three members get a million keys, with values of BYTES bytes. One member is
 -- killed at first, so that it needs a snapshot later. After the keys are
@@ -9,10 +9,16 @@
 --
 -- A second cluster then gets the same load for the same time, and takes no
 -- snapshot. Its waits come from the machine's own code and from the computer.
+--
+-- To leave out the disk, set TMPDIR=/dev/shm, and give 2MiB as SEGMENT, the
+-- size of a log segment. Creating a larger file in memory delays the log.
+-- The files of both clusters then stay in memory: over 20 GiB for a state of
+-- 1 GiB.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
 local forms = require("lib.forms")
+local json = require("dkjson")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
 
@@ -21,7 +27,9 @@ local now = Cluster.now
 local KEYS = arguments.count(arg[2] or 1000000, "keys")
 local VALUE = ("x"):rep(arguments.count(arg[3] or 20, "bytes"))
 local FORM = forms.named(arg[4])
+local SEGMENT_BYTES = arg[5]
 local WRITERS = 64
+local OBJECT = { __jsontype = "object" }
 local IDLE_SECONDS = 3
 local LIMIT_SECONDS = 600 -- time limit of one phase
 
@@ -29,11 +37,13 @@ local cluster, client, sent
 
 -- Starts a cluster with the given limits, and kills one of its followers.
 ---@param dir string
----@param limits string JSON
+---@param limits table
 ---@return integer leader, integer follower, integer absent
 local function start(dir, limits)
+  limits.segment_bytes = SEGMENT_BYTES
   cluster = load.cluster { dir = dir, machine = FORM.machine, flags = {
-    "--memory", "4GiB", "--limits", limits,
+    "--memory", "4GiB",
+    "--limits", json.encode(setmetatable(limits, OBJECT)),
     not FORM.sandbox and "--no-sandbox" or nil } }
   client, sent = cluster:client("60s"), 0
   local leader = cluster:wait_leader()
@@ -97,7 +107,7 @@ local function write_keys()
 end
 
 local DIR = arg[1] .. "/with"
-local leader, follower, absent = start(DIR, "{}")
+local leader, follower, absent = start(DIR, {})
 
 print(("waits of a client of %s with %d keys, 3 members")
   :format(FORM.title, KEYS))
@@ -137,7 +147,7 @@ finish()
 
 print("the same without snapshots")
 leader, follower, absent = start(arg[1] .. "/without",
-  '{"snapshot_bytes":"1024GiB"}')
+  { snapshot_bytes = "1024GiB" })
 write_keys()
 cluster:start(absent)
 phase("sent as entries", 1, function()
