@@ -10,8 +10,8 @@
 -- A second cluster then gets the same load for the same time, and takes no
 -- snapshot. Its waits come from the machine's own code and from the computer.
 --
--- To leave out the disk, set TMPDIR=/dev/shm, and give 2MiB as SEGMENT, the
--- size of a log segment. Creating a larger file in memory delays the log.
+-- To leave out the disk, set TMPDIR=/dev/shm, and give 2 as SEGMENT, the
+-- MiB of a log segment. Creating a larger file in memory delays the log.
 -- The files of both clusters then stay in memory: over 20 GiB for a state of
 -- 1 GiB.
 
@@ -27,7 +27,7 @@ local now = Cluster.now
 local KEYS = arguments.count(arg[2] or 1000000, "keys")
 local VALUE = ("x"):rep(arguments.count(arg[3] or 20, "bytes"))
 local FORM = forms.named(arg[4])
-local SEGMENT_BYTES = arg[5]
+local SEGMENT_BYTES = arg[5] and arguments.count(arg[5], "MiB") * 1024 * 1024
 local WRITERS = 64
 local OBJECT = { __jsontype = "object" }
 local IDLE_SECONDS = 3

@@ -6,8 +6,7 @@ local Cluster = require "spec.real.cluster"
 
 describe("scripts/bench snapshots #once", function ()
   it("prints the longest wait with and without snapshots", function ()
-    local code, out = Cluster.sh("scripts/bench snapshots 100 100000 compact"
-      .. " 2MiB")
+    local code, out = Cluster.sh("scripts/bench snapshots 100 100000 compact 2")
     assert.equal(0, code, out)
     local with, without = out:match "^(.*)the same without snapshots(.*)$"
     for _, phase in ipairs { "written, 64 at a time", "saved",
