@@ -125,8 +125,7 @@ int machine_protected_call (struct machine_job *job,
 
 /* ---- the Lua state ----------------------------------------------------- */
 
-/* Returns whether the memory limit allows 'more' additional bytes. */
-static bool fits (const struct lua_machine *self, size_t more) {
+bool machine_fits (const struct lua_machine *self, size_t more) {
   uint64_t exempt = self->collector.exempt_bytes;
   uint64_t used = self->bytes > exempt ? self->bytes - exempt : 0;
   return used <= self->limit && more <= self->limit - used;
@@ -139,7 +138,7 @@ static void *allocate (void *context, void *block, size_t old_size,
   if (block == NULL) {
     old_size = 0; /* for a new block, 'old_size' holds a Lua type tag */
   }
-  if (size > old_size && !fits (self, size - old_size)) {
+  if (size > old_size && !machine_fits (self, size - old_size)) {
     return NULL;
   }
   moved = machine_heap_resize (&self->heap, block, old_size, size);

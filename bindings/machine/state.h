@@ -214,6 +214,8 @@ void machine_halt (struct lua_machine *self, int status, const char *why);
 ** call that halted the machine did not change the replicated state. */
 void machine_resume (struct lua_machine *self);
 
+/* Returns whether the memory limit allows 'more' additional bytes. */
+bool machine_fits (const struct lua_machine *self, size_t more);
 /* Halts the machine because memory has run out. */
 void machine_halt_memory (struct lua_machine *self);
 

@@ -203,17 +203,6 @@ describe("the garbage collector of a forked machine", function()
     assert.is_true(machine:status().peak > 10 * MIB)
   end)
 
-  it("raises the memory limit for each of several waits #once", function()
-    local machine = open { memory = 12 * MIB }
-    apply(machine, "fill", 2000, 4000, "a")
-    cycle(machine)
-    for _ = 1, 10 do
-      fork(machine)
-      apply(machine, "litter", 768)
-    end
-    assert.is_true(machine:status().peak > 14 * MIB)
-  end)
-
   it("waits only briefly if a third of the limit is in use #once", function()
     local machine, usual = settled { memory = 3.5 * MIB }
     fork(machine)

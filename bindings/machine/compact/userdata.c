@@ -60,7 +60,7 @@ static void raise_no_memory (lua_State *L, struct lua_machine *self) {
 ** collected. */
 static void collect_garbage (lua_State *L, struct machine_compact *shared) {
   struct lua_machine *self = shared->machine;
-  if (self->bytes > self->limit) {
+  if (!machine_fits (self, 0)) {
     uint64_t limit = self->limit;
     self->limit = UINT64_MAX; /* calling a finalizer may need memory */
     machine_collect (L, self);
@@ -101,7 +101,7 @@ void machine_compact_set (lua_State *L, struct compact_map *map,
   tree_record_release (&shared->memory, old);
   count_bytes (map, before);
   collect_garbage (L, shared);
-  if (status != RAFT_OK || self->bytes > self->limit) {
+  if (status != RAFT_OK || !machine_fits (self, 0)) {
     raise_no_memory (L, self);
   }
 }

@@ -104,14 +104,15 @@ void machine_collector_hold (struct lua_machine *self) {
   if (extra > least_extra) {
     collector->restart_at = start + extra;
     collector->exempt_bytes = collector->restart_at - due;
+  } else if (collector->exempt_bytes == 0) {
+    /* Near the limit, 'due' is too rough an estimate to wait for. */
+    collector->restart_at = self->bytes + least_extra;
+    collector->exempt_bytes = least_extra;
   } else {
-    /* Near the limit, 'due' is too rough an estimate to wait for. The garbage
-    ** of earlier waits stays exempt, because it may not have been freed yet. */
-    uint64_t until = self->bytes + least_extra;
-    uint64_t from = collector->restart_at != 0 ? collector->restart_at
-                                               : self->bytes;
-    collector->exempt_bytes += until > from ? until - from : 0;
-    collector->restart_at = until;
+    /* The garbage of the last wait has not been freed yet. If each fork added
+    ** another wait, frequent snapshots would starve the collector, and the
+    ** exemption would grow without bound. */
+    return;
   }
   (void)lua_gc (self->L, LUA_GCSTOP, 0);
 }

@@ -35,7 +35,8 @@ struct machine_collector {
   /* The memory use at which the collector restarts; 0: it is not stopped. */
   uint64_t restart_at;
   /* The most garbage that postponing can add. The memory limit is raised by
-  ** this many bytes until the restarted collector has freed that garbage. */
+  ** this many bytes until the restarted collector has freed that garbage. Live
+  ** data can use these bytes too, since only a cycle tells it from garbage. */
   uint64_t exempt_bytes;
   /* While the collector is stopped, machine_collector_observe writes to shared
   ** pages, so that the kernel copies them. The function writes in proportion to
@@ -56,7 +57,7 @@ void machine_collector_observe (lua_State *L, struct lua_machine *self);
 /* Call this function in the parent after a fork. It stops the collector, unless
 ** the Lua state is small or unsandboxed. The collector restarts by itself once
 ** the garbage is twice the live data, or earlier if the memory limit requires
-** it. */
+** it. Near that limit, the collector is stopped at most once per cycle. */
 void machine_collector_hold (struct lua_machine *self);
 /* Writes to a few heap pages after a fork, so that their copy-on-write faults
 ** happen now and not during garbage collection. Returns true if this function
