@@ -128,8 +128,8 @@ describe("a live port", function ()
       end
     end)
 
-  it("accepts connections again after running out of memory #once", function ()
-    start {}
+  -- Connects while the member gets no more memory, and again afterwards.
+  local function connect_during_shortage()
     local function allow(bytes)
       assert.equal(0, (Cluster.sh(("prlimit --data=%s:unlimited --pid %d")
         :format(bytes, cluster.pids[1]))))
@@ -157,6 +157,22 @@ describe("a live port", function ()
     assert(probe.socket_send(socket, ASK))
     assert.truthy(probe.socket_receive(socket, 60000))
     assert.is_true((raft.admin(cluster:dir_of(1)):members()))
+  end
+
+  it("accepts connections again after running out of memory #once", function ()
+    start {}
+    local ok, problem = pcall(connect_during_shortage)
+    -- The Lua program around the member needs memory too, for example to print
+    -- a log line. If it gets none, it ends, and the test starts over.
+    if not ok and cluster:log_of(1):find ": not enough memory\n$" then
+      cluster:wait_end(1)
+      cluster:start(1)
+      cluster:ready()
+      connect_during_shortage()
+    elseif not ok then
+      error(("%s\n%s"):format(type(problem) == "table" and problem.message
+        or tostring(problem), cluster:logs()))
+    end
   end)
 
   it("disconnects a client that never reads its answers", function ()
