@@ -163,6 +163,17 @@ function Cluster.make_steady(options, leads)
   return options
 end
 
+--- Compiles spec/fixture/NAME.c, and preloads it into the members that start
+-- from now on. 'variables' are its environment variables, such as "A=1 B=2".
+function Cluster:preload(name, variables)
+  local library = ("%s/%s.so"):format(self.dir, name)
+  local code, printed = Cluster.sh(
+    ("cc -shared -fPIC spec/fixture/%s.c -o %s"):format(name, library))
+  assert(code == 0 and printed == "", printed)
+  self.environment = ("LD_PRELOAD=%s %s ASAN_OPTIONS=$ASAN_OPTIONS:"
+    .. "verify_asan_link_order=0 "):format(library, variables)
+end
+
 --- Starts a member's process with the additional raft.node options in 'more'.
 -- If 'pipe' is given, such as "| head -n 1", it receives the member's output.
 function Cluster:start(id, pipe, more)

@@ -14,13 +14,8 @@ describe("a directory is synced #once", function ()
   lazy_setup(function ()
     cluster = Cluster.new { count = 1, tls = true,
       member = { machine = "raft.kv" } }
-    local library = cluster.dir .. "/file_calls.so"
-    assert.same({ 0, "" }, { Cluster.sh("cc -shared -fPIC"
-      .. " spec/fixture/file_calls.c -o " .. library) })
     record = cluster.dir .. "/calls"
-    cluster.environment = ("LD_PRELOAD=%s SPEC_CALLS=%s"
-      .. " ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 ")
-      :format(library, record)
+    cluster:preload("file_calls", "SPEC_CALLS=" .. record)
   end)
 
   lazy_teardown(function () cluster:close() end)

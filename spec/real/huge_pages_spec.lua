@@ -25,19 +25,15 @@ describe("after a forked snapshot, a member #once", function ()
   local function collapses(mib, setting)
     local machine = workshop.write(SOURCE)
     local cluster = Cluster.new { count = 1, member = { machine = machine } }
-    local library, file = cluster.dir .. "/collapses.so", cluster.dir .. "/huge"
+    local file = cluster.dir .. "/huge"
     finally(function ()
       cluster:close()
       os.remove(machine)
     end)
-    assert.same({ 0, "" }, { Cluster.sh("cc -shared -fPIC"
-      .. " spec/fixture/collapses.c -o " .. library) })
     if setting then
       workshop.write(setting, file)
     end
-    cluster.environment = ("LD_PRELOAD=%s SPEC_HUGE_PAGES=%s"
-      .. " ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 ")
-      :format(library, file)
+    cluster:preload("collapses", "SPEC_HUGE_PAGES=" .. file)
     cluster:start(1)
     local client = cluster:client { timeout = "60s" }
     assert(client:propose(mib))

@@ -15,14 +15,9 @@ describe("a member whose fdatasync fails #once", function ()
       client:close()
       cluster:close()
     end)
-    local library = cluster.dir .. "/file_calls.so"
     local trigger = cluster.dir .. "/fail"
-    assert.same({ 0, "" }, { Cluster.sh("cc -shared -fPIC"
-      .. " spec/fixture/file_calls.c -o " .. library) })
-    cluster.environment = ("LD_PRELOAD=%s SPEC_CALLS=/dev/null"
-      .. " SPEC_FAIL_SYNCS=%s"
-      .. " ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 ")
-      :format(library, trigger)
+    cluster:preload("file_calls",
+      "SPEC_CALLS=/dev/null SPEC_FAIL_SYNCS=" .. trigger)
     cluster:start(1)
     assert(client:propose { "set", "x", 1 })
 

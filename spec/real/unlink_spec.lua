@@ -23,12 +23,8 @@ describe("removed segments are freed #once", function ()
 
   -- Starts the member, and makes it remove about 'count' segments at once.
   local function remove_segments(count, trouble)
-    local library = cluster.dir .. "/sleeps.so"
-    assert.same({ 0, "" }, { Cluster.sh("cc -shared -fPIC"
-      .. " spec/fixture/sleeps.c -o " .. library) })
-    cluster.environment = ("LD_PRELOAD=%s SPEC_SLEEPS=%s SPEC_TROUBLE=%s"
-      .. " ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 ")
-      :format(library, record, trouble)
+    cluster:preload("sleeps",
+      ("SPEC_SLEEPS=%s SPEC_TROUBLE=%s"):format(record, trouble))
     cluster:start(1)
     local client = cluster:client { timeout = "60s" }
     finally(function () client:close() end)

@@ -11,8 +11,8 @@
 ** that to matter, so its collection is not postponed. */
 #define OBSERVED_BYTES ((uint64_t)1024 * 1024)
 #define PART_PAGES 256 /* this many page faults take about a millisecond */
-/* However little memory is free, the collector waits until commands have
-** allocated the size of the live data divided by this number. */
+/* Near the memory limit, the collector waits until commands have allocated the
+** size of the live data divided by this number. */
 #define LEAST_EXTRA_DIVISOR 8
 /* Lua 5.4 marks or sweeps this many objects for every 16 bytes that it
 ** allocates (incstep in lgc.c). With the default of 100, one batch of commands
