@@ -3,8 +3,8 @@
 # This is the developer build. It makes one static library per directory of
 # core/, and the two modules raft.core and raft.probe for every Lua that is
 # installed, in build/<name>/lua-<version>/raft/. Users install the rock
-# instead; it lists the same sources, and scripts/tidy compares the two lists
-# with the disk.
+# instead, which scripts/compile builds from all C files in core/ and bindings/.
+# scripts/tidy checks that the lists below name the same files.
 #
 #   cmake -S . -B build/gcc -G Ninja && ninja -C build/gcc
 #   scripts/spec 5.4 spec/unit
@@ -438,7 +438,7 @@ set (CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 add_compile_options (-Wall -Wextra -Wconversion -Werror)
 add_compile_options (-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
-add_compile_definitions (_GNU_SOURCE) # dladdr; the rockspec says it, too
+add_compile_definitions (_GNU_SOURCE) # dladdr; scripts/compile says it, too
 if (RAFT_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Debug")
   set_source_files_properties (core/replica/pending.c PROPERTIES
     COMPILE_DEFINITIONS RAFT_CROSS_CHECK=1)
@@ -449,20 +449,10 @@ if (RAFT_SANITIZE)
   add_link_options (-fsanitize=${RAFT_SANITIZE})
 endif ()
 
-# One event passes through many small functions in different files, so inlining
-# across files pays. It is off by default, because with it, linking each module
-# takes longer than compiling all sources.
+# scripts/compile, which builds the rock, optimises further.
 if (RAFT_LTO)
   set (CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
-  add_compile_options (-fno-plt -fno-strict-aliasing)
-  if (CMAKE_C_COMPILER_ID STREQUAL "GNU")
-    add_compile_options (--param=max-inline-insns-auto=80
-      --param=inline-unit-growth=150 --param=early-inlining-insns=14)
-    if (CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-      # The C library clears and copies structs faster than "rep stos" does.
-      add_compile_options (-mstringop-strategy=libcall)
-    endif ()
-  endif ()
+  add_compile_options (-fno-strict-aliasing)
 endif ()
 
 # ---- third-party libraries ------------------------------------------------

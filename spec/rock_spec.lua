@@ -6,12 +6,15 @@
 local Cluster = require "spec.real.cluster"
 local list = require "scripts.rules.list"
 local modules = require "spec.modules"
+local shell = require "raft.support.shell"
 
 local unpack = table.unpack or unpack -- luacheck: ignore 113 143
 
--- A stub for the compiler and the linker, which creates an empty output file.
+-- A stub for the compiler and the linker, which logs its arguments and creates
+-- an empty output file.
 local COMPILER = [[
 #!/bin/sh
+printf '%s\n' "$@" >> "$0.log"
 while [ $# -gt 0 ]; do
   [ "$1" != -o ] || : > "$2"
   shift
@@ -47,20 +50,23 @@ describe("the rock #once", function ()
       write(dir .. "/cc", COMPILER)
       run("chmod +x %s/cc", dir)
       -- To keep the spec quick, the copy of the checkout gets only one Lua
-      -- module and one C file.
-      local source, module = "bindings/module.c", "lua/raft/init.lua"
+      -- module and two C files.
+      local module = "lua/raft/init.lua"
       local rockspec = run "cat luaraft-scm-1.rockspec"
-      local files = { source, module, "scripts/rock", "scripts/luaraft",
+      local files = { "bindings/module.c", "core/base/slice.c", module,
+        "scripts/rock", "scripts/compile", "scripts/luaraft",
         "scripts/luarocks-offline.lua",
         unpack(list.rockspec(rockspec).build.copy_directories or {}) }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,
         table.concat(files, " "), dir)
       write(dir .. "/checkout/luaraft-scm-1.rockspec",
-        list.sync(rockspec, { source }, { module }, {}))
+        list.sync(rockspec, { module }, {}))
       run("cd %s/checkout; git init -q; git add .; git -c user.name=spec"
         .. " -c user.email=spec@localhost commit -q -m spec", dir)
+      -- Debian's command luarocks-5.4 would split arguments at spaces.
       luarocks = ("LUAROCKS_CONFIG=%s/checkout/scripts/luarocks-offline.lua"
-        .. " luarocks-5.4 --tree %s/tree"):format(dir, dir)
+        .. " lua5.4 $(command -v luarocks) --lua-version=5.4 --tree %s/tree")
+        :format(dir, dir)
     end)
 
     teardown(function ()
@@ -81,6 +87,13 @@ describe("the rock #once", function ()
     it("is built in the checkout", function ()
       builds("checkout", "make")
       builds("checkout", "build luaraft-scm-1.rockspec")
+    end)
+
+    it("passes a directory's name to the compiler as it is", function ()
+      local odd = dir .. [[/it's "a" $HOME `b`]]
+      assert(shell.run("mkdir -- %s && touch -- %s/xxhash.h", odd, odd))
+      builds("checkout", shell.line("make XXHASH_INCDIR=%s", odd).text)
+      assert.matches("\n-I" .. odd .. "\n", run("cat %s/cc.log", dir), 1, true)
     end)
 
     it("is built and packed from a URL", function ()

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- list.lua - compares the sources on disk with the lists in CMakeLists.txt and
--- in the rockspec. CMakeLists.txt is written by hand; `scripts/tidy --sync`
--- copies its list into the rockspec.
+-- in the rockspec. CMakeLists.txt lists the C files and is written by hand. The
+-- rockspec lists the Lua files, and `scripts/tidy --sync` writes that list.
 
 local list = {}
 
@@ -60,14 +60,6 @@ function list.rockspec(text)
   return values
 end
 
-function list.in_rockspec(rockspec)
-  local set = {}
-  for _, path in ipairs(rockspec.build.modules["raft.core"].sources) do
-    set[path] = true
-  end
-  return sorted(set)
-end
-
 --- Reports what is in one list and not in the other.
 function list.compare(here, there, here_name, there_name)
   local found, in_here, in_there = {}, {}, {}
@@ -90,28 +82,29 @@ function list.compare(here, there, here_name, there_name)
   return found
 end
 
---- Converts a path to a module name: "lua/raft/init.lua" -> "raft".
+--- Returns the name under which the rockspec installs a file:
+-- "lua/raft/init.lua" -> "raft.init".
 function list.module_of(path)
-  local name = path:gsub("^lua/", ""):gsub("%.lua$", ""):gsub("/", ".")
-  return (name:gsub("%.init$", ""))
+  return (path:gsub("^lua/", ""):gsub("%.lua$", ""):gsub("/", "."))
 end
 
 --- Reports modules of lua/ that the rock does not install, or installs from
 -- another file.
 function list.modules(paths, rockspec)
   local found, seen = {}, {}
+  local installed = rockspec.build.install.lua
   for _, path in ipairs(paths) do
     if path:find("^lua/.+%.lua$") then
       local name = list.module_of(path)
       seen[name] = true
-      if rockspec.build.modules[name] ~= path then
+      if installed[name] ~= path then
         found[#found + 1] = { path = path,
           text = "is not installed by the rockspec as " .. name }
       end
     end
   end
-  for name in pairs(rockspec.build.modules) do
-    if not seen[name] and name ~= "raft.core" then
+  for name, path in pairs(installed) do
+    if not seen[name] and path ~= list.MOVED then
       found[#found + 1] = { path = name,
         text = "is in the rockspec, not in lua/" }
     end
@@ -162,24 +155,20 @@ local function between(text, name, lines)
   return text:sub(1, from) .. table.concat(lines) .. text:sub(to)
 end
 
+local ENTRY = '      ["%s"] = "%s",\n'
+
 --- Returns the rockspec's text with updated lists.
 -- @param moved maps each old module name to the new name
-function list.sync(text, sources, paths, moved)
-  local lines, modules, old = {}, {}, {}
-  for i, path in ipairs(sources) do
-    lines[i] = ('        "%s",\n'):format(path)
-  end
+function list.sync(text, paths, moved)
+  local modules, old = {}, {}
   for _, path in ipairs(paths) do
     if path:find("^lua/.+%.lua$") then
-      local name = list.module_of(path)
-      local key = name:find(".", 1, true) and '["' .. name .. '"]' or name
-      modules[#modules + 1] = ('    %s = "%s",\n'):format(key, path)
+      modules[#modules + 1] = ENTRY:format(list.module_of(path), path)
     end
   end
   for i, name in ipairs(sorted(moved)) do
-    old[i] = ('      ["%s"] = "%s",\n'):format(name, list.MOVED)
+    old[i] = ENTRY:format(name, list.MOVED)
   end
-  text = between(text, "sources", lines)
   return between(between(text, "modules", modules), "moved", old)
 end
 

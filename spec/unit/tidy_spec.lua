@@ -414,19 +414,14 @@ set (a_sources
   raft_module (${version} core bindings/module.c
 ]]
   local ROCKSPEC = [[
-build = { modules = {
-    -- begin modules
-    raft = "lua/raft/init.lua",
-    -- end modules
-    -- begin moved
-    -- end moved
-    ["raft.core"] = { sources = {
-        -- begin sources
-        "bindings/module.c",
-        "bindings/two.c",
-        "core/a/one.c",
-        -- end sources
-    } } } }
+build = { install = { lua = {
+      -- begin modules
+      ["raft.init"] = "lua/raft/init.lua",
+      -- end modules
+      -- begin moved
+      ["raft.a"] = "lua/raft/compat/moved.lua",
+      -- end moved
+} } }
 ]]
   local DISK = { "bindings/module.c", "bindings/two.c", "spec/probe/module.c",
     "core/a/one.c", "core/a/one.h",
@@ -436,7 +431,6 @@ build = { modules = {
   it("reads the three lists", function ()
     assert.same(ALL, list.in_cmake(CMAKE))
     assert.same(ALL, list.on_disk(DISK))
-    assert.same(ALL, list.in_rockspec(list.rockspec(ROCKSPEC)))
     assert.same({}, list.modules(DISK, list.rockspec(ROCKSPEC)))
   end)
 
@@ -452,7 +446,8 @@ build = { modules = {
     assert.same({ { path = "lua/raft/kv.lua",
       text = "is not installed by the rockspec as raft.kv" } },
       list.modules({ "lua/raft/init.lua", "lua/raft/kv.lua" }, rockspec))
-    assert.same({ { path = "raft", text = "is in the rockspec, not in lua/" } },
+    assert.same({ { path = "raft.init",
+      text = "is in the rockspec, not in lua/" } },
       list.modules({}, rockspec))
   end)
 
@@ -478,17 +473,10 @@ build = { modules = {
   end)
 
   it("writes the lists between their marks", function ()
-    local new = list.sync(ROCKSPEC, { "core/a/one.c", "core/b/two.c" },
-      { "lua/raft/init.lua", "lua/raft/kv.lua", "spec/a_spec.lua" },
-      { ["raft.old"] = "raft.new" })
-    local rockspec = list.rockspec(new)
-    assert.same({ "core/a/one.c", "core/b/two.c" },
-      list.in_rockspec(rockspec))
-    assert.equal("lua/raft/kv.lua", rockspec.build.modules["raft.kv"])
-    assert.equal("lua/raft/init.lua", rockspec.build.modules.raft)
-    assert.equal(list.MOVED, rockspec.build.modules["raft.old"])
-    assert.equal(new, list.sync(new, { "core/a/one.c", "core/b/two.c" },
-      { "lua/raft/init.lua", "lua/raft/kv.lua" },
-      { ["raft.old"] = "raft.new" }))
+    local paths = { "lua/raft/init.lua", "lua/raft/kv.lua", "spec/a_spec.lua" }
+    local new = list.sync(ROCKSPEC, paths, { ["raft.old"] = "raft.new" })
+    assert.same({ ["raft.init"] = paths[1], ["raft.kv"] = paths[2],
+      ["raft.old"] = list.MOVED }, list.rockspec(new).build.install.lua)
+    assert.equal(new, list.sync(new, paths, { ["raft.old"] = "raft.new" }))
   end)
 end)
