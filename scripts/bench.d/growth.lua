@@ -3,10 +3,11 @@
 -- growth.lua [members|clients|restart] - how costs grow with the cluster.
 --
 -- "members" and "clients" measure the cost of a put (a "set" command of
--- raft.kv) for different numbers of members or clients. The cost is the
--- processor time of all members together, with 64 puts in flight. "clients"
--- needs `ulimit -n` to be at least 12,000. "restart" measures how long a member
--- with a long log takes to start.
+-- raft.kv) for different numbers of members or clients. The cost is processor
+-- time, with 64 puts in flight. It is printed for all members together, and for
+-- the members and the clients' process. "clients" needs `ulimit -n` to be at
+-- least 12,000. "restart" measures how long a member with a long log takes to
+-- start.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
@@ -27,7 +28,8 @@ end
 ---@class bench.Size
 ---@field title string
 ---@field cluster scripts.Cluster
----@field run fun(): integer sends puts for SECONDS, and returns their number
+---@field run fun(): integer, number sends puts for SECONDS; returns their
+---number, and the seconds of processor time that the clients used
 
 -- Measures and prints the cost per put of each cluster in 'sizes', and stops
 -- the clusters. The clusters are measured in turn for several rounds, so that a
@@ -37,19 +39,24 @@ local function print_costs(sizes)
   local sums = {}
   for _ = 1, ROUNDS do
     for i, size in ipairs(sizes) do
-      local sum = sums[i] or { puts = 0, all = 0, user = 0 }
+      local sum = sums[i] or { puts = 0, members = 0, user = 0, clients = 0 }
       local before, user_before = load.processor_time(size.cluster)
-      local puts = size.run()
+      local puts, clients = size.run()
       local after, user = load.processor_time(size.cluster)
-      sums[i] = { puts = sum.puts + puts, all = sum.all + after - before,
+      sums[i] = { puts = sum.puts + puts, clients = sum.clients + clients,
+        members = sum.members + after - before,
         user = sum.user + user - user_before }
     end
   end
+  print "us per put            members  outside the kernel     with clients"
+  local first_members, first_all
   for i, sum in ipairs(sums) do
-    local cost = sum.all / sum.puts
-    print(("%-16s %7.1f us per put (%.2f x), %5.1f of them outside the kernel")
-      :format(sizes[i].title, cost * 1e6, cost / (sums[1].all / sums[1].puts),
-        sum.user / sum.puts * 1e6))
+    local members = sum.members / sum.puts * 1e6
+    local all = members + sum.clients / sum.puts * 1e6
+    first_members, first_all = first_members or members, first_all or all
+    print(("%-14s %5.1f (%.2f x) %19.1f %7.1f (%.2f x)"):format(sizes[i].title,
+      members, members / first_members, sum.user / sum.puts * 1e6, all,
+      all / first_all))
     sizes[i].cluster:stop()
   end
   io.flush()
@@ -62,7 +69,8 @@ function parts.members()
     local client = cluster:client("10s")
     sizes[#sizes + 1] = { title = count .. " members", cluster = cluster,
       run = function()
-        return load.run(client, "propose", OUTSTANDING, SECONDS).count
+        local figures = load.run(client, "propose", OUTSTANDING, SECONDS)
+        return figures.count, figures.processor
       end }
   end
   print_costs(sizes)
@@ -74,13 +82,13 @@ end
 
 local COMMAND = { "set", "key", ("x"):rep(load.BYTES - 3) }
 
--- Sends puts without a session for SECONDS, and returns their number. The
--- sockets take turns, and each sends 'burst' puts in one write.
+-- Sends puts without a session for SECONDS, as bench.Size.run does. The sockets
+-- take turns, and each sends 'burst' puts in one write.
 local function put_through(sockets, burst)
   local request = encode({ 0, 1, "propose", { COMMAND } }):rep(burst)
   local answer = encode({ 1, 1, core.null, COMMAND[3] }):rep(burst)
   local first = sockets.writes or 0 -- continues after the previous round
-  local writes, ends = first, Cluster.now() + SECONDS
+  local writes, ends, processor = first, Cluster.now() + SECONDS, os.clock()
   local senders = math.floor(OUTSTANDING / burst)
   while Cluster.now() < ends do
     for i = writes, writes + senders - 1 do
@@ -93,7 +101,7 @@ local function put_through(sockets, burst)
     writes = writes + senders
   end
   sockets.writes = writes
-  return (writes - first) * burst
+  return (writes - first) * burst, os.clock() - processor
 end
 
 local function connect(address)
