@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The benchmark of snapshots runs through all its phases. No time is checked.
+-- Benchmarks run through all their phases. No time is checked.
 
 local Cluster = require "spec.real.cluster"
 
@@ -23,5 +23,27 @@ describe("scripts/bench snapshots #once", function ()
 
   it("takes a size of segments #full", function ()
     assert_complete "100 100000 compact 2"
+  end)
+end)
+
+describe("scripts/bench sim #once", function ()
+  it("prints the events per second of a dense scenario", function ()
+    local code, out = Cluster.sh "scripts/bench sim"
+    assert.equal(0, code, out)
+    local operations = out:match "\n  dense +%d+ +%d+ +%d+ +([%d.]+)\n"
+    assert.is_true(tonumber(operations) > 20, out) -- per simulated second
+  end)
+end)
+
+describe("scripts/bench growth #once #full", function ()
+  it("prints the cost of a put without and with its client", function ()
+    local code, out = Cluster.sh "scripts/bench growth members"
+    assert.equal(0, code, out)
+    for count = 3, 7, 2 do
+      local members, user, all = out:match("\n" .. count
+        .. " members +([%d.]+) %b() +([%d.]+) +([%d.]+) %b()\n")
+      assert.is_true(tonumber(user) < tonumber(members), out)
+      assert.is_true(tonumber(members) < tonumber(all), out)
+    end
   end)
 end)
