@@ -8,13 +8,21 @@ local sim = require "raft.sim"
 
 -- Stands for the compiler and for Lua. It fails if its arguments match the
 -- pattern in REFUSE. Otherwise it writes them into its output file, after the
--- contents of its input objects. So a module shows how it was made.
+-- contents of its input objects. So a module shows how it was made. If DIFFER
+-- is set, the training's output depends on the module.
 local STUB = [[
 #!/bin/sh
 if echo "$*" | grep -q -E -e "$REFUSE"; then
   exit 1
 fi
-case $1 in *train.lua) : > core/raft/a.gcda ;; esac
+case $1 in
+  *train.lua)
+    [ -z "$LUA_INIT" ] && [ -e raft/core.so ] || exit 1
+    [ -z "$DIFFER" ] || cat raft/core.so
+    ! grep -q profile-generate raft/core.so || : > core/raft/a.gcda
+    ;;
+  -Werror) [ ! -e core/raft/a.gcda ] || exit 1 ;;
+esac
 words=$* output=/dev/null objects=/dev/null
 while [ $# -gt 0 ]; do
   case $1 in
@@ -42,18 +50,20 @@ describe("scripts/compile #once", function ()
   end)
 
   -- Returns the exit code, the module (nil if there is none) and the output.
-  local function compile(flags, refuse)
-    local code, text = Cluster.sh(([[cd %s; printf 'CC=%%s\nLUA=%%s\n' \
-      "$PWD/stub" "$PWD/stub" | REFUSE='%s' scripts/compile . %s]])
-      :format(dir, refuse or "nothing", flags))
+  local function compile(flags, refuse, settings)
+    assert(shell.run("printf '%%s\\n' %s > %s/settings", {
+      "CC=A=1 ./stub", "LUA=" .. dir .. "/stub", "LUA_INIT=error()",
+      "REFUSE=" .. (refuse or "nothing"), settings }, dir))
+    local code, text = Cluster.sh(
+      ("cd %s; scripts/compile . %s < settings"):format(dir, flags))
     assert.is_nil(io.open(dir .. "/core/raft/a.gcda"), "counts were left")
     local file = io.open(dir .. "/raft/core.so")
     local module = file and file:read "*a"
     return code, file and file:close() and module, text
   end
 
-  local function assert_plain(flags, refuse)
-    local code, module, text = compile(flags, refuse)
+  local function assert_plain(...)
+    local code, module, text = compile(...)
     assert.equal(0, code, text)
     assert.matches("compiling without link-time", text, 1, true)
     assert.matches("-c bindings/b.c.*-c core/raft/a.c", module)
@@ -70,6 +80,36 @@ describe("scripts/compile #once", function ()
     assert.matches("-flto=auto .*-probabilities .* -c core/raft/a.c", trained)
     assert.matches("-flto=auto", linked, 1, true)
     assert.is_nil(module:find "profile%-generate")
+  end)
+
+  it("uses the linker and the directories that luarocks names", function ()
+    local settings = "LD=./stub own\nLIBFLAG=-shared '$ORIGIN'\n"
+      .. "LUA_INCDIR=/a b\nLIBUV_LIBDIR=/opt/uv\nOPENSSL_LIBDIR=/usr/lib"
+    for _, flags in ipairs { "-O3", "-O0" } do
+      local _, module = compile(flags, nil, settings)
+      assert.equal(flags == "-O3", module:find "%-flto" ~= nil)
+      assert.matches(" -I/a b -c ", module, 1, true)
+      assert.matches("\nown -shared $ORIGIN -o ./raft/core.so", module, 1, true)
+      assert.matches(" -L/opt/uv -Wl,-rpath,/opt/uv -L/usr/lib -luv ", module,
+        1, true)
+    end
+  end)
+
+  it("ignores old counts and an editor's hidden files", function ()
+    assert(shell.run("cd %s; touch core/raft/a.gcda core/raft/.#a.c", dir))
+    local _, module = compile "-O2"
+    assert.matches("-flto", module, 1, true)
+    assert.is_nil(module:find "#")
+  end)
+
+  it("builds plainly if the optimised module simulates otherwise", function ()
+    assert_plain("-O2", nil, "DIFFER=yes")
+  end)
+
+  it("fails instead if it may not fall back", function ()
+    local code, module = compile("-O2", "train.lua", "FALLBACK=no")
+    assert.equal(1, code)
+    assert.is_nil(module)
   end)
 
   it("obeys flags that ask for less", function ()
@@ -98,6 +138,40 @@ describe("scripts/compile #once", function ()
     local code, module = compile("-O2", "-flto=auto|^-O2")
     assert.is_true(code ~= 0)
     assert.is_nil(module)
+  end)
+end)
+
+describe("scripts/build --lto #once", function ()
+  -- Stands for scripts/compile, and runs the commands in DURING.
+  local COMPILE = [[
+    #!/bin/sh
+    grep -q FALLBACK=no && mkdir -p "$1/raft" && : > "$1/raft/core.so" || exit
+    echo compiled
+    eval "$DURING"]]
+
+  it("compiles unless a build of the same sources has succeeded", function ()
+    local dir = Cluster.folder()
+    finally(function () shell.run("rm -r %s", dir) end)
+    assert(shell.run([[mkdir %s/scripts && cp scripts/build scripts/outdated \
+      %s/scripts && cd %s && mkdir -p core bindings out/lua-5.4/raft &&
+      touch core/a.c scripts/train.lua out/lua-5.4/raft/core.so &&
+      printf %%s %s > scripts/compile && chmod +x scripts/compile &&
+      ln -s /bin/true scripts/setup]], dir, dir, dir, COMPILE:match "#.*"))
+    local function compiles(during, option)
+      local _, text = Cluster.sh(("cd %s; DURING='%s' RAFT_BUILD=out"
+        .. " scripts/build %s"):format(dir, during, option or "--lto"))
+      assert(text == "" or text == "compiled\n", text)
+      return text ~= ""
+    end
+    assert.is_true(compiles "") -- although a module is there
+    assert.is_false(compiles "")
+    assert(shell.run("echo 1 > %s/core/a.c", dir))
+    assert.is_true(compiles ": > core/a.c; exit 1")
+    assert.is_true(compiles "echo 2 > core/a.c")
+    assert.is_true(compiles("", "5.4")) -- the directory stays optimised
+    assert.is_false(compiles "")
+    assert(os.remove(dir .. "/out/lua-5.4/raft/core.so"))
+    assert.is_true(compiles "")
   end)
 end)
 

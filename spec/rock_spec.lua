@@ -75,9 +75,9 @@ describe("the rock #once", function ()
 
     -- Runs the luarocks command 'what' in 'folder', and checks that it installs
     -- luaraft.
-    local function builds(folder, what)
-      run("rm -rf %s/tree; cd %s/%s; %s %s CC=%s/cc LD=%s/cc", dir, dir,
-        folder, luarocks, what, dir, dir)
+    local function builds(folder, what, linker)
+      run("rm -rf %s/tree; cd %s/%s; %s %s CC=%s/cc LD=%s/%s", dir, dir,
+        folder, luarocks, what, dir, dir, linker or "cc")
       local wrapper = run("cat %s/tree/bin/luaraft", dir)
       assert.matches("/usr/bin/lua5.4' -e", wrapper, 1, true)
       run("test -e %s/tree/share/lua/5.4/raft/init.lua", dir)
@@ -94,6 +94,13 @@ describe("the rock #once", function ()
       assert(shell.run("mkdir -- %s && touch -- %s/xxhash.h", odd, odd))
       builds("checkout", shell.line("make XXHASH_INCDIR=%s", odd).text)
       assert.matches("\n-I" .. odd .. "\n", run("cat %s/cc.log", dir), 1, true)
+    end)
+
+    it("passes on the linker and the libraries' directories", function ()
+      run("cd %s; cp cc ld; mkdir uv", dir)
+      builds("checkout", ("make LIBUV_LIBDIR=%s/uv"):format(dir), "ld")
+      assert.matches(("\n-L%s/uv\n"):format(dir), run("cat %s/ld.log", dir), 1,
+        true)
     end)
 
     it("is built and packed from a URL", function ()

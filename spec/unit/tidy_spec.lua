@@ -449,6 +449,8 @@ build = { install = { lua = {
     assert.same({ { path = "raft.init",
       text = "is in the rockspec, not in lua/" } },
       list.modules({}, rockspec))
+    rockspec.build.install.lua["raft.init"] = "lua/raft/kv.lua"
+    assert.equal(1, #list.modules({ "lua/raft/init.lua" }, rockspec))
   end)
 
   it("wants the command installed exactly when it is there", function ()
