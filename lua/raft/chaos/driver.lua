@@ -113,7 +113,7 @@ local function checked(made, method)
 end
 
 local FAULTS = { clock = { "boolean" }, damage = { "boolean" },
-                 disk = { "boolean" } }
+                 disk = { "boolean" }, network = { "boolean" } }
 
 -- A driver may have a field 'faults' for its own use, so a value that does not
 -- fit is no error.
