@@ -23,6 +23,25 @@ describe("a command that waits", function()
     assert.same({ "job", job }, { job.value, again })
   end)
 
+  it("shares its first key with a call that does not wait", function()
+    assert.same({ "k", "k#2" }, { line.key_of("k", 1), line.key_of("k", 2) })
+    assert.is_nil(line.key_of("k", nil))
+  end)
+
+  it("keeps its place if its guard turns false before it asks", function()
+    local rig, take = Rig.new "raft.services.queue", { "take", "q", "1h" }
+    local first = rig:run("line.try", take).ticket
+    local second = rig:run("line.try", take).ticket
+    rig:run("done", rig:run("put", "q", "withdrawn"))
+    assert.is_true(rig:ask("line.turn", first))
+    assert.same({ ticket = first }, rig:run("line.try", take, first))
+    assert.is_false(rig:ask("line.turn", first))
+    rig:pass(5000000)
+    rig:run("put", "q", "job")
+    assert.is_false(rig:ask("line.turn", second))
+    assert.equal("job", rig:run("line.try", take, first).result.value)
+  end)
+
   it("is not called unready if no member has said so", function()
     local now = 0
     local link = { now = function() return now end,

@@ -9,8 +9,6 @@ local tasks = require("raft.client.task")
 
 local propose = {}
 
--- Each attempt has a key of its own. A repeated call makes the same attempts
--- and gets their first results, so its command too is applied once.
 local function link_of(task, o)
   return {
     now = core.now,
@@ -24,7 +22,7 @@ local function link_of(task, o)
         task.is_cancelled = false -- a cancelled call still leaves the line
       end
       return task:send("propose", command, o.timeout,
-        o.key and attempt and ("%s#%d"):format(o.key, attempt))
+        (line.key_of(o.key, attempt)))
     end,
   }
 end

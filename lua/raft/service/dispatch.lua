@@ -134,10 +134,13 @@ dispatch.command["line.try"] = function(self, command, ticket)
   return { ticket = lines.join(own.lines, line, command, running.time) }
 end
 
+-- While its claim runs, a waiter must answer even if its guard has turned false
+-- again: only that tells it from a dead one.
 dispatch.question["line.turn"] = function(self, ticket)
-  local own = self._service.lines
-  local line = own.tickets[values.text(ticket, "ticket")]
-  if line and not (lines.first(own, line) == ticket and next_in(self, line))
+  local own = self._service
+  local line = own.lines.tickets[values.text(ticket, "ticket")]
+  if line and not timers.is_set(own.timers, CLAIM, ticket)
+     and not (lines.first(own.lines, line) == ticket and next_in(self, line))
   then
     running.view.wait("line " .. ticket)
     return false

@@ -82,6 +82,9 @@ describe("real services", function ()
     assert.is_true(more.age_us > 0)
     assert.same(job,
       (select(2, client:propose(take, { key = "t", wait = "1min" }))))
+    assert.equal("conflict", (select(3, client:propose(take, { key = "t" }))))
+    assert.equal("conflict",
+      (select(3, client:propose(put, { key = "p", wait = "1min" }))))
     local code, out = cluster:luaraft(
       [[propose %s --key p --index '["put", "keyed", 1]']], to)
     assert.same({ 0, first[2] }, { code, tonumber(out:match '"result":(%d+)') })
