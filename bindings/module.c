@@ -27,10 +27,10 @@
 #include "bindings/recover.h"
 #include "bindings/replay/replay.h"
 #include "bindings/request.h"
+#include "bindings/relay/relay.h"
 #include "bindings/sim/sim.h"
 #include "bindings/supervisor/supervisor.h"
 #include "bindings/system/file.h"
-#include "bindings/system/network.h"
 #include "bindings/system/process.h"
 #include "bindings/system/time_limit.h"
 #include "bindings/value/value.h"
@@ -139,11 +139,11 @@ LUALIB_API int luaopen_raft_core (lua_State *L) {
   binding_parts_open (L);
   binding_file_open (L);
   binding_machine_handle_open (L);
-  binding_network_open (L);
   binding_cert_open (L);
   binding_node_open (L);
   binding_time_limit_open (L);
   binding_process_open (L);
+  binding_relay_open (L);
   binding_supervisor_open (L);
   binding_engine_open (L);
   binding_value_open (L);

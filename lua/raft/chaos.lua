@@ -33,8 +33,10 @@ local SEGMENT_BYTES = 512 * 1024
 --- or "wire"
 ---@field port integer? member N listens on this port plus N; default: 7100
 ---@field keep_traces integer? how many trace records are kept; default: 200000
----@field namespaces boolean? true: each member has a network namespace; needs
---- root
+---@field namespaces boolean? true: each member has a network namespace; false:
+--- none has; default: those of another service have, if its faults need them
+---@field owns_process boolean? true: a run may create namespaces unasked, even
+--- if this process cannot return from them (chaos/hosts.lua)
 ---@field tls boolean? members and clients use TLS, and their certificates are
 --- renewed during the run
 ---@field modules string? the package.cpath for members, to run another build
@@ -56,6 +58,7 @@ local RUN = {
   members = { "whole", min = 1, max = 15 },
   modules = { "string" },
   nodes = { alias = "members" },
+  owns_process = { "boolean" },
   port = { "whole", min = 1, max = 65000 },
   progress = { "function" },
   seed = { "whole" },
@@ -192,14 +195,14 @@ end
 
 -- ---- running --------------------------------------------------------------
 
-local function new_service(asked, given, hosts)
+local function new_service(asked, given)
   local nodes = given.flat.members
   local host = addresses_of(nodes, asked.port)[1]:match("^(.*):")
   return service_cluster.new {
     driver = driver.load(given.read.driver, given.folder), dir = asked.dir,
     nodes = nodes, seed = given.flat.seed, host = host,
     port = asked.port or FIRST_PORT, keep_traces = asked.keep_traces,
-    hosts = hosts,
+    namespaces = asked.namespaces, owns_process = asked.owns_process,
   }
 end
 
@@ -235,11 +238,22 @@ local function check_service(service, given, warn)
         table.concat(left_out, ", ")))
     end
   end
-  for _, option in ipairs(OF_NETWORK) do
-    if (given.flat[option] or 0) > 0 then
-      warn(("sim_options.%s has no effect on %s"):format(option, name))
+end
+
+-- Opens the network of a service, and returns its initial settings. The rates
+-- in sim_options apply only if the driver has opted in.
+local function open_network(service, flat, warn)
+  service:open_network(warn)
+  local has_rates = service.hosts and service.driver.faults.network
+  local initial = network_of(has_rates and flat or {})
+  for _, name in ipairs(OF_NETWORK) do
+    service:set(name, initial[name])
+    if not has_rates and (flat[name] or 0) > 0 then
+      warn(("sim_options.%s has no effect on %s"):format(name,
+        service.driver.name))
     end
   end
+  return initial
 end
 
 -- The children of a program are real, but the simulator is their network.
@@ -267,23 +281,24 @@ local function maker(asked, own)
     end
     local flat, machine = given.flat, given.machine
     local nodes = flat.members + (flat.spares or 0)
-    if asked.namespaces then
-      own.hosts = chaos_hosts.new { nodes = nodes, dir = asked.dir }
-    end
     if given.read.driver and asked.tls then
       not_applicable("other services do not take luaraft's certificates")
     elseif given.read.driver then
-      local service = new_service(asked, given, own.hosts)
+      local service = new_service(asked, given)
+      local warn = not own.is_repeated and asked.warn or function(_) end
       own.service, service.breaks_disks = service, own.breaks_disks
-      check_service(service, given,
-        not own.breaks_disks and asked.warn or function(_) end)
+      service.breaks_network = own.breaks_network
+      check_service(service, given, warn)
       service.progress, service.streams = asked.progress, streams.new(flat.seed)
-      return service, {}
+      return service, open_network(service, flat, warn)
     end
     if not machine then
       not_applicable('the machine "register" is the simulator\'s own')
     end
     check_options(flat)
+    if asked.namespaces then
+      own.hosts = chaos_hosts.new { nodes = nodes, dir = asked.dir }
+    end
     local handle = chaos_cluster.new {
       dir = asked.dir, nodes = nodes, seed = flat.seed,
       addresses = addresses_of(nodes, asked.port, own.hosts),
@@ -319,9 +334,11 @@ local function check_answers(result)
   return result
 end
 
--- Returns whether a run has ended only because its service was not supervised.
+-- Returns whether a run has ended only because its service had no supervisor or
+-- no namespaces.
 local function must_repeat(own, result)
-  return result.not_applicable and own.service and own.service.missed_supervisor
+  return result.not_applicable and own.service
+    and (own.service.missed_supervisor or own.service.missed_hosts)
 end
 
 local function attempt(scenario, asked, own)
@@ -336,8 +353,9 @@ local function attempt(scenario, asked, own)
     end,
     new_runtime = maker(asked, own),
   })
-  if own.hosts then
-    own.hosts:close()
+  local hosts = own.hosts or own.service and own.service.hosts
+  if hosts then
+    hosts:close()
   end
   if ok then
     return check_answers(result)
@@ -348,9 +366,12 @@ local function attempt(scenario, asked, own)
   error(result, 0)
 end
 
---- Runs a scenario. A supervisor changes what a service may do, so there is
---- none unless it is needed: a scenario whose own code turns out to break a
---- disk starts again.
+local REPEATS = "a fault of %s, so the run starts again; faults = { %s = true }"
+  .. " in the driver avoids that"
+
+--- Runs a scenario. A supervisor and namespaces change what a service may do,
+--- so there are none unless they are needed: a scenario whose own code turns
+--- out to need them starts again.
 ---@param scenario Scenario
 ---@param given ChaosOptions
 ---@return SimResult
@@ -358,14 +379,20 @@ function chaos.run(scenario, given)
   local asked = options.check("chaos.run", given, RUN)
   local own = {}
   local result = attempt(scenario, asked, own)
-  if not must_repeat(own, result) then
-    return result
-  elseif asked.warn then
-    asked.warn("a fault of a disk needs a supervisor, so the run starts again;"
-      .. " faults = { disk = true } in the driver avoids that")
+  while must_repeat(own, result) do -- at most twice
+    local service = own.service
+    if asked.warn then
+      asked.warn(service.missed_hosts
+        and REPEATS:format("the network needs namespaces", "network")
+        or REPEATS:format("a disk needs a supervisor", "disk"))
+    end
+    service:remove_files()
+    own = { is_repeated = true,
+      breaks_disks = own.breaks_disks or service.missed_supervisor,
+      breaks_network = own.breaks_network or service.missed_hosts }
+    result = attempt(scenario, asked, own)
   end
-  own.service:remove_files()
-  return attempt(scenario, asked, { breaks_disks = true })
+  return result
 end
 
 return chaos

@@ -144,7 +144,6 @@ local function set_partition(self, id, is_cut)
       self.hosts:cut(other, id, is_cut)
     end
   end
-  self.hosts:flush()
 end
 
 --- Drops all packets to and from the host of a member. Connections are not

@@ -84,12 +84,12 @@ function Runs:run(arguments, through)
 end
 
 --- Starts luaraft chaos in the background. @return its process id
-function Runs:start(arguments)
+function Runs:start(arguments, through)
   local base = self.dir .. "/run"
   Cluster.sh(("( ( %s ) > %s.out 2>&1 < /dev/null & p=$!; echo $p > %s.pid;"
     .. " wait $p; echo $? > %s.code ) > /dev/null 2>&1 &\n"
     .. "while [ ! -s %s.pid ]; do sleep 0.01; done"):format(
-      line_of(self, arguments), base, base, base, base))
+      line_of(self, arguments, through), base, base, base, base))
   return self:read "run.pid":match "%d+"
 end
 

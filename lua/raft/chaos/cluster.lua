@@ -114,7 +114,7 @@ end
 ---@return boolean any whether calls have ended
 function RealCluster:listen(wait_us)
   if self.hosts then
-    self.hosts:flush()
+    self.hosts:check()
   end
   if self.certificates then
     self.certificates:maybe_renew(self:now())

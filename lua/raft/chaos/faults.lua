@@ -26,7 +26,7 @@ end
 
 -- Applies a link's current state (cut or not) at both ends. While the link is
 -- cut, the sender sends nothing, and the receiver ignores what arrives. With
--- network namespaces (self.hosts), a firewall drops the packets instead.
+-- network namespaces (self.hosts), the relay drops the packets instead.
 local function send_link(self, from, to)
   local is_cut = (self.cuts[link_key(from, to)] or 0) > 0
   if self.hosts then
@@ -118,9 +118,13 @@ function RealCluster:reset(from, to)
 end
 
 --- Sets a fault rate or a delay for all messages.
----@param name string see core/fault/net.h
+---@param name string see core/fault/net.h; with namespaces also "bandwidth"
 ---@param value integer 0 switches the fault off
 function RealCluster:set(name, value)
+  if name == "bandwidth" then
+    self.hosts:set(name, value)
+    return
+  end
   for _, member in ipairs(self.members) do
     member:set_fault("set " .. name, value > 0
       and ("set %s %.0f"):format(name, value), ("set %s 0"):format(name))

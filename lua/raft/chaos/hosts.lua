@@ -1,142 +1,135 @@
 -- SPDX-License-Identifier: MIT
 --
--- hosts.lua - gives each member a network namespace, so that a partition drops
--- packets as a real network does: TCP connections stay open at both ends.
+-- hosts.lua - gives each member a network namespace, so that faults hit packets
+-- as on a real network: in a partition, TCP connections stay open at both ends.
 --
---   luaraft-PID-1 ─ eth0 10.77.0.1 ─┐
---   luaraft-PID-2 ─ eth0 10.77.0.2 ─┼─ br0 10.77.0.254, luaraft-PID-hub:
---   luaraft-PID-3 ─ eth0 10.77.0.3 ─┘  this thread and its clients
+--   member 1, 10.77.0.1 ─┐
+--   member 2, 10.77.0.2 ─┼─ the relay (chaos/relay/)
+--   member 3, 10.77.0.3 ─┤
+--   host 0, 10.77.0.254 ─┘  this thread and its clients
 --
--- This module gives the original namespace of the process the name
--- luaraft-PID-home, so that the process can return to it. It changes nothing
--- else in that namespace. Namespace names contain the process id, so that the
--- next run can remove the namespaces that a dead process left behind.
---
--- A link is cut at the receiver, which drops the packets of the sender. TCP
--- needs both directions, so cutting one direction stops the other after a
--- while, too.
+-- The namespaces have no names, so they end with their processes. Nothing
+-- changes in the original namespace. An ordinary user's process enters a user
+-- namespace first, and can never return: after the run, its network has only a
+-- loopback interface.
 
 local core = require "raft.core"
-local output = require "raft.support.output"
-local shell = require "raft.support.shell"
+local process = require "raft.chaos.process"
+local relay_main = require "raft.chaos.relay.main"
 
 ---@class Hosts
----@field dir string
----@field tag string prefix of the names of the namespaces
----@field log string the file with the output of the shells
----@field file file*? the file 'log', open for reading
----@field shells table[] one shell in each member's namespace
----@field asked integer number of commands sent to the shells
----@field heard integer number of commands that the shells have completed
+---@field namespaces any as from core.relay.create
+---@field relay any the process of the relay
+---@field log string the file with the output of the relay
 local Hosts = {}
 Hosts.__index = Hosts
 
 local chaos_hosts = {}
 
 local CLIENTS = 0
-local HUB = 254 -- last byte of the bridge's IP address, which clients use
-local NETWORK = "10.77.0."
--- Timeout for changing a firewall rule with nft; generous for busy computers.
-local ANSWER_US = 5 * 1000 * 1000
 local POLL_US = 1000
 
-local function address_of(id)
-  return NETWORK .. (id == CLIENTS and HUB or id)
-end
-
--- ---- commands -------------------------------------------------------------
-
--- Runs a shell command. Returns whether it succeeded, and its output on one
--- line.
-local function sh(format, ...)
-  local ok, output_text = shell.finish(format, ...)
-  return ok, (output_text:gsub("[\r\n]+", "; "))
-end
-
-local function own_number()
-  local file = io.open("/proc/self/stat", "rb")
-  local number = file and file:read("*n")
+local function read(path)
+  local file = io.open(path, "rb")
+  local text = file and file:read "*a"
   if file then
     file:close()
   end
-  return number
+  return text or ""
 end
 
--- Returns why network namespaces cannot be used, or nil if they can.
-local function obstacle()
-  if not own_number() then
-    return "expected Linux, got a system without /proc/self"
-  end
-  local _, user = sh("id -u")
-  if user ~= "0" then
-    return "expected to be root, got user " .. user
-  end
-  for _, program in ipairs { "ip", "nft" } do
-    if not sh("command -v %s", program) then
-      return ("expected the program %s on PATH, got none"):format(program)
+-- ---- what the host allows --------------------------------------------------
+
+-- Settings that forbid namespaces: the name, its value then, and a better one.
+local SETTINGS = {
+  { "user.max_net_namespaces", 0, "above 0" },
+  { "user.max_user_namespaces", 0, "above 0" },
+  { "kernel.unprivileged_userns_clone", 0, "= 1" },
+  { "kernel.apparmor_restrict_unprivileged_userns", 1, "= 0" },
+}
+
+-- What else makes a step of core.relay.create fail.
+local CAUSES = {
+  proc = "Linux with /proc",
+  user = "permission to create a user namespace, which a chroot or the seccomp"
+    .. " profile of a container denies",
+  network = "permission to create a network namespace: the capability"
+    .. " NET_ADMIN, and a user.max_net_namespaces that is not used up",
+  socket = "packet sockets: CONFIG_PACKET, and the capability NET_RAW",
+  veth = "the kernel module veth",
+}
+
+local function need_of(step, message)
+  local is_about_namespaces = step == "user" or step == "network"
+  for _, row in ipairs(is_about_namespaces and SETTINGS or {}) do
+    if tonumber(read("/proc/sys/" .. row[1]:gsub("%.", "/"))) == row[2] then
+      return ("the setting %s %s"):format(row[1], row[3])
     end
   end
+  return ("%s (%s)"):format(CAUSES[step], message)
 end
 
---- Returns the name prefix of all namespaces of this process.
----@return string
-function chaos_hosts.tag()
-  return ("luaraft-%d"):format(own_number() or 0)
-end
-
--- ---- cleaning up ----------------------------------------------------------
-
-local SWEEP = [[
-for name in $(ip netns list | grep -o '^luaraft-[0-9]*-[0-9a-z]*'); do
-  number=${name#luaraft-}
-  if [ ! -e "/proc/${number%%-*}" ]; then
-    ip netns del "$name" || true
-  fi
-done]]
-
---- Removes the namespaces of processes that no longer run.
-function chaos_hosts.sweep()
-  sh(SWEEP)
-end
-
--- ---- creating the hosts ---------------------------------------------------
-
-local SETUP = [[
-tag=%s pid=%d rules=%s network=%s
-ip netns attach "$tag-home" "$pid"
-ip netns add "$tag-hub"
-ip -n "$tag-hub" link add br0 type bridge
-ip -n "$tag-hub" addr add "${network}%d/24" dev br0
-ip -n "$tag-hub" link set br0 up
-ip -n "$tag-hub" link set lo up
-ip netns exec "$tag-hub" nft -f "$rules"
-for id in $(seq %d); do
-  ip netns add "$tag-$id"
-  ip link add "m$id" netns "$tag-hub" type veth peer name eth0 \
-    netns "$tag-$id"
-  ip -n "$tag-hub" link set "m$id" master br0 up
-  ip -n "$tag-$id" addr add "$network$id/24" dev eth0
-  ip -n "$tag-$id" link set eth0 up
-  ip -n "$tag-$id" link set lo up
-  ip netns exec "$tag-$id" nft -f "$rules"
-done]]
-
-local RULES = [[
-table inet luaraft {
-  set silent { type ipv4_addr; }
-  chain input {
-    type filter hook input priority 0; policy accept;
-    ip saddr @silent drop
-  }
-}
-]]
-
-local function enter(self, name)
-  local ok, message = core.enter_network(("/run/netns/%s-%s"):format(self.tag,
-    name))
+--- Says what this host lacks for network namespaces.
+---@return string? need nil: nothing
+---@return boolean? is_final this process could not return to its own network
+function chaos_hosts.obstacle()
+  local ok, detail, message = core.relay.probe()
   if not ok then
-    error(message, 0)
+    return need_of(detail, message)
+  elseif detail and not read "/proc/self/status":find "\nThreads:%s+1\n" then
+    return "root, or a process without other threads"
   end
+  return nil, detail
+end
+
+-- ---- creating and removing the hosts ---------------------------------------
+
+local CODE = [[
+package.path, package.cpath = %q, %q
+require("raft.chaos.relay.main").run(%d, %d, %.0f)]]
+
+local function fail(text)
+  error("network namespaces: " .. text, 0)
+end
+
+--- Creates the namespaces, and moves this thread to that of the clients. Raises
+--- a one-line error if that is impossible.
+---@param given { nodes: integer, dir: string, seed: integer? } dir: an existing
+--- directory
+---@return Hosts
+function chaos_hosts.new(given)
+  local need = chaos_hosts.obstacle()
+  if need then
+    fail("this computer lacks " .. need)
+  end
+  local namespaces, step, message = core.relay.create(given.nodes)
+  if not namespaces then
+    fail("this computer lacks " .. need_of(step, message))
+  end
+  local log = given.dir .. "/relay.log"
+  local relay, problem = core.process_start { process.interpreter(), "-e",
+    CODE:format(package.path, package.cpath, namespaces:socket(), given.nodes,
+      given.seed or 1), log = log }
+  namespaces:close_socket()
+  if not relay then
+    namespaces:close()
+    fail(problem)
+  end
+  return setmetatable({ namespaces = namespaces, relay = relay, log = log },
+    Hosts)
+end
+
+--- Ends the relay and releases the namespaces. Further calls do nothing.
+function Hosts:close()
+  self.relay:close()
+  self.namespaces:close()
+end
+
+--- Returns the address of a member: "10.77.0.2".
+---@param id integer
+---@return string
+function Hosts:address(id) -- luacheck: no self
+  return ("10.77.0.%d"):format(id == CLIENTS and 254 or id)
 end
 
 --- Calls a function in the namespace of a member.
@@ -144,119 +137,67 @@ end
 ---@param fn function
 ---@return any ... up to three results of fn
 function Hosts:within(id, fn)
-  enter(self, id == CLIENTS and "hub" or id)
+  self.namespaces:enter(id)
   local ok, one, two, three = pcall(fn)
-  enter(self, "hub")
+  self.namespaces:enter(CLIENTS)
   if not ok then
     error(one, 0)
   end
   return one, two, three
 end
 
-local function start_shells(self, nodes)
-  for id = 0, nodes do
-    self.shells[id] = assert(self:within(id, function()
-      return core.process_start { "/bin/sh", log = self.log }
-    end))
+-- ---- faults ----------------------------------------------------------------
+
+--- Raises an error if the relay has ended, which would look like a partition.
+function Hosts:check()
+  if self.relay:ended(0) then
+    fail("the relay has ended: " .. read(self.log):gsub("\n", " "))
   end
 end
 
---- Creates the namespaces. Raises a one-line error if that is impossible.
----@param given { nodes: integer, dir: string } dir: an existing directory
----@return Hosts
-function chaos_hosts.new(given)
-  local why = obstacle()
-  if why then
-    error("network namespaces: " .. why, 0)
-  end
-  chaos_hosts.sweep()
-  local self = setmetatable({ dir = given.dir, number = own_number(),
-    tag = chaos_hosts.tag(), log = given.dir .. "/hosts.log",
-    shells = {}, asked = 0, heard = 0 }, Hosts)
-  local rules = self.dir .. "/rules.nft"
-  assert(output.write(rules, "own", { RULES }))
-  ---@type boolean, string?
-  local ok, output_text = sh(SETUP, self.tag, self.number, rules, NETWORK, HUB,
-    given.nodes)
-  if ok then
-    ok, output_text = pcall(start_shells, self, given.nodes)
-  end
-  if not ok then
-    self:close()
-    error("network namespaces: " .. tostring(output_text), 0)
-  end
-  return self
+--- Returns whether a member has sent a packet to another.
+---@return boolean
+function Hosts:is_used()
+  return read(self.log):find(relay_main.USED, 1, true) ~= nil
 end
 
--- ---- blocking traffic between hosts ---------------------------------------
+-- An order applies to every packet that is sent after this function returns.
+local function order(self, format, ...)
+  local line = format:format(...) .. "\n"
+  while not self.relay:write(line) do
+    self:check()
+    core.poll({}, {}, POLL_US)
+  end
+end
 
---- Blocks or unblocks a link in one direction. Call flush to wait until the
---- change has taken effect.
----@param from integer 0: the clients
+--- Blocks or unblocks a link in one direction. The id 0 stands for all clients.
+---@param from integer
 ---@param to integer
 ---@param is_cut boolean
 function Hosts:cut(from, to, is_cut)
-  self.shells[to]:write(("nft %s element inet luaraft silent '{ %s }'"
-    .. " && echo done\n"):format(is_cut and "add" or "delete",
-      address_of(from)))
-  self.asked = self.asked + 1
+  order(self, "%s %d %d", is_cut and "cut" or "mend", from, to)
 end
 
-local function read_answers(self)
-  self.file = self.file or io.open(self.log, "rb")
-  local text = self.file and self.file:read("*a") or ""
-  for line in text:gmatch("[^\n]+") do
-    if line ~= "done" then
-      error("network namespaces: " .. line, 0)
-    end
-    self.heard = self.heard + 1
-  end
-  if self.file then
-    self.file:seek("cur", 0) -- clears the end-of-file state
-  end
+--- Delays the packets of a link in one direction.
+---@param from integer
+---@param to integer
+---@param us integer
+function Hosts:slow(from, to, us)
+  order(self, "slow %d %d %.0f", from, to, us)
 end
 
---- Waits until all requested changes have taken effect.
-function Hosts:flush()
-  local ends = core.now() + ANSWER_US
-  while self.heard < self.asked do
-    read_answers(self)
-    if self.heard < self.asked then
-      if core.now() > ends then
-        error("network namespaces: nft does not answer", 0)
-      end
-      core.poll({}, {}, POLL_US)
-    end
-  end
+--- Resets the TCP connections between two hosts.
+---@param one integer
+---@param other integer
+function Hosts:reset(one, other)
+  order(self, "reset %d %d", one, other)
 end
 
---- Returns the address of a member: "10.77.0.2".
----@param id integer
----@return string
-function Hosts:address(id) -- luacheck: no self
-  return address_of(id)
-end
-
--- ---- removing the hosts ---------------------------------------------------
-
---- Returns to the original namespace and removes the others. Further calls do
---- nothing.
-function Hosts:close()
-  if self.is_closed then
-    return
-  end
-  self.is_closed = true
-  for _, process in pairs(self.shells) do
-    process:close()
-  end
-  if self.file then
-    self.file:close()
-  end
-  core.enter_network(("/run/netns/%s-home"):format(self.tag))
-  sh([[tag=%s
-  for name in $(ip netns list | grep -o "^$tag-[0-9a-z]*"); do
-    ip netns del "$name" || true
-  done]], self.tag)
+--- Changes a setting of all links (chaos/relay/network.lua).
+---@param name string
+---@param value integer
+function Hosts:set(name, value)
+  order(self, "set %s %.0f", name, value)
 end
 
 return chaos_hosts

@@ -101,6 +101,9 @@ local function end_faults(self)
   for _, name in ipairs(SETTINGS) do
     self:set(name, 0)
   end
+  if self.hosts then
+    self:set("bandwidth", 0)
+  end
   for id = 1, self.nodes do
     self:resume(id)
     self:slow(id, 0)

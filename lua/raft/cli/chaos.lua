@@ -15,7 +15,6 @@
 local chaos = require "raft.chaos"
 local core = require "raft.core"
 local directory = require "raft.chaos.directory"
-local hosts = require "raft.chaos.hosts"
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
 local limits = require "raft.support.limits"
@@ -157,19 +156,16 @@ local function make_directory(name)
 end
 
 local GUARD = 'trap "" INT TERM HUP; exec 2> /dev/null; '
-  .. 'read -r line || rmdir "$2"; '
-  .. 'for name in $(ip netns list | grep -o "^$1-[0-9a-z]*"); '
-  .. 'do ip netns del "$name"; done; '
+  .. 'read -r line || rmdir "$1"; '
   .. 'rm -rf "$0" || { sleep 1; rm -rf "$0"; }'
 
--- Starts a shell that removes the temporary directory 'dir' and the network
--- namespaces of a run. The shell does so when it reads a line from this
--- process, or when this process is killed. The shell ignores signals. If this
--- process is killed, the shell also removes 'claim', the lock on the --keep
--- directory.
+-- Starts a shell that removes the temporary directory 'dir' of a run. The shell
+-- does so when it reads a line from this process, or when this process is
+-- killed. The shell ignores signals. If this process is killed, the shell also
+-- removes 'claim', the lock on the --keep directory.
 local function new_guard(dir, claim)
   local guard, message = core.process_start { "/bin/sh", "-c", GUARD, dir,
-    hosts.tag(), claim or dir, outlives = true }
+    claim or dir, outlives = true }
   return guard or error(message, 0)
 end
 
@@ -222,7 +218,7 @@ local function run_in(io, dir, subject, seed, given)
     duration = given.time and subject.duration
       and ("%.0fus"):format(given.time), port = given.port,
     level = level_of(subject, given), namespaces = given.namespaces or nil,
-    tls = given.tls,
+    tls = given.tls, owns_process = true,
     warn = function(text)
       io.err(("luaraft chaos: %s: %s\n"):format(subject.label, text))
     end,

@@ -125,10 +125,10 @@ end
 
 ---@class NetworkOptions: FaultOptions
 ---@field kind string? "loss" (the default), "duplicate", "reorder", "corrupt",
---- "delay" (a random delay), "latency" (a constant delay) or "tail" (a long
---- delay for a few messages)
+--- "delay" (a random delay), "latency" (a constant delay), "tail" (a long
+--- delay for a few messages) or "bandwidth"
 ---@field amount string? the share of messages affected, such as "5%"; for the
---- kinds "delay" and "latency", a duration
+--- kinds "delay" and "latency", a duration; for "bandwidth", bytes per second
 
 --- Drops, duplicates, reorders, corrupts or delays messages on all links.
 ---@param given NetworkOptions?

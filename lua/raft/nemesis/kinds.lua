@@ -104,7 +104,7 @@ local NETWORKS = {
   loss = { "loss", "5%" }, duplicate = { "duplicate", "5%" },
   reorder = { "reorder", "10%" }, corrupt = { "corrupt", "1%" },
   delay = { "delay", "50ms" }, tail = { "tail", "2%" },
-  latency = { "delay", "200ms" },
+  latency = { "delay", "200ms" }, bandwidth = { "bandwidth", "64KiB" },
 }
 
 -- Each network option has a single value for the whole cluster, so only one
@@ -112,7 +112,7 @@ local NETWORKS = {
 add("network", {
   kind = { "one_of", default = "loss",
            words = { "loss", "duplicate", "reorder", "corrupt", "delay",
-                     "tail", "latency" } },
+                     "tail", "latency", "bandwidth" } },
   amount = { "string" },
 }, function (cluster, active, o)
   local option, usual = NETWORKS[o.kind][1], NETWORKS[o.kind][2]

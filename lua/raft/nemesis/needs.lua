@@ -51,14 +51,26 @@ local NOT_FOR_PROGRAMS = { ["disk rot"] = true, wipe = true, set_back = true,
   ["membership vote"] = true, ["membership replace"] = true, transfer = true,
   snapshot = true, ["reset member"] = true }
 
---- Returns a message if the members run a program to which a fault does not
---- apply, or else nil.
+--- Returns a message if the cluster has no packets whose rate could be limited.
+---@param cluster Cluster
+---@return string?
+function nemesis_needs.bandwidth(cluster)
+  local handle = cluster.handle ---@type any
+  return handle and not (handle.hosts or handle.lacks)
+    and "a limit of the bandwidth needs luaraft chaos --namespaces" or nil
+end
+
+--- Returns a message if a fault does not apply to the members' program or to
+--- their kind of network, or else nil.
 ---@param name string name of the fault
 ---@param o table the options of the fault
 ---@param cluster Cluster
 ---@return string?
 function nemesis_needs.engine(name, o, cluster)
   local full = o.kind and name .. " " .. o.kind or name
+  if full == "network bandwidth" then
+    return nemesis_needs.bandwidth(cluster)
+  end
   return NOT_FOR_PROGRAMS[full] and cluster.handle
     and cluster.handle.runs_program
     and ("the fault %s needs members of luaraft, got a program"):format(full)

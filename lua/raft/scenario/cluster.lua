@@ -252,6 +252,7 @@ function Cluster:heal_all()
   for _, field in ipairs(NETWORK_OPTIONS) do
     self.handle:set(field, self.initial[field])
   end
+  faults.network(self, { bandwidth = false })
   for id = 1, self.nodes do
     self.handle:resume(id)
     self.handle:slow(id, 0)

@@ -8,6 +8,8 @@
 
 local arguments = require "raft.scenario.arguments"
 local messages = require "raft.support.messages"
+local needs = require "raft.nemesis.needs"
+local quantity = require "raft.support.quantity"
 local user_line = require "raft.support.user_line"
 
 ---@alias Ends integer|"clients"|(integer|"clients")[] ends of links
@@ -100,7 +102,7 @@ end
 local IS_SHARE = { loss = true, duplicate = true, reorder = true,
                    corrupt = true, tail = true }
 local NETWORK = { "loss", "duplicate", "reorder", "corrupt", "reorder_by",
-                  "delay", "tail", "tail_by" }
+                  "delay", "tail", "tail_by", "bandwidth" }
 
 -- Converts "2%" to permille. A number is permille already.
 local function read_share(name, value)
@@ -140,6 +142,19 @@ local function restore(self, name)
   end
 end
 
+local function set_bandwidth(self, value)
+  local bytes, message = quantity.size(value or 0)
+  local lack = needs.bandwidth(self)
+  if not bytes or value and bytes == 0 then
+    user_line.raise("cluster:network: option bandwidth: " .. (message
+      or select(2, messages.expected("at least one byte per second", value))))
+  elseif not lack then
+    self.handle:set("bandwidth", bytes)
+  elseif value then
+    self:not_applicable(lack)
+  end
+end
+
 ---@class NetworkFaults a share is given as "2%" or as a number in permille;
 --- false restores the value that the run began with
 ---@field loss string|integer|false? share of messages that are lost
@@ -154,6 +169,8 @@ end
 --- longer, without being reordered
 ---@field tail_by string|false? maximum extra delay of the messages selected by
 --- 'tail'; short delays are more likely than long ones
+---@field bandwidth string|integer|false? bytes per second of each link and
+--- direction, such as "100KiB"; only for real packets
 
 --- Changes the fault rates of the whole network. An option that is not given
 --- keeps its value.
@@ -163,7 +180,9 @@ function Cluster:network(given)
   arguments.check_keys(where, given, NETWORK)
   for _, name in ipairs(NETWORK) do
     local value = given and given[name]
-    if value == false then
+    if name == "bandwidth" and value ~= nil then
+      set_bandwidth(self, value)
+    elseif value == false then
       restore(self, name)
     elseif value ~= nil and IS_SHARE[name] then
       self.handle:set(name, read_share(name, value))

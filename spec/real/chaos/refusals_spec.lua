@@ -168,10 +168,10 @@ echo 1234
 ]]
 
   it("reports an interrupt, whichever call the signal disturbed", function ()
-    Cluster.sh(("mkdir %s/bin; cat > %s/bin/id << 'END'\n%sEND\n"
-      .. "chmod +x %s/bin/id"):format(runs.dir, runs.dir, ASKED, runs.dir))
+    Cluster.sh(("mkdir %s/bin; cat > %s/bin/mktemp << 'END'\n%sEND\n"
+      .. "chmod +x %s/bin/mktemp"):format(runs.dir, runs.dir, ASKED, runs.dir))
     local path = runs:scenario("quiet", QUIET)
-    local code, said = runs:run(path .. " --namespaces",
+    local code, said = runs:run(path,
       ("env PATH=%s/bin:$PATH"):format(runs.dir))
     assert.equal(3, code, said)
     assert.equal("luaraft chaos: interrupted; 0 seeds ran; failures: none\n",

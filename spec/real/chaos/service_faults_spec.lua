@@ -90,7 +90,8 @@ describe("luaraft chaos and the faults of other services #once", function()
         = nemesis.snapshot {},
       ["nemesis.clock on mute needs a driver with faults = { clock = true }"]
         = nemesis.clock {},
-      ["nemesis.partition on mute needs --namespaces"] = nemesis.partition {},
+      ["nemesis.partition on mute needs a driver with faults = { network ="]
+        = nemesis.mix { nemesis.partition {} },
       ['nemesis.kill { target = "leader" } on mute needs a driver that finds']
         = nemesis.kill { target = "leader" },
     } do

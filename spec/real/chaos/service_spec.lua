@@ -114,8 +114,8 @@ end }
   end)
 
   it_on_etcd("#full cuts the host of a member of etcd off", function ()
-    if Cluster.sh "test $(id -u) = 0 && command -v nft" ~= 0 then
-      pending "network namespaces need root and nft"
+    if Cluster.sh "unshare -Urn true" ~= 0 then
+      pending "no network namespaces here"
       return
     end
     local code, said = runs:run(runs:scenario("cut_off", CUT_OFF)
@@ -378,12 +378,13 @@ return raft.scenario { nodes = 1, run = function(cluster)
 return raft.scenario { nodes = 2, run = function(cluster)
     cluster:reset(1, 2)
   end,
-  driver = require "raft.chaos.driver.command" { start = "sleep 1000" },
+  driver = setmetatable({ faults = { network = false } }, { __index =
+    require "raft.chaos.driver.command" { start = "sleep 1000" } }),
 }
 ]])
     local code, said = runs:run(path)
     assert.equal(3, code, said)
-    assert.truthy(said:find("cannot be reset", 1, true), said)
+    assert.matches("cluster:reset on .* needs a driver without faults", said)
   end)
 
   it_on_redis("says not applicable for unsupported faults",

@@ -16,6 +16,7 @@ local elected = require "raft.chaos.service.elected"
 local family = require "raft.chaos.service.family"
 local not_applicable = require("raft.chaos.process").not_applicable
 local operators = require "raft.chaos.service.operators"
+local packets = require "raft.chaos.service.packets"
 local real_clock = require "raft.chaos.clock"
 local records = require "raft.chaos.records"
 local links = require "raft.chaos.service.links"
@@ -33,12 +34,13 @@ local wire = require "raft.chaos.service.wire"
 ---@field members table[]
 ---@field calls ServiceCalls
 ---@field cuts table
+---@field slow_links table
 ---@field leaders { time: integer, member: integer }[]
 ---@field proxy Proxy|false|nil
 local ServiceCluster = {}
 ServiceCluster.__index = ServiceCluster
 
-for _, part in ipairs { real_clock, operators, elected, links, devices,
+for _, part in ipairs { real_clock, operators, elected, links, packets, devices,
                         support } do
   for name, method in pairs(part) do
     ServiceCluster[name] = method
@@ -288,7 +290,7 @@ end
 ---@return boolean any whether calls have ended
 function ServiceCluster:listen(wait_us)
   if self.hosts then
-    self.hosts:flush()
+    self.hosts:check()
   end
   local list = {}
   self.calls:descriptors(list)
@@ -308,6 +310,7 @@ end
 ---@return boolean ok false if the run has failed, before or during this call
 function ServiceCluster:settle()
   self:heal()
+  self:calm_network()
   for id = 1, self.nodes do
     self:resume(id)
     self:start(id)
@@ -336,13 +339,15 @@ end
 
 --- Creates the directories of all members. No process is started.
 ---@param given { driver: table, dir: string, nodes: integer, seed: integer,
----  host: string, port: integer, keep_traces: integer, hosts: Hosts? }
+---  host: string, port: integer, keep_traces: integer, namespaces: boolean?,
+---  owns_process: boolean? }
 ---@return ServiceCluster
 function service_cluster.new(given)
   local self = setmetatable({ driver = given.driver, dir = given.dir,
     nodes = given.nodes, seed = given.seed, host = given.host,
     port = given.port, began = core.now(), check_time = 0, iteration_time = 0,
-    hosts = given.hosts, members = {}, cuts = {}, primary = 1,
+    namespaces = given.namespaces, owns_process = given.owns_process,
+    slow_links = {}, members = {}, cuts = {}, primary = 1,
     leaders = given.driver.has_leader and { { time = 0, member = 1 } } or {},
     counts = { kills = 0, pauses = 0, resets = 0 } }, ServiceCluster)
   for id = 1, given.nodes do
@@ -353,8 +358,6 @@ function service_cluster.new(given)
   end
   self.records = records.new { nodes = 0, wall = core.wall(),
     keep = given.keep_traces }
-  self.proxy = given.driver.cuts and not given.hosts
-    and self:new_proxy() or nil
   self.calls = calls.new { driver = given.driver, nodes = given.nodes,
     now = function()
       return self:now()

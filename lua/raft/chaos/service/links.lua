@@ -6,8 +6,7 @@
 -- There are two ways to cut a link between members. Either the members reach
 -- each other through a proxy in this process, which can hold back bytes
 -- (chaos/service/proxy.lua), or each member runs in a network namespace
--- (chaos/hosts.lua). If neither is in use, cutting a link between members ends
--- the run as "not applicable".
+-- (chaos/hosts.lua). The proxy also works where namespaces are forbidden.
 
 local not_applicable = require("raft.chaos.process").not_applicable
 local owner = require "raft.chaos.service.owner"
@@ -33,14 +32,6 @@ function ServiceCluster:is_cut(from, to)
   return (self.cuts[link_key(from, to)] or 0) > 0
 end
 
-local function check_links(self, from, to)
-  if from ~= CLIENTS and to ~= CLIENTS and not self.driver.cuts
-     and not self.hosts then
-    not_applicable(("the links between members of %s cannot be cut"):format(
-      self.driver.name))
-  end
-end
-
 -- Adds 'by' to a link's cut count. The link is blocked while the count is above
 -- 0.
 local function change(self, from, to, by)
@@ -53,20 +44,25 @@ end
 
 --- Cuts a link in one direction.
 function ServiceCluster:cut(from, to)
-  check_links(self, from, to)
+  if from ~= CLIENTS and to ~= CLIENTS then
+    self.has_cut = (self.proxy or self:hosts_for "cut") ~= nil
+  end
   change(self, from, to, 1)
-  self.has_cut = self.has_cut or from ~= CLIENTS and to ~= CLIENTS
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 
 --- Ends the run as not applicable if its partitions had no effect, because the
---- members do not talk through the proxy.
+--- members do not talk through the proxy or the relay.
 function ServiceCluster:check_cuts()
-  if self.has_cut and self.proxy and not self.proxy.is_used
-     and not self.violation then
+  if not self.has_cut or self.violation then
+    return
+  elseif self.proxy and not self.proxy.is_used then
     not_applicable(("the partitions cut nothing: no member of %s has connected"
       .. " to another at place.port_of or place.shared_port_of"):format(
       self.driver.name))
+  elseif self.hosts and not self.namespaces and not self.hosts:is_used() then
+    not_applicable(("the partitions cut nothing: no member of %s has sent a"
+      .. " packet to another at place.host_of"):format(self.driver.name))
   end
 end
 
@@ -78,12 +74,15 @@ function ServiceCluster:mend(from, to)
     { from = from, to = to })
 end
 
---- Removes all cuts.
+--- Restores all links that were cut or slowed down.
 function ServiceCluster:heal()
   for from = CLIENTS, self.nodes do
     for to = CLIENTS, self.nodes do
       change(self, from, to, -math.huge)
     end
+  end
+  for _, link in pairs(self.slow_links) do
+    self:slow_link(link[1], link[2], 0)
   end
   self.records:note(self.iteration_time, "sim.heal")
 end
@@ -96,8 +95,7 @@ function ServiceCluster:reset(from, to)
   elseif self.proxy then
     self.proxy:reset(from, to)
   else
-    not_applicable(("connections between members of %s cannot be reset%s")
-      :format(self.driver.name, self.hosts and " with --namespaces" or ""))
+    self:hosts_for "reset":reset(from, to)
   end
   self.counts.resets = self.counts.resets + 1
   self.records:note(self:now(), "sim.reset", 0, { from = from, to = to })

@@ -14,12 +14,22 @@ local ONLY_LUARAFT = "%s works only with members of luaraft, not with %s"
 
 -- ---- faults of a nemesis ---------------------------------------------------
 
--- 'mix' and 'everything' use a fault of disks only if the driver has opted in,
--- so that a scenario keeps its verdict.
+-- 'mix' and 'everything' use a fault of disks or packets only if the driver has
+-- opted in, so that a scenario keeps its verdict.
+local NOT_IN_MIX = "a driver with faults = { %s = true } to be part of a mix"
+
+local function packet_need(self, _, is_mixed)
+  if is_mixed and not self.driver.faults.network then
+    return NOT_IN_MIX:format "network"
+  end
+  local need = self:network_need()
+  self.breaks_network = self.breaks_network or not need
+  return need
+end
+
 local function disk_need(self, option, is_mixed)
   if is_mixed and not self.driver.faults[option] then
-    return ("a driver with faults = { %s = true } to be part of a mix"):format(
-      option)
+    return NOT_IN_MIX:format(option)
   end
   self.breaks_disks = true
   return self:device_need "disk"
@@ -45,13 +55,15 @@ local NEEDS = {
   end,
   kill = function() end,
   pause = function() end,
-  partition = function(self)
-    return not (self.driver.cuts or self.hosts)
-      and "--namespaces, or a driver with the field 'cuts'"
+  network = packet_need,
+  slow_link = packet_need,
+  partition = function(self, o, is_mixed)
+    return not (self.driver.cuts or self.namespaces)
+      and packet_need(self, o, is_mixed)
   end,
-  reset = function(self, o)
-    return o.kind ~= "clients" and not self.proxy
-      and "a driver with the field 'cuts', and no --namespaces"
+  reset = function(self, o, is_mixed)
+    return o.kind ~= "clients" and (self.namespaces or not self.driver.cuts)
+      and packet_need(self, o, is_mixed)
   end,
   transfer = function(self)
     return not self.driver.promote and "a driver with the function 'promote'"
@@ -96,23 +108,11 @@ local function refuse(self, method)
   not_applicable(ONLY_LUARAFT:format("cluster:" .. method, self.driver.name))
 end
 
--- Switching a fault off is harmless and therefore allowed.
-local function refuse_unless_off(self, method, value)
-  if value and value ~= 0 and value ~= "off" then
-    refuse(self, method)
+-- Switching the drift off is harmless and therefore allowed.
+function ServiceCluster:drift(_, ppm)
+  if ppm ~= 0 then
+    refuse(self, "clock")
   end
-end
-
-function ServiceCluster:set(_, value)
-  refuse_unless_off(self, "network", value)
-end
-
-function ServiceCluster:drift(_, value)
-  refuse_unless_off(self, "clock", value)
-end
-
-function ServiceCluster:slow_link(_, _, value)
-  refuse_unless_off(self, "slow_link", value)
 end
 
 function ServiceCluster:set_back()

@@ -1,0 +1,177 @@
+-- SPDX-License-Identifier: MIT
+--
+-- network.lua - decides whether and when each packet arrives. It does no I/O.
+--
+-- The settings have the names and meanings of core/fault/net.h, but apply to
+-- packets instead of messages. A link keeps the order of its packets, except
+-- for those that 'reorder' selects. 'bandwidth' is in bytes per second, for
+-- each link and direction.
+
+local connections = require "raft.chaos.relay.connections"
+local queue = require "raft.chaos.relay.queue"
+local random = require "raft.support.random"
+
+---@class RelayLink one direction between two hosts
+---@field to integer
+---@field is_between_members boolean
+---@field is_cut boolean
+---@field slow_us number
+---@field busy_until number when the bandwidth allows the next packet
+---@field last_due number when its latest packet arrives
+
+---@class RelayNetwork
+---@field links table<integer, table<integer, RelayLink>> by sender and receiver
+---@field settings table<string, number>
+---@field queue PacketQueue
+---@field connections Connections
+---@field generator raft.support.Random
+---@field deliver fun(host: integer, packet: string)
+---@field on_use fun()? for the first packet between members
+local Network = {}
+Network.__index = Network
+
+local network = {}
+
+local CLIENTS, CLIENTS_BYTE, BROADCAST_BYTE = 0, 254, 255
+local FIRST_MULTICAST_BYTE = 224
+local IP_HEADER_BYTES = 20
+local QUEUE_MAX = 50000 -- delayed packets, at most 75 MB; more are lost
+-- Like a router, a link loses a packet that would wait longer than this for its
+-- bandwidth.
+local BACKLOG_US = 500 * 1000
+
+--- Creates a network without faults between the hosts 0 to 'last'.
+---@param given { last: integer, seed: integer, on_use: fun()?,
+--- deliver: fun(host: integer, packet: string) }
+---@return RelayNetwork
+function network.new(given)
+  local links = {}
+  for from = 0, given.last do
+    links[from] = {}
+    for to = 0, given.last do
+      links[from][to] = from ~= to and { to = to, is_cut = false, slow_us = 0,
+        busy_until = 0, last_due = 0,
+        is_between_members = from ~= CLIENTS and to ~= CLIENTS } or nil
+    end
+  end
+  return setmetatable({ links = links, deliver = given.deliver,
+    queue = queue.new(), connections = connections.new(given.deliver),
+    generator = random.new(given.seed), on_use = given.on_use,
+    settings = { loss = 0, duplicate = 0, reorder = 0, reorder_us = 0,
+      corrupt = 0, delay_min_us = 0, delay_max_us = 0, tail = 0, tail_us = 0,
+      bandwidth = 0 } }, Network)
+end
+
+--- Carries out one order: "set NAME VALUE", "cut FROM TO", "mend FROM TO",
+--- "slow FROM TO US" or "reset FROM TO".
+---@param line string
+function Network:order(line)
+  local verb, first, second, third = line:match "^(%S+) (%S+) (%S+) ?(%S*)$"
+  local from, to = tonumber(first), tonumber(second)
+  if verb == "set" then
+    self.settings[first] = to
+  elseif verb == "reset" then
+    self.connections:reset(from, to)
+  elseif verb == "slow" then
+    self.links[from][to].slow_us = tonumber(third) or 0
+  else
+    self.links[from][to].is_cut = verb == "cut"
+  end
+end
+
+-- ---- random decisions ------------------------------------------------------
+
+local function happens(self, name)
+  local permille = self.settings[name]
+  return permille > 0 and self.generator:number(1000) <= permille
+end
+
+local function up_to(self, us)
+  return us > 0 and us * self.generator:number(1000) / 1000 or 0
+end
+
+-- Flips a bit after the IP header. The receiver's checksum detects that.
+local function corrupted(self, packet)
+  local at = IP_HEADER_BYTES + self.generator:number(#packet - IP_HEADER_BYTES)
+  local byte = packet:byte(at)
+  return packet:sub(1, at - 1) .. string.char(byte + 1 - byte % 2 * 2)
+    .. packet:sub(at + 1)
+end
+
+-- Returns when a packet arrives, or nil if the link is overloaded.
+local function due_of(self, link, size, now)
+  local settings, due = self.settings, now
+  if settings.bandwidth > 0 then
+    if link.busy_until > now + BACKLOG_US then
+      return nil
+    end
+    due = math.max(link.busy_until, now) + size * 1e6 / settings.bandwidth
+    link.busy_until = due
+  end
+  due = due + link.slow_us + settings.delay_min_us
+    + up_to(self, settings.delay_max_us - settings.delay_min_us)
+  if happens(self, "tail") then
+    due = due + settings.tail_us / self.generator:number(1000)
+  end
+  link.last_due = math.max(link.last_due, due)
+  return link.last_due
+    + (happens(self, "reorder") and up_to(self, settings.reorder_us) or 0)
+end
+
+-- ---- packets ---------------------------------------------------------------
+
+local function pass(self, link, packet, now)
+  if self.on_use and link.is_between_members then
+    self.on_use()
+    self.on_use = nil
+  end
+  if link.is_cut or happens(self, "loss") then
+    return
+  elseif #packet > IP_HEADER_BYTES and happens(self, "corrupt") then
+    packet = corrupted(self, packet)
+  end
+  for _ = 1, happens(self, "duplicate") and 2 or 1 do
+    local due = due_of(self, link, #packet, now)
+    if due and due <= now and not self.queue.heap[1] then
+      self.deliver(link.to, packet)
+    elseif due and not self.queue.heap[QUEUE_MAX] then
+      self.queue:add { due = due, link = link, bytes = packet }
+    end
+  end
+end
+
+--- Takes an IPv4 packet that a host has sent.
+---@param from integer
+---@param packet string
+---@param now number microseconds
+function Network:send(from, packet, now)
+  local links, last = self.links[from], packet:byte(IP_HEADER_BYTES)
+  if not links or not last then
+    return
+  elseif last == BROADCAST_BYTE or packet:byte(17) >= FIRST_MULTICAST_BYTE then
+    for _, link in pairs(links) do
+      pass(self, link, packet, now)
+    end
+    return
+  end
+  local link = links[last == CLIENTS_BYTE and CLIENTS or last]
+  if link and self.connections:admit(packet, from, link.to) then
+    pass(self, link, packet, now)
+  end
+end
+
+--- Delivers the delayed packets that are due.
+---@param now number
+---@return number? due when to call again; nil: no packet is under way
+function Network:advance(now)
+  local packet = self.queue:take(now)
+  while packet do
+    if not packet.link.is_cut then
+      self.deliver(packet.link.to, packet.bytes)
+    end
+    packet = self.queue:take(now)
+  end
+  return self.queue.heap[1] and self.queue.heap[1].due
+end
+
+return network
