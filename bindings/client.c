@@ -394,6 +394,7 @@ static int client_make (lua_State *L) {
   options.no_session = !lua_toboolean (L, 4);
   options.starts_at_first = lua_toboolean (L, 5);
   options.tls = luaL_optstring (L, 6, NULL);
+  options.is_embedded = lua_toboolean (L, 7);
   box = push_box (L);
   luaL_checkstack (L, (int)count + 4, "raft.client");
   for (size_t i = 0; i < count; i++) {

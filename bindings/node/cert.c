@@ -35,13 +35,15 @@ static struct tls_authority check_authority (lua_State *L) {
 
 static struct tls_order check_order (lua_State *L) {
   struct field_table table
-    = field_open (L, 2, "order", "key role name hosts previous seconds ");
+    = field_open (L, 2, "order",
+                  "cluster key role name hosts previous seconds ");
   const char *role = field_string (&table, "role");
   const char *name = field_string (&table, "name");
   struct tls_order order;
   order.client.access = tls_access_of (role != NULL ? role : "");
   (void)snprintf (order.client.name, sizeof order.client.name, "%s",
                   name != NULL ? name : "");
+  order.cluster = field_string (&table, "cluster");
   order.key = field_string (&table, "key");
   order.hosts = field_string (&table, "hosts");
   order.previous = field_string (&table, "previous");

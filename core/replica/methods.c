@@ -26,6 +26,8 @@
 **   step_down      []
 **   snapshot       []
 **   upgrade        [{ code = …, … }]
+**   forward        [method, params]    -> the leader's answer to members,
+**                                        set_members or transfer
 **   version        []
 **   open_snapshot, read_log  [index]
 **
@@ -33,6 +35,7 @@
 **       refuses a request that exceeds one. The error 'overloaded' says when to
 **       try again. */
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "replica/members/members.h"
@@ -92,6 +95,7 @@ static const struct service_method methods[] = {
   { "step_down", RAFT_RIGHT_ADMIN, NULL, replica_admin_step_down },
   { "snapshot", RAFT_RIGHT_ADMIN, NULL, replica_admin_snapshot },
   { "upgrade", RAFT_RIGHT_ADMIN, NULL, replica_admin_upgrade },
+  { "forward", RAFT_RIGHT_ADMIN, NULL, replica_admin_forward },
   { "version", RAFT_RIGHT_ADMIN, NULL, replica_admin_version },
   { "open_snapshot", RAFT_RIGHT_ADMIN, NULL, replica_admin_open_snapshot },
   { "read_log", RAFT_RIGHT_ADMIN, NULL, replica_admin_read_log },
@@ -106,6 +110,20 @@ static const struct service_method *find_method (struct wire_view name) {
     }
   }
   return NULL;
+}
+
+/* The program that runs a member may use that member's certificate like one of
+** the role write, as long as the member belongs to the cluster. */
+static bool is_allowed (const struct replica *replica,
+                        const struct replica_connection *connection,
+                        const struct raft_client *client,
+                        enum raft_right right) {
+  bool is_program
+    = client->access == RAFT_ACCESS_MEMBER
+      && replica_connection_is_embedded (connection)
+      && replica_is_member (replica, strtoull (client->name, NULL, 10));
+  return raft_access_allows (is_program ? RAFT_ACCESS_WRITE : client->access,
+                             right);
 }
 
 static void serve_request (struct replica *replica,
@@ -127,7 +145,7 @@ static void serve_request (struct replica *replica,
   request.size = (uint32_t)size;
   if (method == NULL) {
     replica_answer_error (replica, &request.caller, RAFT_ENO_METHOD, NULL);
-  } else if (!raft_access_allows (client->access, method->right)) {
+  } else if (!is_allowed (replica, connection, client, method->right)) {
     replica_answer_denied (replica, &request.caller, client, method->name,
                            method->right);
   } else if (size > UINT32_MAX) {

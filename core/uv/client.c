@@ -494,6 +494,7 @@ int real_client_init (struct real_client *caller,
   real_clock_init (&caller->clock);
   dialer->loop = &caller->loop;
   dialer->owner = caller;
+  dialer->is_embedded = options->is_embedded;
   dialer->is_broken = &caller->is_broken;
   dialer->connected = on_connected;
   dialer->disconnected = on_disconnected;

@@ -49,6 +49,7 @@ struct real_client_options {
   const char *tls;       /* a folder of certificates (tls/files.h), or NULL */
   bool no_session;
   bool starts_at_first;
+  bool is_embedded;      /* as in struct wire_greeting */
 };
 
 struct real_client {

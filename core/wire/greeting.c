@@ -47,6 +47,7 @@ int wire_greeting_encode (struct raft_buffer *out,
   uint32_t pairs = GREETING_PAIRS + (greeting->address[0] != '\0' ? 1u : 0u)
                    + (has_oldest (greeting) ? 1u : 0u)
                    + (greeting->busy_errors ? 1u : 0u)
+                   + (greeting->is_embedded ? 1u : 0u)
                    + (greeting->keep_alive_ms != 0 ? 1u : 0u);
 #define X(name, max) pairs += greeting->name != 0;
   GREETING_OPTIONAL (X)
@@ -64,6 +65,10 @@ int wire_greeting_encode (struct raft_buffer *out,
   status |= wire_value_boolean (out, greeting->bulk);
   if (greeting->busy_errors) {
     status |= put_text (out, "busy");
+    status |= wire_value_boolean (out, true);
+  }
+  if (greeting->is_embedded) {
+    status |= put_text (out, "embedded");
     status |= wire_value_boolean (out, true);
   }
 #define X(name, max)                \
@@ -199,6 +204,10 @@ static int read_value (struct wire_view key, struct wire_cursor value,
   } else if (text_is (key, "busy")) {
     if (wire_cursor_boolean (&value, &greeting->busy_errors) != RAFT_OK) {
       return greeting_fail (detail, "busy is not a boolean");
+    }
+  } else if (text_is (key, "embedded")) {
+    if (wire_cursor_boolean (&value, &greeting->is_embedded) != RAFT_OK) {
+      return greeting_fail (detail, "embedded is not a boolean");
     }
   } else if (text_is (key, "keep_alive_ms")) {
     if (wire_cursor_unsigned (&value, UINT32_MAX, &number) != RAFT_OK) {

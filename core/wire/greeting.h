@@ -59,6 +59,9 @@ struct wire_greeting {
   ** during a leadership transfer. Other clients get 'overloaded' instead.
   ** Encoded as busy = true. */
   bool busy_errors;
+  /* Set by a client that belongs to the program of a member, and presents that
+  ** member's certificate. Encoded as embedded = true. */
+  bool is_embedded;
   /* The interval at which a client wants to receive [2, "alive", []] while one
   ** of its requests is pending. 0 disables these messages. */
   uint32_t keep_alive_ms;

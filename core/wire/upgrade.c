@@ -19,7 +19,8 @@ int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
   }
   if (status != RAFT_OK || wire_cursor_string (cursor, &report->text) != RAFT_OK
       || (report->text.size > WIRE_UPGRADE_TEXT_MAX
-          && subject != WIRE_UPGRADE_REQUEST)
+          && subject != WIRE_UPGRADE_REQUEST
+          && (subject != WIRE_UPGRADE_ANSWER || report->error != 0))
       || (subject == WIRE_UPGRADE_ANSWER && report->error > UINT8_MAX)) {
     return raft_fail (detail, RAFT_EMALFORMED, "message: a report of an "
                       "upgrade must have a subject, five numbers and a text");

@@ -12,8 +12,8 @@
 
 #include "wire/value.h"
 
-/* Maximum size of 'text' in bytes. It does not apply to WIRE_UPGRADE_REQUEST,
-** which is limited only by the maximum message size. */
+/* Maximum size of 'text' in bytes. A forwarded request and its result are
+** limited only by the maximum message size. */
 #define WIRE_UPGRADE_TEXT_MAX 511
 
 enum wire_upgrade_subject {
@@ -31,7 +31,8 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_STOPPED,
   /* Forwards an operator's upgrade request to the leader. 'text' holds the
   ** request's RPC parameters, and 'hash' is a request id that the answer
-  ** repeats. */
+  ** repeats. Parameters of the form [method, params] are another admin request,
+  ** which a leader of an older release refuses as an invalid upgrade. */
   WIRE_UPGRADE_REQUEST,
   /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result if 'error' is 0,
   ** and otherwise the error message. The active version begins at 'index'. */

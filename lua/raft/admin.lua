@@ -69,11 +69,17 @@ local SET = {
 ---@class raft.admin.Options
 ---@field to string|string[]? addresses of members; requests go to the leader
 ---@field dir string? instead of 'to': the directory of a running member
+---@field forward boolean? with 'dir': the member passes the requests of
+--- admin:members, admin:set and admin:transfer to the leader
 ---@field cluster string? id of the cluster; requests to another cluster fail
 ---@field tls string? a folder with a certificate that has the admin role
 ---@field member integer? requests go to this member instead of the leader
 
-local LOCAL = { cluster = { "string" }, dir = { "path", required = true } }
+local LOCAL = {
+  cluster = { "string" },
+  dir = { "path", required = true },
+  forward = { "boolean" },
+}
 
 local REMOTE = {
   cluster = { "string" },
@@ -176,9 +182,8 @@ local function check_removal(self, wanted)
 end
 
 --- Changes the configuration of the cluster and waits until the change has
--- ended. The member that receives the request must be the leader. After a
--- timeout, repeating the call continues the same change instead of starting a
--- new one.
+-- ended. The request must reach the leader. After a timeout, repeating the call
+-- continues the same change instead of starting a new one.
 ---@param given raft.admin.Change
 ---@return true?
 ---@return table|string? result { index = 9 }, the log entry with the new

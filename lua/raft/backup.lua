@@ -156,8 +156,9 @@ end
 -- ---- saving ----------------------------------------------------------------
 
 ---@class raft.backup.SaveOptions
----@field to string|string[] addresses of members; the first member that can
+---@field to string|string[]? addresses of members; the first member that can
 --- send a backup is used
+---@field dir string? instead of 'to': the directory of a running member
 ---@field file string the file to write, a pipe, or "-" for standard output; an
 --- earlier backup in the file is replaced
 ---@field stale boolean? saves a member's state even if no leader can confirm
@@ -172,6 +173,9 @@ local SAVE = {
   tls = { "path" },
   to = { "addresses", required = true },
 }
+
+local SAVE_LOCAL = { dir = { "path" }, file = SAVE.file, stale = SAVE.stale,
+  timeout = SAVE.timeout }
 
 ---@param o table checked options
 ---@param member string the member's address
@@ -278,7 +282,11 @@ end
 --- "no_method": the machine takes no snapshots; "denied", "not_leader",
 --- "unreachable", …
 function backup.save(given)
-  local o = options.check("raft.backup.save", given, SAVE)
+  local is_local = type(given) == "table" and given.dir and not given.to
+  local o = options.check("raft.backup.save", given,
+    is_local and SAVE_LOCAL or SAVE)
+  -- core.ask recognises a directory by its slash.
+  o.to = o.to or { o.dir:find("/", 1, true) and o.dir or "./" .. o.dir }
   local is_free, why = output.check(o.file, "backup")
   if not is_free
      or o.file ~= "-" and core.file_look(o.file) == "directory" then

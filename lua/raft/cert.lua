@@ -107,6 +107,7 @@ end
 ---@return raft.cert.Made
 local function issue(dir, stem, order, renew)
   local authority, made = folder.authority(dir), paths(dir, stem)
+  order.cluster = folder.cluster(dir)
   order.previous = renew and folder.read(made.certificate) or nil
   order.key = renew and folder.read(made.key) or new_key(made, "use --renew for"
     .. " a new certificate, or remove the .key and .crt for a new key")
@@ -126,9 +127,11 @@ end
 ---@field tls string the folder for certificates; it is made if necessary
 ---@field name string? name of the cluster, as for raft.init; default "raft"
 ---@field valid string? validity period; default "3650d"
+---@field from string? the folder of an existing authority, which is copied to
+--- issue certificates for the cluster 'name', such as a restored one
 
 local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
-  valid = { "string", default = "3650d" } }
+  valid = { "string", default = "3650d" }, from = { "path" } }
 
 --- Makes ca.key and ca.crt.
 ---@param given raft.cert.Authority
@@ -140,9 +143,16 @@ function cert.authority(given)
   local o = options.check(where, given, AUTHORITY)
   local name = option(where, o, "name", names.cluster)
   local seconds = option(where, o, "valid", names.validity)
+  if o.from and (given.valid or not given.name) then
+    error(where .. ": option from: expected the option name, and not valid", 2)
+  end
   return folder.try(function ()
     local made = paths(o.tls, "ca")
     local key = new_key(made, "choose another folder")
+    if o.from then
+      made.expires = folder.share(o.tls, o.from, name)
+      return made
+    end
     local certificate, _, expires = check(core.cert_authority(name,
       { key = key, seconds = seconds }))
     folder.make(o.tls)

@@ -119,11 +119,11 @@ end
 -- Calls fn(client) and closes the client afterwards, also after an error.
 ---@return integer exit_code
 local function with_client(raft, console, given, fn)
-  local wanted = { tls = given.tls }
-  for i, at in ipairs(given.to) do
-    wanted[i] = at
+  local wanted, message, code = require("raft.cli.target").client(given)
+  local client
+  if wanted then
+    client, message, code = raft.client(wanted)
   end
-  local client, message, code = raft.client(wanted)
   if not client then
     return failed(console, given.command, message, code)
   end
@@ -181,16 +181,16 @@ function commands.query(raft, console, given)
 end
 
 function commands.status(raft, console, given)
+  local run = require("raft.cli.status")[given.command]
+  if given.dir then
+    return run(console, nil, given, failed)
+  end
   return with_client(raft, console, given, function(client)
-    return require("raft.cli.status").status(console, client, given, failed)
+    return run(console, client, given, failed)
   end)
 end
 
-function commands.metrics(raft, console, given)
-  return with_client(raft, console, given, function(client)
-    return require("raft.cli.status").metrics(console, client, given, failed)
-  end)
-end
+commands.metrics = commands.status
 
 function commands.chaos(_, console, given)
   return require("raft.cli.chaos").run(console, given)

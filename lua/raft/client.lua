@@ -63,7 +63,8 @@ local Client = {}
 Client.__index = Client
 
 ---@class raft.client.Options
----@field [integer] string addresses of members: "host:port"
+---@field [integer] string addresses of members: "host:port", or several in
+--- one text, as for --to
 ---@field timeout string? how long a request may take; default "5s"
 ---@field retry string? pause between two attempts; default "10ms"
 ---@field session boolean? default true; false: a command that is sent again
@@ -72,6 +73,7 @@ Client.__index = Client
 
 local OPTIONS = {
   deadline = { alias = "timeout" },
+  is_embedded = { "boolean", inner = true }, -- see node/client.lua
   retry = { "duration", default = "10ms", min = 1 },
   session = { "boolean", default = true },
   timeout = { "duration", default = "5s", min = 1 },
@@ -337,13 +339,14 @@ local client = {}
 
 --- Makes a client; raft.client { … } calls this. The client connects when it
 -- sends its first request.
----@param given raft.client.Options
+---@param given raft.client.Options|string
 ---@param level integer? stack level at which misuse is reported, as for error()
 ---@return raft.Client?
 ---@return string? message
 ---@return string? code
 function client.new(given, level)
   level = (level or 1) + 1
+  given = type(given) == "string" and { given } or given
   if type(given) ~= "table" then
     error("raft.client: " .. select(2, messages.expected(
       'a table such as { "host:port", timeout = "5s" }', given)), level)
@@ -361,7 +364,7 @@ function client.new(given, level)
   local read = options.check("raft.client", named, OPTIONS, level - 1)
   local handle, code
   handle, message, code = core.client(list, read.timeout, read.retry,
-    read.session, false, read.tls)
+    read.session, read.is_embedded, read.tls, read.is_embedded)
   if not handle then
     return nil, message, code
   end

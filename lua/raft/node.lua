@@ -11,8 +11,11 @@ local bug = require "raft.support.bug"
 local core = require "raft.core"
 local http = require "raft.node.http"
 local missing_dir = require "raft.support.missing_dir"
+local node_client = require "raft.node.client"
 local options = require "raft.support.options"
+local schemas = require "raft.node.schemas"
 local tasks = require "raft.node.tasks"
+local tls = require "raft.support.tls"
 
 local node = {}
 
@@ -20,6 +23,10 @@ local node = {}
 ---@class raft.Node
 ---@field handle raft.core.Node? nil: the node is closed
 ---@field on_log fun(record: raft.node.Record)?
+---@field on_leadership fun(is_leader: boolean, term: integer)?
+---@field levels integer bit mask of the levels that on_log gets
+---@field led_term integer? the term in which on_leadership heard that it leads
+---@field tls string? the option of that name, as an absolute path
 ---@field tasks raft.node.Task[]
 local Node = {}
 Node.__index = Node
@@ -46,103 +53,13 @@ local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
 local TRANSFER_TIMEOUT_US = 1000 * 1000
 local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 
----@class raft.node.Options
----@field dir string the directory that raft.init made
----@field machine string? module name or Lua file of the state machine's first
---- version; optional once the log contains the machine's code
----@field upgrade boolean? for development: upgrades the cluster to the code in
---- 'machine' if that differs from the active version
----@field repair integer? number of a machine version that cannot start; the
---- file in 'machine' runs in its place
----@field machine_options any? passed to the machine's new()
----@field listen string? "host:port"; default: the member's own address
----@field http string? "host:port" of an additional port, for HTTP only
----@field http_hosts string? extra allowed Host headers: "a.example,b"
----@field http_token_file string? a file with a token for /metrics and the live
---- page
----@field tls string? a folder of certificates, see docs/secure.md
----@field tls_allow_plain boolean? also accepts members and clients without TLS
----@field insecure boolean? allows an address that other computers can reach,
---- although connections are not authenticated
----@field sandbox boolean? default true; false: the machine gets the plain
---- libraries of Lua
----@field memory string|integer? limit for the machine: "1GiB"
----@field instructions integer? limit for one call of the machine
----@field limits table<string, string|integer>? overrides limits by name, such
---- as { entry_bytes = "64KiB" }; see docs/limits.md
----@field heartbeat string? default "50ms"
----@field election_timeout string? default: at least "250ms", adapted to
---- measured round trips
----@field election_spread string? the longest random time that is added to the
---- election timeout; default "250ms"
----@field check_quorum string? a leader steps down if no majority has answered
---- for this long; default "500ms"
----@field idle_after string? a leader that has no work for this long slows its
---- heartbeats; "0s": never; for the default see docs/timing.md
----@field on_log fun(record: raft.node.Record)?
----@field level string? which records on_log gets: "none", "error", "warn",
---- "info" (default), "debug" or "wire"
----@field format integer? the stored format; 1 stays readable by older builds; 2
---- lets a new cluster use format 2 before all members have connected
----@field replace_state boolean? discards the machine's state, and gets the
---- leader's state
----@field mixed_vm boolean? for tests: accepts members on other Lua versions
----@field hold_unsynced boolean? for tests: a kill loses unsynced writes
----@field bug string? a deliberate bug to switch on, see support/bug.lua
----@field is_controlled boolean? raft.chaos controls the member through stdin
----@field addresses string|table? where members are now, if the addresses in
---- the log are outdated: "2=host:port"
-
-local NODE = {
-  addresses = { "members" },
-  bug = { "string", inner = true },
-  dir = { "path", required = true },
-  format = { "whole", min = 1, max = 2 },
-  hold_unsynced = { "boolean", inner = true },
-  http = { "address" },
-  http_hosts = { "string" },
-  http_token_file = { "path" },
-  insecure = { "boolean" },
-  tls = { "path" },
-  tls_allow_plain = { "boolean" },
-  is_controlled = { "boolean", inner = true },
-  instructions = { "whole", min = 1 },
-  level = { "one_of", words = { "none", "error", "warn", "info", "debug",
-                                "wire" } },
-  limits = { "table" },
-  listen = { "address" },
-  machine = { "string" },
-  machine_options = { "any" },
-  memory = { "size" },
-  mixed_vm = { "boolean", inner = true },
-  on_log = { "function" },
-  options = { alias = "machine_options" },
-  repair = { "whole", min = 1 },
-  replace_state = { "boolean" },
-  sandbox = { "boolean", default = true },
-  upgrade = { "boolean" },
-}
-for name, rule in pairs(bounds.TIMINGS) do
-  NODE[name] = rule
+-- The program may change its working directory before it calls node:client.
+---@param path string
+---@return string
+local function absolute(path)
+  local here = not path:find "^/" and core.file_link "/proc/self/cwd"
+  return here and here .. "/" .. path or path
 end
-
----@class raft.init.Options
----@field id integer from 1
----@field dir string a directory that is empty or does not exist
----@field members string|table<integer, string> "1=host:port,2=host:port" or
---- { [1] = "host:port", [2] = "host:port" }; the same for every member
----@field name string? name of the cluster, the same for every member; default
---- "raft"
----@field limits table<string, string|integer>? as for raft.node
-
-local INIT = {
-  dir = { "path", required = true },
-  id = { "id", required = true },
-  limits = { "table" },
-  members = { "members", required = true },
-  name = { "string", default = "raft" },
-  nodes = { alias = "members" },
-}
 
 --- raft.node: starts a member and waits until it has read its log and listens.
 --
@@ -155,7 +72,7 @@ local INIT = {
 ---@return string? code
 ---@return table? detail 'missing_dir' is set if the directory does not exist
 function node.start(given)
-  local o = options.check("raft.node", given, NODE)
+  local o = options.check("raft.node", given, schemas.NODE)
   local limits = bounds.limits("raft.node", o.limits, 2)
   bounds.check_timings(o, 1)
   if o.tls_allow_plain and not o.tls then
@@ -179,7 +96,9 @@ function node.start(given)
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
     tls = o.tls, tls_allow_plain = o.tls_allow_plain,
     is_controlled = o.is_controlled, http = http_options,
-    levels = LEVELS[level], limits = limits,
+    -- A change of role wakes node:step by a record of the level info.
+    levels = math.max(LEVELS[level], o.on_leadership and LEVELS.info or 0),
+    limits = limits,
     listen = o.listen, mixed_vm = o.mixed_vm,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
@@ -193,7 +112,9 @@ function node.start(given)
   elseif not handle then
     return nil, message, code
   end
-  local self = { handle = handle, on_log = o.on_log, tasks = list }
+  local self = { handle = handle, on_log = o.on_log, tasks = list,
+    on_leadership = o.on_leadership, levels = LEVELS[level],
+    tls = o.tls and absolute(o.tls) }
   return (setmetatable(self, Node))
 end
 
@@ -207,7 +128,7 @@ end
 ---@return string? message
 ---@return string? code
 function node.init(given)
-  local o = options.check("raft.init", given, INIT)
+  local o = options.check("raft.init", given, schemas.INIT)
   local limits = bounds.limits("raft.init", o.limits, 2)
   return core.node_init { dir = o.dir, id = o.id, name = o.name,
     members = o.members, limits = limits }
@@ -224,16 +145,36 @@ local function open_handle(self, name)
 end
 
 -- Passes all queued log records to on_log.
+---@return boolean has_records
 local function take_records(self, handle)
   local record = handle:take()
+  local has_records = record ~= nil
   while record do
-    if self.on_log then
+    if self.on_log and LEVELS[record.level] <= self.levels then
       self.on_log(record)
       if not self.handle then
-        return -- on_log closed the node
+        break -- on_log closed the node
       end
     end
     record = handle:take()
+  end
+  return has_records
+end
+
+-- Tells on_leadership what has changed. The status decides, not the records: a
+-- full queue drops records, and those in it may be outdated.
+---@param self raft.Node
+---@param status table? nil: the member has stopped, or does not answer
+local function tell_leadership(self, status)
+  local term = status and status.role == "leader" and status.term or nil
+  local lost = self.led_term ~= term and self.led_term
+  if lost then
+    self.led_term = nil
+    self.on_leadership(false, lost)
+  end
+  if term and not self.led_term and self.handle then
+    self.led_term = term
+    self.on_leadership(true, term)
   end
 end
 
@@ -250,7 +191,7 @@ function Node:fd()
   return open_handle(self, "fd"):fd()
 end
 
---- Passes the queued log records to on_log.
+--- Passes the queued log records to on_log, and calls on_leadership.
 ---@param timeout string? how long to wait for a record, "100ms"; default: not
 --- at all
 ---@return true? is_running nil: the member has stopped
@@ -263,7 +204,13 @@ function Node:step(timeout)
       { timeout = { "duration" } }).timeout
     handle:wait(us)
   end
-  take_records(self, handle)
+  local has_news = take_records(self, handle)
+  if self.on_leadership and self.handle then
+    local is_open = handle:phase() == "open"
+    if has_news or not is_open then
+      tell_leadership(self, is_open and handle:status() or nil)
+    end
+  end
   tasks.step(self.tasks, self.handle)
   if not self.handle then
     return nil, "the node is closed", "closed"
@@ -282,6 +229,10 @@ end
 ---@return string? code
 local function stop(self, handle)
   handle:stop()
+  tell_leadership(self, nil)
+  if not self.handle then
+    return true -- on_leadership closed the node
+  end
   repeat
     handle:wait()
     take_records(self, handle)
@@ -347,6 +298,32 @@ function Node:status(given)
     return nil, message, code
   end
   return true, status
+end
+
+--- Makes a client of this member's cluster, which needs no addresses, and with
+-- TLS uses the member's certificate. The caller closes it.
+---@param given raft.client.Options? without addresses and 'tls'
+---@return raft.Client?
+---@return string? message
+---@return string? code
+function Node:client(given)
+  local handle = open_handle(self, "client")
+  if given ~= nil and (type(given) ~= "table" or given[1] or given.tls) then
+    error("node:client: expected a table of options without addresses and tls",
+      2)
+  end
+  local status, message, code = handle:status()
+  if not status then
+    return nil, message, code
+  end
+  local wanted = assert(node_client.options(status, handle:address(),
+    tls.of_member(self.tls, status.id)))
+  for name, value in pairs(given or {}) do
+    wanted[name] = value
+  end
+  local made
+  made, message, code = require("raft.client").new(wanted, 2)
+  return made, message, code
 end
 
 --- Takes a snapshot of the machine and waits until it is durable.

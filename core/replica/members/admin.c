@@ -29,8 +29,8 @@
 void replica_admin_refuse (struct replica *replica,
                            const struct replica_caller *caller, int status,
                            const struct raft_detail *why) {
-  replica_answer_error (replica, caller, status,
-                        why->text[0] != '\0' ? why->text : NULL);
+  replica_admin_error (replica, caller, status,
+                       why->text[0] != '\0' ? why->text : NULL);
 }
 
 bool replica_admin_is_empty (struct wire_view params) {
@@ -40,14 +40,14 @@ bool replica_admin_is_empty (struct wire_view params) {
 void replica_admin_members (struct replica *replica,
                             const struct replica_caller *caller,
                             struct wire_view params) {
-  int status;
+  struct raft_buffer *value = replica_answer_begin (replica);
   if (!replica_admin_is_empty (params)) {
-    replica_answer_error (replica, caller, RAFT_EMALFORMED,
-                          "members: expected []");
+    replica_admin_error (replica, caller, RAFT_EMALFORMED,
+                         "members: expected []");
     return;
   }
-  status = replica_members_encode (replica, replica_answer_begin (replica));
-  replica_answer_end (replica, caller, status);
+  replica_admin_result (replica, caller, value,
+                        replica_members_encode (replica, value));
 }
 
 /* ---- parsing a "set" request -------------------------------------------- */
@@ -429,6 +429,10 @@ void replica_admin_set (struct replica *replica,
     replica_admin_refuse (replica, caller, status, &why);
     return;
   }
+  if (admin->is_changing && admin->caller.forwarder != RAFT_ID_NONE) {
+    replica_admin_error (replica, &admin->caller, RAFT_EUNKNOWN,
+                         "another request has taken over this change");
+  }
   admin->caller = *caller;
   if (!admin->is_changing) {
     admin->is_changing = true;
@@ -442,11 +446,11 @@ void replica_admin_fail (struct replica *replica, int status) {
   struct replica_admin *admin = &replica->members->admin;
   if (admin->is_changing) {
     admin->is_changing = false;
-    replica_answer_error (replica, &admin->caller, status, NULL);
+    replica_admin_error (replica, &admin->caller, status, NULL);
   }
   if (admin->is_transferring) {
     admin->is_transferring = false;
     admin->is_handed_over = false;
-    replica_answer_error (replica, &admin->transfer_caller, status, NULL);
+    replica_admin_error (replica, &admin->transfer_caller, status, NULL);
   }
 }

@@ -274,10 +274,10 @@ static void change_end (struct replica *replica, int status,
   admin->is_changing = false;
   admin->round_count = 0;
   if (status != RAFT_OK) {
-    replica_answer_error (replica, &admin->caller, status, text);
+    replica_admin_error (replica, &admin->caller, status, text);
   } else {
-    replica_answer_pair (replica, &admin->caller, "index",
-                         replica->members->configuration_index);
+    replica_admin_pair (replica, &admin->caller, "index",
+                        replica->members->configuration_index);
   }
 }
 

@@ -160,6 +160,19 @@ void replica_message_send (struct replica *replica, raft_id to,
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message);
 
+/* ---- answer.c: as in replies.h, also for forwarded requests ----------- */
+void replica_admin_error (struct replica *replica,
+                          const struct replica_caller *caller, int status,
+                          const char *text);
+/* 'value' is the result of replica_answer_begin, 'status' that of encoding. */
+void replica_admin_result (struct replica *replica,
+                           const struct replica_caller *caller,
+                           const struct raft_buffer *value, int status);
+/* Answers with a map of one pair, made of the arguments 'key' and 'number'. */
+void replica_admin_pair (struct replica *replica,
+                         const struct replica_caller *caller, const char *key,
+                         uint64_t number);
+
 /* ---- agreed.c --------------------------------------------------------- */
 /* Returns the protocol features that all members have agreed to use, as a bit
 ** set of enum wire_feature. */

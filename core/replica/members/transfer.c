@@ -94,8 +94,8 @@ void replica_admin_transfer (struct replica *replica,
   raft_id member;
   int status = transfer_read (params, &member);
   if (status != RAFT_OK) {
-    replica_answer_error (replica, caller, RAFT_EMALFORMED,
-                          "transfer: expected [] or [id]");
+    replica_admin_error (replica, caller, RAFT_EMALFORMED,
+                         "transfer: expected [] or [id]");
     return;
   }
   status = transfer_check (replica, member, &why);
@@ -139,8 +139,8 @@ bool replica_process_transfer (struct replica *replica) {
   }
   admin->is_transferring = false;
   admin->is_handed_over = false;
-  replica_answer_pair (replica, &admin->transfer_caller, "leader",
-                        replica->leader);
+  replica_admin_pair (replica, &admin->transfer_caller, "leader",
+                       replica->leader);
   return true;
 }
 
@@ -153,8 +153,8 @@ void replica_admin_step_down (struct replica *replica,
   struct raft_event event;
   int status = RAFT_OK;
   if (!replica_admin_is_empty (params)) {
-    replica_answer_error (replica, caller, RAFT_EMALFORMED,
-                          "step_down: expected []");
+    replica_admin_error (replica, caller, RAFT_EMALFORMED,
+                         "step_down: expected []");
     return;
   }
   if (replica->role != RAFT_LEADER) {
@@ -167,6 +167,6 @@ void replica_admin_step_down (struct replica *replica,
   if (status == RAFT_OK) {
     replica_answer_value (replica, caller, &yes, 1);
   } else {
-    replica_answer_error (replica, caller, status, NULL);
+    replica_admin_error (replica, caller, status, NULL);
   }
 }

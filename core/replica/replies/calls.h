@@ -25,6 +25,7 @@ struct replica_connection {
   bool greeted;
   bool text_errors;  /* the client wants errors as plain strings */
   bool busy_errors;  /* the client retries after the error 'busy' */
+  bool is_embedded;  /* as in struct wire_greeting */
 };
 
 /* A request that waits for the result of an entry. */

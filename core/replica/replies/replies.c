@@ -68,7 +68,13 @@ void replica_connection_greeted (struct replica_connection *connection,
   connection->greeted = true;
   connection->text_errors = greeting->text_errors;
   connection->busy_errors = greeting->busy_errors;
+  connection->is_embedded = greeting->is_embedded;
   replica_keep_alive_set (connection, greeting->keep_alive_ms);
+}
+
+bool replica_connection_is_embedded (
+  const struct replica_connection *connection) {
+  return connection->is_embedded;
 }
 
 bool replica_is_connected (const struct replica *replica,

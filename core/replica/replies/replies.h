@@ -26,8 +26,12 @@ struct status_map;
 ** stays safe to use after the connection has closed. */
 struct replica_caller {
   uint64_t connection; /* 0: none; answers are dropped */
-  /* Tells apart connections that have had the same number. */
+  /* Tells apart connections that have had the same number. With 'forwarder':
+  ** the number that this member gave to the request. */
   uint64_t serial;
+  /* Instead of 'connection': the member that has forwarded an admin request
+  ** (members/answer.c), or 0. */
+  raft_id forwarder;
   uint32_t id;         /* id of the request */
   /* Bytes that the request counts towards its connection's limit. */
   uint32_t bytes;
@@ -57,6 +61,9 @@ void replica_connection_close (struct replica *replica, uint64_t number);
 /* Records how the client wants its errors and keep-alives. */
 void replica_connection_greeted (struct replica_connection *connection,
                                  const struct wire_greeting *greeting);
+/* Returns whether the client said that it is the program of a member. */
+bool replica_connection_is_embedded (
+  const struct replica_connection *connection);
 /* Returns the sender of the request 'id', which has just arrived. */
 struct replica_caller replica_connection_caller (
   struct replica *replica, const struct replica_connection *connection,
@@ -143,10 +150,6 @@ void replica_answer_kept (struct replica *replica,
 void replica_answer_number (struct replica *replica,
                             const struct replica_caller *caller,
                             uint64_t number);
-/* Answers with a map of one pair, made of the arguments 'key' and 'number'. */
-void replica_answer_pair (struct replica *replica,
-                          const struct replica_caller *caller,
-                          const char *key, uint64_t number);
 /* Sends an error. If 'text' is NULL, the code's standard text is used. For
 ** clients that accept details, 'not_leader' also names the leader, and
 ** 'overloaded' says when to try again. */

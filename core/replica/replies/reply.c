@@ -122,17 +122,6 @@ void replica_answer_end (struct replica *replica,
   }
 }
 
-void replica_answer_pair (struct replica *replica,
-                          const struct replica_caller *caller,
-                          const char *key, uint64_t number) {
-  struct raft_buffer *value = replica_answer_begin (replica);
-  int status = wire_value_map (value, 1);
-  status |= wire_value_string (value, key, strlen (key));
-  status |= wire_value_unsigned (value, number);
-  replica_answer_end (replica, caller,
-                      status == RAFT_OK ? RAFT_OK : RAFT_ENOMEM);
-}
-
 /* Encodes the detail of the error 'overloaded', a map whose field 'retry_ms'
 ** tells the client how long to wait before a retry. */
 static int answer_retry_detail (struct raft_buffer *out) {

@@ -16,6 +16,7 @@
 
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/snapshot/inside.h"
 #include "replica/upward.h"
@@ -202,7 +203,7 @@ static void answer (struct replica *replica, struct replica_backup *backup) {
                      raft_error_text (status));
     replica_answer_error (replica, &backup->caller, status, why.text);
   } else if (backup->state == BACKUP_OPENING) {
-    replica_answer_pair (replica, &backup->caller, "index", backup->index);
+    replica_admin_pair (replica, &backup->caller, "index", backup->index);
   } else {
     is_last = backup->bytes.size == 0;
     status = wire_value_binary (replica_answer_begin (replica),

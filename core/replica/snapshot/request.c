@@ -13,6 +13,7 @@
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/versions.h"
+#include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/snapshot/inside.h"
 
@@ -65,7 +66,7 @@ void replica_admin_snapshot (struct replica *replica,
 void replica_take_done (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   if (take->caller.connection != 0) {
-    replica_answer_pair (replica, &take->caller, "index", take->index);
+    replica_admin_pair (replica, &take->caller, "index", take->index);
     take->caller.connection = 0;
   }
 }

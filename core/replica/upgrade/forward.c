@@ -1,18 +1,21 @@
 /* SPDX-License-Identifier: MIT
 **
-** forward.c - passes an operator's request to upgrade the machine's code from a
-** follower or learner to the leader, and the leader's answer back.
+** forward.c - passes an operator's request from a follower or learner to the
+** leader, and the leader's answer back. The request is an upgrade of the
+** machine's code, or one of the methods in 'forwardable'.
 **
 **   follower ── request: a number, the operator's params ──► leader
 **            ◄─ answer: that number, a status, a text ────
 **
 ** Rule: members resend neither the request nor the answer. If the leader
 **       changes or becomes unreachable before it answers, the operator gets
-**       RAFT_EUNKNOWN, and may repeat the upgrade.
-** Rule: before it reports success, the forwarding member waits up to APPLY_US
-**       until it has applied the upgrade too. Otherwise the operator could
-**       still read the old version number from that member, and name that as
-**       the version to replace in the next upgrade. */
+**       RAFT_EUNKNOWN, and may repeat the request. Except for an upgrade, the
+**       answer may arrive up to APPLY_US after the change, since a transfer
+**       causes that change.
+** Rule: before it reports a successful upgrade, the forwarding member waits up
+**       to APPLY_US until it has applied the upgrade too. Otherwise the
+**       operator could still read the old version number from that member, and
+**       name that as the version to replace in the next upgrade. */
 
 #include <string.h>
 
@@ -22,6 +25,9 @@
 
 /* The longest wait for this member to apply an upgrade that has succeeded. */
 #define APPLY_US (5 * RAFT_SECOND)
+/* The largest request of the method 'forward', in bytes; several times that of
+** the largest configuration, and far below the limit on a message. */
+#define REQUEST_MAX 16384
 
 /* ---- answering forwarded requests on the leader ------------------------ */
 
@@ -53,19 +59,26 @@ void replica_upgrade_refuse (struct replica *replica,
 }
 
 /* A duplicated request is ignored. Answering it with 'busy' would tell the
-** operator that the upgrade in progress was refused. */
-void replica_forward_on_request (struct replica *replica, raft_id from,
-                                 const struct wire_upgrade_report *report) {
-  struct upgrade_caller caller = { .member = from, .number = report->hash };
+** operator that the request in progress was refused. */
+static bool is_duplicate (struct replica *replica, uint64_t number) {
   uint64_t *received = replica->upgrade->received;
   size_t count = sizeof replica->upgrade->received / sizeof *received;
   for (size_t i = 0; i < count && received[i] != 0; i++) {
-    if (received[i] == caller.number) {
-      return;
+    if (received[i] == number) {
+      return true;
     }
   }
   memmove (received + 1, received, (count - 1) * sizeof *received);
-  received[0] = caller.number;
+  received[0] = number;
+  return false;
+}
+
+void replica_forward_on_request (struct replica *replica, raft_id from,
+                                 const struct wire_upgrade_report *report) {
+  struct upgrade_caller caller = { .member = from, .number = report->hash };
+  if (is_duplicate (replica, caller.number)) {
+    return;
+  }
   if (replica_is_member (replica, from)) {
     replica_upgrade_request (replica, caller, report->text);
   } else {
@@ -73,48 +86,154 @@ void replica_forward_on_request (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- forwarding a request from a follower ------------------------------ */
+static const struct forwardable {
+  const char *name;
+  void (*serve) (struct replica *replica, const struct replica_caller *caller,
+                 struct wire_view params);
+} forwardable[] = {
+  { "members", replica_admin_members },
+  { "set_members", replica_admin_set },
+  { "transfer", replica_admin_transfer },
+};
 
-static bool is_leader_reachable (const struct replica *replica) {
-  const struct replica_peer *peer = replica_peer_of (replica, replica->leader);
-  return replica->leader != RAFT_ID_NONE && peer != NULL
-         && peer->link == LINK_UP;
+/* Reads [method, params]. Returns NULL if 'request' has another form, or if
+** the method cannot be forwarded. */
+static const struct forwardable *read_method (struct wire_view request,
+                                              struct wire_view *params) {
+  struct wire_cursor cursor = { request.data, request.size, 0 };
+  struct wire_view name;
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 2
+      || wire_cursor_string (&cursor, &name) != RAFT_OK) {
+    return NULL;
+  }
+  *params = (struct wire_view){ request.data + cursor.at,
+                                request.size - cursor.at };
+  for (size_t i = 0; i < sizeof forwardable / sizeof forwardable[0]; i++) {
+    if (strlen (forwardable[i].name) == name.size
+        && memcmp (forwardable[i].name, name.data, name.size) == 0) {
+      return &forwardable[i];
+    }
+  }
+  return NULL;
 }
 
-int replica_forward_start (struct replica *replica,
-                           const struct upgrade_request *request,
-                           struct wire_view params, struct raft_detail *why) {
+static bool serve_admin (struct replica *replica, raft_id from,
+                         const struct wire_upgrade_report *report) {
+  struct replica_caller caller = { .forwarder = from, .serial = report->hash };
+  struct wire_view params;
+  const struct forwardable *method = read_method (report->text, &params);
+  if (method == NULL || is_duplicate (replica, report->hash)) {
+    return method != NULL;
+  }
+  if (replica->role == RAFT_LEADER && replica_is_member (replica, from)) {
+    method->serve (replica, &caller, params);
+  } else {
+    replica_admin_error (replica, &caller, RAFT_ENOT_LEADER, NULL);
+  }
+  return true;
+}
+
+/* ---- forwarding a request from a follower ------------------------------ */
+
+static bool is_reachable (const struct replica *replica, raft_id leader) {
+  const struct replica_peer *peer = replica_peer_of (replica, leader);
+  return leader != RAFT_ID_NONE && peer != NULL && peer->link == LINK_UP;
+}
+
+/* Sends 'params' to the leader. 'wanted' has the caller, the deadline and
+** is_upgrade. */
+static int send_request (struct replica *replica, struct upgrade_forward wanted,
+                         struct wire_view params, struct raft_detail *why) {
   struct upgrade_forward *forward = &replica->upgrade->forward;
   struct port_clock *clock = replica->options.clock;
   struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_REQUEST };
   if (forward->is_pending
       && replica_is_connected (replica, &forward->caller.local)) {
-    return raft_fail (why, RAFT_EBUSY, "another upgrade is under way");
+    return raft_fail (why, RAFT_EBUSY, "%s is under way",
+                      !forward->is_upgrade ? "another request"
+                      : wanted.is_upgrade  ? "another upgrade" : "an upgrade");
   }
-  if (!is_leader_reachable (replica)) {
+  if (!is_reachable (replica, replica->leader)) {
     return RAFT_ENOT_LEADER;
   }
   if (!replica_peer_can_read (replica, replica->leader, WIRE_MESSAGE_UPGRADE)) {
     (void)replica_first_obstacle (replica, why);
     return RAFT_EUNSUPPORTED;
   }
-  /* Three phases on the leader may each take the request's whole timeout:
-  ** waiting until the upgrade can start, trying the new code (preflight.c), and
-  ** waiting for the members to convert their states. */
-  *forward = (struct upgrade_forward){
-    .is_pending = true, .caller = request->caller, .term = replica->term,
-    .deadline = replica->now + 3 * request->timeout_us + APPLY_US
-  };
+  *forward = wanted;
+  forward->is_pending = true;
+  forward->leader = replica->leader;
+  forward->term = replica->term;
   report.hash = forward->caller.number = clock->random (clock);
   report.text = params;
   replica_upgrade_send (replica, replica->leader, &report);
   return RAFT_OK;
 }
 
+int replica_forward_start (struct replica *replica,
+                           const struct upgrade_request *request,
+                           struct wire_view params, struct raft_detail *why) {
+  /* Three phases on the leader may each take the request's whole timeout:
+  ** waiting until the upgrade can start, trying the new code (preflight.c), and
+  ** waiting for the members to convert their states. */
+  struct upgrade_forward wanted = {
+    .is_upgrade = true, .caller = request->caller,
+    .deadline = replica->now + 3 * request->timeout_us + APPLY_US
+  };
+  return send_request (replica, wanted, params, why);
+}
+
+void replica_admin_forward (struct replica *replica,
+                            const struct replica_caller *caller,
+                            struct wire_view request) {
+  struct upgrade_forward wanted
+    = { .caller.local = *caller, .deadline = RAFT_TIME_MAX };
+  struct raft_detail why = { "" };
+  struct wire_view params;
+  const struct forwardable *method = read_method (request, &params);
+  int status = RAFT_OK;
+  if (method == NULL || request.size > REQUEST_MAX) {
+    status = raft_fail (&why, RAFT_EMALFORMED, "forward: expected [\"members\" "
+                        "| \"set_members\" | \"transfer\", params] of at most "
+                        "%d bytes", REQUEST_MAX);
+  } else if (replica->role == RAFT_LEADER) {
+    method->serve (replica, caller, params);
+  } else {
+    status = send_request (replica, wanted, request, &why);
+  }
+  if (status != RAFT_OK) {
+    replica_upgrade_refuse (replica, &wanted.caller, status, why.text);
+  }
+}
+
+bool replica_forward_on_admin (struct replica *replica, raft_id from,
+                               const struct wire_upgrade_report *report) {
+  struct upgrade_forward *forward = &replica->upgrade->forward;
+  struct wire_view answer = report->text;
+  if (report->subject == WIRE_UPGRADE_REQUEST) {
+    return serve_admin (replica, from, report);
+  }
+  if (report->subject != WIRE_UPGRADE_ANSWER || !forward->is_pending
+      || forward->is_upgrade || report->hash != forward->caller.number) {
+    return false;
+  }
+  if (report->error != 0) {
+    memcpy (forward->answer, answer.data, answer.size);
+    forward->answer[answer.size] = '\0';
+    answer.data = forward->answer;
+  }
+  forward->is_pending = false;
+  replica_upgrade_reply (replica, &forward->caller, -(int)report->error,
+                         answer);
+  return true;
+}
+
 void replica_forward_on_answer (struct replica *replica,
                                 const struct wire_upgrade_report *report) {
   struct upgrade_forward *forward = &replica->upgrade->forward;
-  if (!forward->is_pending || report->hash != forward->caller.number) {
+  if (!forward->is_pending || report->hash != forward->caller.number
+      || report->text.size > WIRE_UPGRADE_TEXT_MAX) {
     return;
   }
   forward->is_answered = true;
@@ -142,12 +261,18 @@ void replica_forward_end (struct replica *replica) {
 }
 
 void replica_process_forward (struct replica *replica) {
-  const struct upgrade_forward *forward = &replica->upgrade->forward;
+  struct upgrade_forward *forward = &replica->upgrade->forward;
+  raft_id leader = forward->is_upgrade ? replica->leader : forward->leader;
   bool is_over = forward->is_answered
                    ? replica_applied (replica) >= forward->index
                    : replica->term != forward->term
-                       || !is_leader_reachable (replica);
-  if (is_over || replica->now >= forward->deadline) {
+                       || !is_reachable (replica, leader);
+  /* A leader that has removed itself cannot answer any more. */
+  bool may_answer = !forward->is_upgrade && replica_is_member (replica, leader);
+  if (is_over && may_answer && forward->deadline == RAFT_TIME_MAX) {
+    forward->deadline = replica->now + APPLY_US;
+  }
+  if ((is_over && !may_answer) || replica->now >= forward->deadline) {
     replica_forward_end (replica);
   }
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** forward.h - a follower forwards an operator's request to upgrade the
-** machine's code to the leader, and passes the leader's answer back to the
-** operator. Only files in this directory may include this header. */
+** forward.h - a follower forwards an operator's request to the leader, and
+** passes the leader's answer back to the operator. Only files in this directory
+** may include this header. */
 
 #ifndef RAFT_REPLICA_UPGRADE_FORWARD_H
 #define RAFT_REPLICA_UPGRADE_FORWARD_H
@@ -31,6 +31,10 @@ void replica_upgrade_refuse (struct replica *replica,
 int replica_forward_start (struct replica *replica,
                            const struct upgrade_request *request,
                            struct wire_view params, struct raft_detail *why);
+/* Handles a forwarded request other than an upgrade, or the answer to one.
+** Returns false if the report is neither. */
+bool replica_forward_on_admin (struct replica *replica, raft_id from,
+                               const struct wire_upgrade_report *report);
 void replica_forward_on_request (struct replica *replica, raft_id from,
                                  const struct wire_upgrade_report *report);
 void replica_forward_on_answer (struct replica *replica,

@@ -123,9 +123,11 @@ struct upgrade_decide {
   struct raft_detail stopped_why;
 };
 
-/* forward.c: an upgrade that this member has sent to the leader. */
+/* forward.c: a request that this member has sent to the leader. */
 struct upgrade_forward {
   bool is_pending;
+  bool is_upgrade; /* otherwise one of the requests of the method 'forward' */
+  raft_id leader;  /* the receiver */
   struct upgrade_caller caller;
   raft_term term;
   raft_time deadline;

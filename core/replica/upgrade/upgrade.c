@@ -65,6 +65,9 @@ raft_time replica_upgrade_deadline (const struct replica *replica) {
 
 void replica_on_upgrade_report (struct replica *replica, raft_id from,
                                 const struct wire_upgrade_report *report) {
+  if (replica_forward_on_admin (replica, from, report)) {
+    return;
+  }
   if (report->term != replica->term) {
     return; /* upgrade messages are valid only within their term */
   }

@@ -61,7 +61,10 @@ struct replica_own_machine replica_own_machine (const struct replica *replica);
 ** before proposals are passed on. */
 void replica_first_version_hold (struct replica *replica);
 
-/* ---- request.c, status.c ---------------------------------------------- */
+/* ---- request.c, status.c, forward.c ----------------------------------- */
+void replica_admin_forward (struct replica *replica,
+                            const struct replica_caller *caller,
+                            struct wire_view params);
 void replica_admin_upgrade (struct replica *replica,
                             const struct replica_caller *caller,
                             struct wire_view params);

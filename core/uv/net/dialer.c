@@ -260,6 +260,7 @@ int real_dialer_init (struct real_dialer *dialer) {
   greeting.role = WIRE_ROLE_CLIENT;
   greeting.protocol = WIRE_PROTOCOL;
   greeting.busy_errors = true;
+  greeting.is_embedded = dialer->is_embedded;
   greeting.keep_alive_ms = CLIENT_KEEP_ALIVE_MS;
   dialer->dial.connect = dial_connect;
   dialer->dial.send = dial_send;

@@ -37,8 +37,9 @@ struct real_attempt {
 
 struct real_dialer {
   struct port_dial dial; /* must be first */
-  uv_loop_t *loop;       /* the caller sets this and the next eight fields */
+  uv_loop_t *loop;       /* the caller sets this and the next nine fields */
   void *owner;
+  bool is_embedded;      /* for the greeting */
   const bool *is_broken; /* set after a failed assertion; see stream.h */
   void (*connected) (void *owner, unsigned endpoint);
   void (*disconnected) (void *owner, unsigned endpoint, enum net_down why,

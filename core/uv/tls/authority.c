@@ -303,13 +303,18 @@ int tls_authority_issue (const struct tls_authority *authority,
                          struct tls_receipt *receipt, struct raft_detail *why) {
   struct work work = begin_work (why);
   struct tls_identity identity = { .client = order->client };
-  bool ok = read_authority (&work, authority)
-            && note (&work, "ca.crt",
-                     read_cluster (work.issuer, &identity, why))
-            && begin_certificate (&work, order, receipt)
-            && (order->previous == NULL
-                || note (&work, "the previous certificate",
-                         read_previous (&work, order->previous, &identity)));
+  bool ok = read_authority (&work, authority);
+  if (order->cluster != NULL) {
+    (void)snprintf (identity.cluster, sizeof identity.cluster, "%s",
+                    order->cluster);
+  } else {
+    ok = ok && note (&work, "ca.crt",
+                     read_cluster (work.issuer, &identity, why));
+  }
+  ok = ok && begin_certificate (&work, order, receipt)
+       && (order->previous == NULL
+           || note (&work, "the previous certificate",
+                    read_previous (&work, order->previous, &identity)));
   ok = ok && add_subject (&work, "O", identity.cluster)
        && add_subject (&work, "OU", raft_access_name (identity.client.access))
        && add_subject (&work, "CN", identity.client.name)

@@ -26,6 +26,8 @@ struct tls_authority {
 /* Describes the certificate to issue. */
 struct tls_order {
   const char *key;
+  /* The cluster's name, or NULL for the one in the authority's subject. */
+  const char *cluster;
   /* The role and name to certify. For a member, the name is its id. */
   struct raft_client client;
   /* comma-separated host names and addresses, or NULL */

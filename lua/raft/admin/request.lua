@@ -8,6 +8,7 @@
 -- 'members'.
 
 local core = require "raft.core"
+local forward = require "raft.admin.forward"
 local missing_dir = require "raft.support.missing_dir"
 
 local request = {}
@@ -21,6 +22,8 @@ local PAUSE_US = 50 * 1000
 ---@field dir string? the member's directory, with a slash in it: that is how
 --- core.ask distinguishes a directory from "host:port"
 ---@field given_dir string? 'dir' as the caller wrote it, for error messages
+---@field forward boolean? with 'dir': the member passes requests about members
+--- and leadership to the leader
 ---@field to string[]? instead of 'dir': addresses of members
 ---@field tls string? with 'to': a folder of certificates
 ---@field member integer? with 'to': requests go to this member instead of the
@@ -160,8 +163,15 @@ end
 ---@return table? detail
 function request.send(target, method, params, timeout_us)
   if target.dir then
-    local ok, answer, code, detail = send_checked(target, target.dir, method,
-      params, timeout_us)
+    local ok, answer, code, detail
+    local function ask(...)
+      return send_checked(target, target.dir, ...)
+    end
+    if target.forward and forward.METHODS[method] then
+      ok, answer, code, detail = forward.send(ask, method, params, timeout_us)
+    else
+      ok, answer, code, detail = ask(method, params, timeout_us)
+    end
     if ok then
       return true, answer
     end

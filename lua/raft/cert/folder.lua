@@ -4,12 +4,15 @@
 --
 -- Besides the files listed in core/uv/tls/files.h, the folder contains ca.key
 -- and issued/. issued/ keeps a copy of each certificate, so that revoking a
--- name can also revoke the earlier certificates with that name.
+-- name can also revoke the earlier certificates with that name. A folder that
+-- shares another one's authority has the file 'cluster', with its own cluster's
+-- name.
 --
 -- The functions of this file report failures through folder.check, which
 -- raises, so the caller must run them inside folder.try.
 
 local core = require "raft.core"
+local names = require "raft.cert.names"
 local output = require "raft.support.output"
 
 local folder = {}
@@ -94,6 +97,36 @@ function folder.authority(dir)
   return { certificates = folder.read(dir .. "/ca.crt"),
     key = folder.read(dir .. "/ca.key"),
     lists = core.file_look(lists) and folder.read(lists) }
+end
+
+---@param dir string
+---@return string? name nil: that in the subject of ca.crt
+function folder.cluster(dir)
+  local path = dir .. "/cluster"
+  return core.file_look(path) and check(names.cluster((folder.read(path)
+    :gsub("\r?\n$", "")))) or nil
+end
+
+--- Makes 'dir' a folder for the cluster 'name', with the authority of 'from'.
+--- ca.key is stored last, since no certificate can be issued without it.
+---@param dir string
+---@param from string
+---@param name string
+---@return integer expires when the authority does
+function folder.share(dir, from, name)
+  local authority = folder.authority(from)
+  local key = check(core.cert_key())
+  local trial = check(core.cert_issue(authority,
+    { cluster = name, key = key, role = "read", name = "trial", seconds = 1 }))
+  local _, expires = check(core.cert_try(authority, trial, key))
+  folder.make(dir)
+  check(core.file_store(dir .. "/cluster", name .. "\n"))
+  check(core.file_store(dir .. "/ca.crt", authority.certificates))
+  if authority.lists then
+    check(core.file_store(dir .. "/revoked.crl", authority.lists))
+  end
+  check(core.file_store(dir .. "/ca.key", authority.key, true))
+  return expires
 end
 
 ---@param dir string

@@ -49,10 +49,10 @@ function cli_admin.add(parser, read)
   join:option("--id", "Id of the new member; ids cannot be reused.")
     :args(1):count(1):argname("N"):convert(read.named("--id", address.id))
   join:option("--to", "Members of the cluster: host:port,host:port,...")
-    :args(1):count(1):argname("ADDRESSES")
+    :args(1):argname("ADDRESSES")
     :convert(read.named("--to", address.list))
   read.tls(join)
-  join:option("--admin", "Directory of the leader: also add the new member.")
+  join:option("--admin", "Directory of a member: also add the new member.")
     :args(1):argname("DIR"):convert(read.directory)
   join:option("--listen", "With --admin: address of the new member.")
     :args(1):argname("HOST:PORT"):convert(read.address)
@@ -96,7 +96,7 @@ end
 --- luaraft transfer
 function cli_admin.transfer(raft, console, given, failed)
   return finish(console, failed, "transfer",
-    raft.admin(target.of(given)):transfer(given.member))
+    raft.admin(target.leader(given)):transfer(given.member))
 end
 
 --- luaraft step-down
@@ -149,7 +149,7 @@ local IS_TEMPORARY = { busy = true, conflict = true }
 
 -- Adds the new member to the cluster.
 local function add_member(raft, console, given, failed)
-  local operator = raft.admin(given.admin)
+  local operator = raft.admin { dir = given.admin, forward = true }
   local ends = core.now() + quantity.duration(given.timeout)
   while true do
     local ok, now, code = operator:members()

@@ -106,8 +106,10 @@ end
 
 local function add_to(command)
   command:option("--to", "Members of the cluster: host:port,host:port,...")
-    :args(1):count(1):argname("ADDRESSES")
-    :convert(named("--to", address.list))
+    :args(1):argname("ADDRESSES"):convert(named("--to", address.list))
+  command:option("--dir", "Instead of --to: directory of a member that runs on"
+    .. " this computer."):args(1):argname("DIR")
+    :convert(named("--dir", directory))
   add_tls(command)
   command:option("--timeout", "How long to wait for an answer: 5s.")
     :args(1):argname("TIME"):convert(named("--timeout", one_duration))

@@ -10,8 +10,6 @@ local parsers = require "raft.cli.parsers"
 
 local cli_backup = {}
 
-local USAGE = 2 -- exit code
-
 --- Adds the subcommands to the parser of luaraft.
 ---@param parser table from argparse
 ---@param read table argument parsers, see raft/cli/arguments.lua
@@ -22,6 +20,8 @@ function cli_backup.add(parser, read)
     :convert(read.file)
   backup:option("--to", "Members of the cluster: host:port,host:port,...")
     :args(1):argname("ADDRESSES"):convert(read.named("--to", address.list))
+  backup:option("--dir", "Instead of --to: directory of a member that runs on"
+    .. " this computer."):args(1):argname("DIR"):convert(read.directory)
   backup:option("--tls", "Folder with a certificate of the role backup or"
     .. " admin."):args(1):argname("DIR"):convert(read.directory)
   backup:option("--timeout", "How long to wait for each answer: 60s.")
@@ -54,7 +54,7 @@ local function perform(raft, given)
     return raft.backup.verify(given.file)
   elseif given.command == "backup" then
     return raft.backup.save { file = given.file, to = given.to, tls = given.tls,
-      stale = given.stale, timeout = given.timeout }
+      dir = given.dir, stale = given.stale, timeout = given.timeout }
   end
   local members = {}
   for _, member in ipairs(given.members) do
@@ -72,16 +72,13 @@ end
 --- code: string?): integer
 ---@return integer exit_code
 function cli_backup.run(raft, console, given, failed)
-  if given.command == "backup" and (not given.to) == (not given.verify) then
-    console.err "luaraft: backup: expected either --to or --verify\n"
-    return USAGE
-  end
   local ok, info, code = perform(raft, given)
   if not ok then
     return failed(console, given.command, info, code)
   end
   info.time = os.date("!%Y-%m-%dT%H:%M:%SZ", math.floor(info.time_us / 1e6))
-  local has_stdout = not (given.to and output.is_stdout(given.file))
+  local is_saved = given.command == "backup" and not given.verify
+  local has_stdout = not (is_saved and output.is_stdout(given.file))
   local print_text = has_stdout and console.out or console.err
   print_text(json.encode(info) .. "\n")
   return 0

@@ -36,9 +36,12 @@ function cli_cert.add(parser, read)
     end
     return command
   end
-  action("authority", "Make the authority of a cluster.", "3650d")
-    :option("--name", "Name of the cluster, as for init.")
+  local authority = action("authority", "Make the authority of a cluster.",
+    "3650d")
+  authority:option("--name", "Name of the cluster, as for init.")
     :args(1):argname("NAME"):convert(read.named("--name", names.cluster))
+  authority:option("--from", "Copy the authority in this folder, to use it for"
+    .. " the cluster --name."):args(1):argname("DIR"):convert(read.directory)
   local member = action("member", "Make a key and certificate for a member.",
     "365d")
   member:argument("id", "Id of the member.")
@@ -71,6 +74,10 @@ function cli_cert.run(console, given, failed)
       .. " backup or admin) or --renew, which keeps the role\n")
     return 2
   end
+  if given.from and (given.valid or not given.name) then
+    console.err "luaraft: cert authority: --from needs --name, and no --valid\n"
+    return 2
+  end
   local hosts, message
   if given.host and given.host[1] then
     hosts, message = names.hosts(table.concat(given.host, ","))
@@ -81,7 +88,7 @@ function cli_cert.run(console, given, failed)
   end
   local ok, result, code = require("raft.cert")[given.action] { tls = given.tls,
     name = given.name, id = given.id, hosts = hosts, role = given.role,
-    valid = given.valid, renew = given.renew }
+    valid = given.valid, renew = given.renew, from = given.from }
   if not ok then
     return failed(console, "cert", result, code)
   end

@@ -244,11 +244,10 @@ function cli_members.run(raft, console, given, finish)
     console.err(("luaraft: members: %s\n"):format(mistake))
     return 2
   end
-  local operator = raft.admin(target.of(given))
   if has_change(given) then
-    return finish(set(operator, console, given))
+    return finish(set(raft.admin(target.leader(given)), console, given))
   end
-  local ok, now, code = operator:members()
+  local ok, now, code = raft.admin(target.of(given)):members()
   if not ok or given.json then
     return finish(ok, now, code)
   end

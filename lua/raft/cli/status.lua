@@ -10,6 +10,7 @@ local core = require "raft.core"
 local json = require "raft.support.json"
 local metrics = require "raft.node.metrics"
 local output = require "raft.support.output"
+local target = require "raft.cli.target"
 local troubles = require "raft.node.troubles"
 
 local cli_status = {}
@@ -251,8 +252,16 @@ end
 ---@return table up { { "127.0.0.1:7101", true }, … }: whether each one answered
 local function each(console, client, given, failed, fn)
   local reached, up = 0, {}
-  for i, at in ipairs(given.to) do
-    local ok, row, code = client:status(at, { timeout = given.timeout })
+  for i, at in ipairs(given.to or { given.dir }) do
+    local ok, row, code
+    if client then
+      ok, row, code = client:status(at, { timeout = given.timeout })
+    else
+      ok, row, code = target.status(given)
+      for _, member in ipairs(ok and row.members or {}) do
+        at = member.id == row.id and member.address or at
+      end
+    end
     up[i] = { at, ok == true }
     if ok then
       reached = reached + 1
@@ -268,7 +277,7 @@ end
 
 --- luaraft status
 ---@param console raft.cli.Console
----@param client raft.Client
+---@param client raft.Client? nil with --dir
 ---@param given table the options
 ---@param failed function prints a failure, see raft/cli.lua
 ---@return integer exit_code
@@ -301,7 +310,9 @@ local function wait(client, us)
   local ends = core.now() + us
   repeat
     local left = math.floor(ends - core.now())
-    if left > 0 then
+    if left > 0 and not client then
+      core.poll({}, {}, math.min(left, 1e5))
+    elseif left > 0 then
       client:step(("%.0fus"):format(math.min(left, 1e6)))
     end
   until core.now() >= ends

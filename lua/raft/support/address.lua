@@ -180,12 +180,18 @@ function address.wanted_members(value)
 end
 
 --- Parses the addresses for a client.
----@param value any "host:port,host:port" or { "host:port", "host:port" }
+---@param value any "host:port,host:port" or { "host:port", "host:port" }. The
+--- only item of a table may be a text of the first form.
 ---@return string[]?
 ---@return string? message
 function address.list(value)
   if type(value) ~= "string" and type(value) ~= "table" then
     return expected('addresses such as "host:port,host:port"', value)
+  end
+  if type(value) == "table" and type(value[1]) == "string"
+     and value[1]:find "[,;%s]"
+     and #(lists.read(value, ADDRESSES) or {}) == 1 then
+    value = value[1]
   end
   local list, message = lists.read(value, ADDRESSES, function (item)
     local ok, why = address.parse(item)

@@ -37,6 +37,10 @@ describe("luaraft members", function ()
         member(1, "voter"), member(2, "voter"), member(3, "voter"),
         member(4, "learner") } }
     core.ask = function (at, method, params) -- luacheck: ignore 122
+      if method == "forward" then
+        local request = select(2, core.decode(params))
+        method, params = request[1], select(2, core.encode(request[2]))
+      end
       if method == "members" then
         on_members()
         return now
@@ -171,7 +175,7 @@ describe("luaraft members", function ()
         kill(3, calls < 4 and 3e9 or 0, false)
       end
       assert.equal(0, (keeping "1,3"))
-      assert.equal(4, calls)
+      assert.equal(5, calls)
     end)
   end)
 end)

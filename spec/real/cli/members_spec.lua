@@ -197,9 +197,9 @@ describe("luaraft members #once", function ()
     end)
     assert.same({ 0, ('{"leader":%d}\n'):format(heir), "" },
       { luaraft("transfer --dir %s --to %d", cluster:dir_of(leader), heir) })
-    local code, _, err = luaraft("transfer --dir %s",
+    local code, _, err = luaraft("step-down --dir %s",
       cluster:dir_of(leader))
-    assert.same({ 1, ("luaraft transfer: this member is not the leader: "
+    assert.same({ 1, ("luaraft step-down: this member is not the leader: "
       .. "the leader is member %d at %s (not_leader)\n"):format(heir,
         at(heir)) },
       { code, err })

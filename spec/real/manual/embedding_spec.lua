@@ -41,6 +41,13 @@ describe("a member in the loop of #once", function ()
       .. " docs/examples/loop_luv.lua %s/1", LUA:match "5.%d$" or "jit", dir)
   end)
 
+  it("a program with two groups hears where it leads", function ()
+    assert.same({ 0, "users: leads\nusers: does not lead\n"
+      .. "orders: leads\norders: does not lead\n" },
+      { Cluster.sh(("%s docs/examples/groups.lua %s %s"):format(LUA, dir,
+        Cluster.host())) })
+  end)
+
   it("cqueues logs, proposes and exits", function ()
     adds("%s docs/examples/loop_cqueues.lua %s/1", LUA, dir)
   end)

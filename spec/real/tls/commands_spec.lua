@@ -41,8 +41,8 @@ describe("TLS #once", function ()
     local code, out = Cluster.sh(("bash %s/page 2> %s/log"):format(
       runs.dir, runs.dir))
     assert.equal(0, code, out .. runs:read "log")
-    assert.matches("voter +leader\n.*certificate expires 2.*\nlocked out\n3\n$",
-      out)
+    assert.matches("voter +leader\n.*certificate expires 2.*\nlocked out\n"
+      .. ".*tls%-restored/member%-1.crt.*\n3\n$", out)
     assert.matches("client%-intern.crt: [^\n]* was revoked", runs:read "log")
   end)
 

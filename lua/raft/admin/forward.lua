@@ -1,0 +1,114 @@
+-- SPDX-License-Identifier: MIT
+--
+-- forward.lua - has a member on this computer pass an admin request to the
+-- leader (core/replica/upgrade/forward.c).
+
+local core = require "raft.core"
+
+local forward = {}
+
+forward.METHODS = { members = true, set_members = true, transfer = true }
+
+local ANSWER_US = 2 * 1000 * 1000 -- for the member's own list of members
+local ELECTION_US = 5 * 1000 * 1000 -- how long to wait for an election to end
+local PAUSE_US = 50 * 1000
+
+--- Sends a request to the member: ask(method, params, timeout_us).
+---@alias raft.admin.Ask fun(...: any): true?, any, string?, table?
+
+---@param wanted table the parameter of set_members, with 'voters'
+---@return table<integer, string> roles "voters" or "learners", by id
+local function roles_of(wanted)
+  local roles = {}
+  for _, role in ipairs { "voters", "learners" } do
+    for _, member in ipairs(wanted[role]) do
+      roles[type(member) == "table" and member[1] or member] = role
+    end
+  end
+  return roles
+end
+
+---@param now raft.admin.Members
+---@param wanted table
+---@return boolean
+local function has_members(now, wanted)
+  local roles = roles_of(wanted)
+  for _, member in ipairs(now.members) do
+    if roles[member.id] ~= (member.learner and "learners" or "voters") then
+      return false
+    end
+    roles[member.id] = nil
+  end
+  return now.committed and not now.joint and next(roles) == nil
+end
+
+--- Waits until the member has a committed configuration of exactly the wanted
+--- members.
+---@param ask raft.admin.Ask
+---@param wanted table
+---@return integer? index of that configuration; nil: it has not come
+local function await_members(ask, wanted)
+  local ends = core.now() + ELECTION_US
+  repeat
+    local ok, now = ask("members", {}, ANSWER_US)
+    if ok and has_members(now, wanted) then
+      return now.index
+    end
+    core.poll({}, {}, PAUSE_US)
+  until not ok or core.now() >= ends
+end
+
+--- The leader ends its connection to a member that it removes, so that member
+--- would never get the answer.
+---@param ask raft.admin.Ask
+---@param wanted table
+---@return string? refusal
+local function check_stays(ask, wanted)
+  local ok, now = ask("members", {}, ANSWER_US)
+  if ok and now.role ~= "leader" and not roles_of(wanted)[now.id] then
+    return ("member %.0f cannot pass on its own removal: use the directory of"
+      .. " another member, or --to"):format(now.id)
+  end
+end
+
+--- Sends a request through a member to the leader. If one of the two runs an
+--- older release, the member gets the request itself, as a follower.
+---@param ask raft.admin.Ask sends a request to the member
+---@param method string one of forward.METHODS
+---@param params table
+---@param timeout_us integer
+---@return true?
+---@return any answer on failure: the error message
+---@return string? code
+---@return table? detail
+function forward.send(ask, method, params, timeout_us)
+  local wanted = method == "set_members" and params[1].voters and params[1]
+  local refusal = wanted and check_stays(ask, wanted)
+  if refusal then
+    return nil, refusal, "not_leader"
+  end
+  local ends, was_sent = core.now() + math.min(ELECTION_US, timeout_us), false
+  while true do
+    local ok, answer, code, detail = ask("forward", { method, params },
+      timeout_us)
+    -- A leader that removes itself gets no answer through. The next leader
+    -- confirms the change when it is asked for the same members.
+    local index = code == "unknown" and wanted and not was_sent
+      and await_members(ask, wanted)
+    if index then
+      wanted.expected, ends, was_sent = index, core.now() + ELECTION_US, true
+    elseif code == "not_leader" and core.now() < ends then
+      core.poll({}, {}, PAUSE_US)
+    elseif was_sent and not ok then
+      return nil, "the members have changed, but no leader has confirmed the"
+        .. " request: " .. answer, "unknown"
+    elseif code == "no_method" or code == "unsupported"
+       or code == "invalid" and answer:find "^upgrade: " then
+      return ask(method, params, timeout_us)
+    else
+      return ok, answer, code, detail
+    end
+  end
+end
+
+return forward
