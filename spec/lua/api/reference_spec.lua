@@ -84,8 +84,8 @@ local simulation = getmetatable(raft.sim.new {})
 -- itself uses are excluded.
 local THINGS = {
   raft = names_of(raft, function () return true end),
-  ["raft.init"] = options(raft.init, "INIT"),
-  ["raft.node"] = options(raft.node, "NODE"),
+  ["raft.init"] = options_of(require("raft.node.schemas").INIT),
+  ["raft.node"] = options_of(require("raft.node.schemas").NODE),
   ["raft.join"] = options(raft.join, "JOIN"),
   ["raft.backup.save"] = options(raft.backup.save, "SAVE"),
   ["raft.backup.restore"] = options(raft.backup.restore, "RESTORE"),
