@@ -11,6 +11,7 @@ local chaos_hosts = require "raft.chaos.hosts"
 local chaos_cluster = require "raft.chaos.cluster"
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
+local journal = require "raft.nemesis.journal"
 local options = require "raft.support.options"
 local service_cluster = require "raft.chaos.service.cluster"
 local streams = require "raft.chaos.streams"
@@ -206,40 +207,6 @@ local function new_service(asked, given)
   }
 end
 
--- Asks a nemesis what it needs, before any member of 'service' has started.
--- Returns why it cannot run at all, or nil and a list of what it leaves out.
-local function survey(service, nemesis)
-  local ids, left_out, is_listed = {}, {}, {}
-  for id = 1, service.nodes do
-    ids[id] = id
-  end
-  local function lacks(_, name, o, is_mixed)
-    local why, called = service:lacks(name, o, is_mixed)
-    left_out[#left_out + 1] = called and not is_listed[called] and called or nil
-    is_listed[called or ""] = true
-    return why
-  end
-  local why = nemesis.lack { handle = { lacks = lacks },
-    members = function() return ids end, spares = function() return {} end }
-  return why, left_out
-end
-
--- Says before the start what a service cannot do.
-local function check_service(service, given, warn)
-  local nemesis, name = given.read.nemesis, service.driver.name
-  -- Only ready-made nemeses say in advance which faults they inject.
-  if nemesis and type(nemesis.lack) == "function" then
-    local why, left_out = survey(service, nemesis)
-    if why then
-      service:close()
-      not_applicable(why)
-    elseif left_out[1] then
-      warn(("faults that %s cannot have are left out: %s"):format(name,
-        table.concat(left_out, ", ")))
-    end
-  end
-end
-
 -- Opens the network of a service, and returns its initial settings. The rates
 -- in sim_options apply only if the driver has opted in.
 local function open_network(service, flat, warn)
@@ -270,6 +237,19 @@ local function new_program(asked, given)
   return host, initial
 end
 
+-- Gives a cluster of real processes what the scenario's code needs. If there is
+-- a nemesis, own.plan becomes the schedule of its faults.
+local function equip(handle, asked, given, own)
+  local flat, read = given.flat, given.read
+  handle.progress, handle.streams = asked.progress, streams.new(flat.seed)
+  if read.nemesis then
+    handle.journal = journal.new(function() return handle.iteration_time end)
+    own.plan = { faults = handle.journal.faults, duration_us = read.duration,
+      members = flat.members, concurrency = read.concurrency, seed = flat.seed,
+      bug = asked.bug }
+  end
+end
+
 -- Returns the function with which a scenario creates its cluster of real
 -- processes. 'asked' holds the options of chaos.run. The function stores any
 -- network namespaces in own.hosts, so that chaos.run can remove them, and a
@@ -288,8 +268,8 @@ local function maker(asked, own)
       local warn = not own.is_repeated and asked.warn or function(_) end
       own.service, service.breaks_disks = service, own.breaks_disks
       service.breaks_network = own.breaks_network
-      check_service(service, given, warn)
-      service.progress, service.streams = asked.progress, streams.new(flat.seed)
+      service:check_nemesis(given.read.nemesis, warn)
+      equip(service, asked, given, own)
       return service, open_network(service, flat, warn)
     end
     if not machine then
@@ -309,7 +289,7 @@ local function maker(asked, own)
       tries_wrong_index = (flat.wrong_expected or 0) > 0,
       keep_traces = asked.keep_traces,
     }
-    handle.progress, handle.streams = asked.progress, streams.new(flat.seed)
+    equip(handle, asked, given, own)
     local initial = network_of(flat)
     for _, name in ipairs(OF_NETWORK) do
       handle:set(name, initial[name])
@@ -358,6 +338,7 @@ local function attempt(scenario, asked, own)
     hosts:close()
   end
   if ok then
+    result.fault_schedule = own.plan
     return check_answers(result)
   elseif type(result) == "table" and result.not_applicable then
     return { not_applicable = result.not_applicable, now = 0, events = 0,

@@ -24,6 +24,7 @@ local cycle = require "raft.nemesis.cycle"
 local kinds = require "raft.nemesis.kinds"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
+local schedule = require "raft.nemesis.schedule"
 local user_line = require "raft.support.user_line"
 
 local Nemesis = cycle.Nemesis
@@ -288,6 +289,13 @@ function nemesis.limit(count, one)
     end
   end }
   return made
+end
+
+--- Makes a nemesis that calls methods of the cluster at given times, once.
+---@param faults ScheduledFault[] such as { { at = "1s", "kill", 2 } }
+---@return Nemesis
+function nemesis.schedule(faults)
+  return (schedule.new(faults, 1))
 end
 
 -- ---- the nemesis that combines all faults ----------------------------------

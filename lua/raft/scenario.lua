@@ -13,7 +13,8 @@
 -- schedule was recorded. The replay uses the machine of the original, and the
 -- original's workload checks the recorded operations. With live = true the
 -- original scenario's code runs again, and only the simulator's random
--- decisions come from the schedule.
+-- decisions come from the schedule. With a nemesis in place of the schedule,
+-- the original's workload runs under that nemesis.
 --
 -- A run depends only on the scenario, its machine and the seed.
 
@@ -125,7 +126,7 @@ end
 -- option 'of'). If the recording omits one of them, the original's value
 -- applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
-              "concurrency", "bug" }
+              "concurrency", "bug", "nemesis" }
 
 -- Returns the scenario's options, including those inherited from the original
 -- scenario of a recording (the option 'of'). Also returns the scenario whose
@@ -144,6 +145,10 @@ local function resolve(self)
     if self.given[name] ~= nil then
       read[name] = self.options[name]
     end
+  end
+  if self.given.nemesis and (read.schedule or not read.workload) then
+    error(self.place .. "raft.scenario: option of: expected a scenario with a"
+      .. " workload beside nemesis, got one without", 0)
   end
   read.live = self.options.live -- 'live' is never inherited
   return read, source
@@ -207,7 +212,7 @@ function Scenario:run(given)
   return result
 end
 
-local scenario = { Scenario = Scenario }
+local scenario = { Scenario = Scenario, resolve = resolve }
 
 --- Makes a scenario that replays a schedule recorded from this one.
 ---@param given Schedule

@@ -190,6 +190,22 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     assert.matches("too much was done", fails_alike(smaller, name))
   end)
 
+  it("names the faults that the scenario's own code causes", function()
+    command:write("nap.lua", [[
+return require("raft").scenario { run = function(cluster)
+  local id = cluster:await_leader()
+  cluster:pause(id)
+  cluster:sleep "3s"
+  assert(cluster:status(cluster:others(id)[1]).term == 1, "another term")
+end }
+]])
+    local _, out = command:sim "nap.lua"
+    assert.matches("0 rows .* still runs, with its faults: pause 1\n", out)
+    assert.matches('\n%-%-   { at = "%w+", "pause", %d }\n$',
+      command:read "nap-1-small.lua")
+    assert.matches("another term", fails_alike("nap-1-small.lua", "scenario"))
+  end)
+
   it("is found beside the folder it was made in", function()
     os.execute("mkdir " .. command.folder .. "/deeper")
     local _, small = shrunk "bank.lua"

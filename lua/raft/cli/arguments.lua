@@ -233,7 +233,12 @@ local function add_chaos(parser)
     :args(1):argname("N"):convert(named("--port", a_port))
   command:flag("--tls", "Use TLS, and renew certificates during the run.")
   command:flag("--namespaces", "Give each member its own network namespace, so"
-    .. " that real TCP connections break. Needs root and nft.")
+    .. " that real TCP connections break.")
+  command:flag("--faults", "List the faults that the members can have on this"
+    .. " computer, and run nothing.")
+  command:option("--shrink", "After a failure, search fewer faults that fail"
+    .. " too, in at most this many runs."):args(1):argname("RUNS")
+    :convert(named("--shrink", a_number))
   command:flag("--traceback", "Show the traceback of an error in luaraft.")
   command:flag("--json", "Print JSON, one line per run.")
 end

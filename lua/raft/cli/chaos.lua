@@ -15,6 +15,9 @@
 local chaos = require "raft.chaos"
 local core = require "raft.core"
 local directory = require "raft.chaos.directory"
+local faults_command = require "raft.cli.chaos.faults"
+local replay = require "raft.cli.chaos.replay"
+local resolve = require("raft.scenario").resolve
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
 local limits = require "raft.support.limits"
@@ -96,7 +99,8 @@ end
 
 -- Returns the line that --json prints.
 ---@param kept string? the directory with all files of the run
-local function as_json(subject, result, seed, kept)
+---@param saved table? as from replay.save
+local function as_json(subject, result, seed, kept, saved)
   local _, name, text, time = verdict_of(result)
   local faults, nemeses = {}, {}
   for _, fault in ipairs(FAULTS) do
@@ -110,7 +114,7 @@ local function as_json(subject, result, seed, kept)
     file = subject.label, seed = seed, duration_us = result.now,
     calls = core.map(result.calls or {}), elections = result.elections or 0,
     faults = faults, nemeses = nemeses, longest_outage_us = result.longest_us,
-    kept = kept,
+    kept = kept, replay = saved,
   })
 end
 
@@ -251,8 +255,11 @@ local function run_seed(io, subject, seed, given)
       io.text(one.result.traceback .. "\n")
     end
     local kept = one.run and keep(io, subject, one, given)
+    local saved = kept and replay.save(io, { subject = subject, dir = dir,
+      result = one.result, kept = kept, level = level_of(subject, given) },
+      given)
     if given.json then
-      io.out(as_json(subject, one.result, seed, kept or nil))
+      io.out(as_json(subject, one.result, seed, kept or nil, saved))
     end
     return one.run and not kept and math.max(verdict, FAILED) or verdict
   end)
@@ -294,7 +301,7 @@ local function read_subjects(given)
       return nil, ("%s: expected the file to return raft.scenario { … }, got"
         .. " options for sim.run"):format(subject.label)
     end
-    local own = subject.scenario.options
+    local own = resolve(subject.scenario)
     subject.duration = own.workload and own.duration
     given.several = given.several or given.time and not subject.duration
   end
@@ -330,6 +337,9 @@ end
 ---@return integer exit_code
 function cli_chaos.run(io, given)
   local list, message = read_subjects(given)
+  if list and given.faults then
+    return faults_command.run(io, list, given)
+  end
   local ok = list ~= nil ---@type boolean?
   core.sim_interrupt(true, true)
   if ok and given.keep then

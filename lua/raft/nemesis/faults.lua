@@ -40,12 +40,16 @@ local function check_target(where, target, level)
     near and (', did you mean "%s"?'):format(near) or ""), level + 2)
 end
 
-local function inflict(cluster, kind, o)
+-- Injects a fault and ends it. Describes it in 'record', for a schedule.
+local function inflict(cluster, kind, o, record)
   local active = active_faults.of(cluster)
   local fault = kind.begin(cluster, active, o)
   if not fault then
     return -- there is no target for this fault now
   end
+  record.name = not fault.is_void and (fault.name or kind.name) or nil
+  record.targets = fault.targets[1] and fault.targets
+  record.leader = record.targets and record.leader
   local band = fault.is_void and {}
     or active:open(cluster, fault.name or kind.name, fault.targets)
   if fault.is_momentary then
@@ -71,6 +75,21 @@ local function inflict(cluster, kind, o)
   end
 end
 
+-- Real processes keep a journal of the faults (nemesis/journal.lua).
+local function inflict_recorded(cluster, kind, o)
+  local handle, record = cluster.handle --[[@as any]], { open = true }
+  if not (handle and handle.journal) then
+    return inflict(cluster, kind, o, record)
+  elseif type(o.target) == "string"
+     and (not handle.knows_leader or handle:knows_leader()) then
+    record.leader = cluster:leader() or 0
+  end
+  handle.journal:enter(record)
+  inflict(cluster, kind, o, record)
+  handle.journal:enter(nil)
+  record.open = not cluster:is_running() or nil
+end
+
 local function single(kind, given, level)
   local where = "nemesis." .. kind.name
   local o = options.check(where, given, kind.schema, level + 1)
@@ -80,7 +99,7 @@ local function single(kind, given, level)
     pause = cycle.read_time(where, "option every", o.every, level + 1),
     act = function (cluster)
       if not needs.engine(kind.name, o, cluster) then
-        inflict(cluster, kind, o)
+        inflict_recorded(cluster, kind, o)
       end
     end,
     lack = function (cluster, is_mixed)

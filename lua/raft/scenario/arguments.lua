@@ -14,6 +14,18 @@ local arguments = {}
 
 arguments.CLIENTS = 0 -- as an endpoint of a link, 0 means all clients
 
+-- The maximum number of arguments of each method. Methods that take groups of
+-- members have no maximum. Methods that take a text have none either, because
+-- an argument such as text:gsub(…) expands to two values.
+arguments.MOST = {
+  await = 3, await_leader = 1, client = 2, clock = 2, crash = 1,
+  cut = 2, disk = 2, heal = 0, heal_all = 0, history = 0, is_running = 0,
+  kill = 1, leader = 0, lose_names = 1, machine = 2, members = 0, mend = 2,
+  network = 1, now = 0, pause = 1, random = 1, reset = 2, restart = 1,
+  resume = 1, rot = 1, set_members = 2, settle = 0, sleep = 1, slow_link = 3,
+  snapshot = 1, spares = 0, start = 1, status = 1, transfer = 1,
+  wait_until = 2, wipe = 1, set_back = 1, undo_set_back = 1 }
+
 --- Checks the id of a member.
 ---@param cluster Cluster
 ---@param where string

@@ -15,6 +15,7 @@ local cycle = require "raft.nemesis.cycle"
 local devices = require "raft.scenario.devices"
 local events = require "raft.scenario.events"
 local faults = require "raft.scenario.faults"
+local recorded = require("raft.nemesis.journal").recorded
 local messages = require "raft.support.messages"
 local processes = require "raft.scenario.processes"
 local quantity = require "raft.support.quantity"
@@ -206,6 +207,9 @@ function Cluster:spawn(fn, ...)
   if handle.streams then -- real processes, see chaos/streams.lua
     handle.streams:split(process.thread)
   end
+  if handle.journal then
+    handle.journal:inherit(process.thread)
+  end
   return user_line.wrap("process", process)
 end
 
@@ -308,6 +312,9 @@ for name, method in pairs(events) do
   Cluster[name] = method
 end
 
+Cluster.heal = recorded("heal", Cluster.heal)
+Cluster.heal_all = recorded("heal_all", Cluster.heal_all)
+
 -- Wraps a fault method so that its calls are counted for the run's result.
 local function counted(name, method)
   return function (self, ...)
@@ -318,22 +325,11 @@ end
 
 for _, part in ipairs { devices, faults } do
   for name, method in pairs(part) do
-    Cluster[name] = counted(name, method)
+    Cluster[name] = counted(name, recorded(name, method))
   end
 end
 
--- The maximum number of arguments of each method. Methods that take groups of
--- members have no maximum. Methods that take a text have none either, because
--- an argument such as text:gsub(…) expands to two values.
-local MOST = { await = 3, await_leader = 1, client = 2, clock = 2, crash = 1,
-  cut = 2, disk = 2, heal = 0, heal_all = 0, history = 0, is_running = 0,
-  kill = 1, leader = 0, lose_names = 1, machine = 2, members = 0, mend = 2,
-  network = 1, now = 0, pause = 1, random = 1, reset = 2, restart = 1,
-  resume = 1, rot = 1, set_members = 2, settle = 0, sleep = 1, slow_link = 3,
-  snapshot = 1, spares = 0, start = 1, status = 1, transfer = 1,
-  wait_until = 2, wipe = 1, set_back = 1, undo_set_back = 1 }
-
-user_line.check_calls("cluster", Cluster, MOST)
+user_line.check_calls("cluster", Cluster, arguments.MOST)
 
 local strict = user_line.strict("cluster", Cluster)
 local meta = { __metatable = "cluster", __index = function(_, key)

@@ -35,7 +35,8 @@ scenario_options.NO_PLACE = 1000000
 ---@field schedule table[]? a recorded run, see lua/raft/schedule.lua
 ---@field starts boolean? with 'schedule': if false, members do not start
 --- automatically
----@field of string? with 'schedule': the file of the scenario that was recorded
+---@field of string? with 'schedule' or 'nemesis': the file of the scenario that
+--- was recorded
 ---@field live boolean? with 'schedule': true runs the code of the recorded
 --- scenario (see 'of') again, and takes only the random decisions from the
 --- schedule
@@ -183,7 +184,9 @@ local function check_kinds(read)
       kinds[#kinds + 1] = name
     end
   end
-  if #kinds ~= 1 then
+  if #kinds == 0 and read.of and read.nemesis and not read.live then
+    return -- the workload is that of the original
+  elseif #kinds ~= 1 then
     error("raft.scenario: expected one of run, workload, schedule, got "
       .. (#kinds == 0 and "none" or table.concat(kinds, " and ")), 0)
   elseif read.nemesis and not read.workload then

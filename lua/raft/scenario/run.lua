@@ -156,6 +156,10 @@ local function run_workload(cluster, read)
   if nemesis then
     faults = cluster:spawn(nemesis.run, nemesis, cluster)
   end
+  local journal = (cluster.handle --[[@as any]]).journal
+  if faults and journal then
+    journal:follow(faults.thread)
+  end
   cluster:sleep(("%.0fus"):format(read.duration))
   cluster.is_stopping = true
   if faults then

@@ -156,6 +156,13 @@ function text_of(value)
   return tostring(value)
 end
 
+--- Writes a value, such as a row, as one line of Lua source.
+---@param value any
+---@return string
+function source.value(value)
+  return text_of(value)
+end
+
 local FIELDS = { "name", "bug", "check", "of", "live", "nodes", "machine",
                  "seed", "seeds", "starts", "duration", "concurrency" }
 

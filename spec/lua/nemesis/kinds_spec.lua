@@ -20,6 +20,8 @@ local ROWS = {
   { "reset", { kind = "clients" }, { "reset clients 2" }, {} },
   { "network", { kind = "loss" }, { "network loss=5%" },
     { "network loss=false" } },
+  { "network", { kind = "bandwidth" }, { "network bandwidth=64KiB" },
+    { "network bandwidth=false" } },
   { "network", { kind = "duplicate" }, { "network duplicate=5%" },
     { "network duplicate=false" } },
   { "network", { kind = "reorder" }, { "network reorder=10%" },

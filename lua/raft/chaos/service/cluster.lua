@@ -337,6 +337,14 @@ function ServiceCluster:close()
   end
 end
 
+--- Makes a cluster that can only say which faults it lacks (support.lua).
+---@param given { driver: table, nodes: integer, namespaces: boolean?,
+---  owns_process: boolean? }
+---@return ServiceCluster
+function service_cluster.described(given)
+  return setmetatable(given, ServiceCluster) --[[@as ServiceCluster]]
+end
+
 --- Creates the directories of all members. No process is started.
 ---@param given { driver: table, dir: string, nodes: integer, seed: integer,
 ---  host: string, port: integer, keep_traces: integer, namespaces: boolean?,

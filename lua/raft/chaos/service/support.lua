@@ -102,6 +102,42 @@ function ServiceCluster:lacks(name, o, is_mixed)
   end
 end
 
+-- Asks a nemesis what it needs, before any member of 'service' has started.
+-- Returns why it cannot run at all, or nil and a list of what it leaves out.
+local function survey(service, nemesis)
+  local ids, left_out, is_listed = {}, {}, {}
+  for id = 1, service.nodes do
+    ids[id] = id
+  end
+  local function lacks(_, name, o, is_mixed)
+    local why, called = service:lacks(name, o, is_mixed)
+    left_out[#left_out + 1] = called and not is_listed[called] and called or nil
+    is_listed[called or ""] = true
+    return why
+  end
+  local why = nemesis.lack { handle = { lacks = lacks },
+    members = function() return ids end, spares = function() return {} end }
+  return why, left_out
+end
+
+--- Says before the start what the service cannot do. If the nemesis cannot run
+--- at all, closes the cluster and ends the run as not applicable.
+---@param nemesis table?
+---@param warn fun(text: string)
+function ServiceCluster:check_nemesis(nemesis, warn)
+  -- Only ready-made nemeses say in advance which faults they inject.
+  if nemesis and type(nemesis.lack) == "function" then
+    local why, left_out = survey(self, nemesis)
+    if why then
+      self:close()
+      error({ not_applicable = why }, 0)
+    elseif left_out[1] then
+      warn(("faults that %s cannot have are left out: %s"):format(
+        self.driver.name, table.concat(left_out, ", ")))
+    end
+  end
+end
+
 -- ---- faults that a scenario calls ------------------------------------------
 
 local function refuse(self, method)

@@ -12,6 +12,7 @@ local processes = require "raft.scenario.processes"
 local quantity = require "raft.support.quantity"
 local schedule = require "raft.schedule"
 local shrink = require "raft.shrink"
+local source = require "raft.schedule.source"
 
 local shrink_command = {}
 
@@ -68,12 +69,17 @@ end }
 
 local PLACE = "^[^\n]-:%d+: " -- "file.lua:12: "
 
--- Returns a key that identifies a failure. Failures with equal keys count as
--- the same failure.
-local function identity_of(result)
+--- Returns a key that identifies a failure. Failures with equal keys count as
+--- the same failure. A line may also fail because a smaller run makes it misuse
+--- the cluster, which is another failure.
+---@param result SimResult
+---@return string?
+function shrink_command.identity_of(result)
   local violation = result.violation
-  return violation and violation.name .. " "
-    .. (violation.name == "scenario" and violation.text:match(PLACE) or "")
+  local text = violation and violation.name == "scenario" and violation.text
+    or ""
+  return violation and violation.name .. " " .. (text:match(PLACE) or "")
+    .. (text:match(PLACE .. "(cluster:[%w_]+: expected)") or "")
 end
 
 -- Returns the callback with which shrink.run replays a candidate schedule to
@@ -81,7 +87,7 @@ end
 -- commands of one client can break a program's sessions in a way that the first
 -- run did not, so such a candidate does not count.
 local function runner(subject, method, first, watch)
-  local identify = subject.identify or identity_of
+  local identify = subject.identify or shrink_command.identity_of
   return function(candidate)
     processes.check_interrupt()
     watch(candidate)
@@ -178,6 +184,46 @@ function shrink_command.smallest(subject, first, watch, events)
   return small, info
 end
 
+local LISTED_MAX = 40 -- faults in the comment of a file
+-- Actions that are no faults, or only end one.
+local IS_HARMLESS = { invoke = true, start = true, resume = true, heal = true,
+                      mend = true, join = true, settle = true }
+
+-- Returns whether an action only restores a setting, as cluster:heal_all does.
+local function is_reset(row)
+  local name, value = row[1], row[3] or 0
+  return name == "slow" and value == 0 or name == "fill" and not row[3]
+    or name == "set" and (value == 0 or row[2]:find "_us$" ~= nil)
+end
+
+-- The rows of a schedule that runs the scenario's code leave out the faults of
+-- that code, although the failure may need them. Returns a remark and a comment
+-- that name those faults.
+local function faults_of_code(subject, small)
+  local names, counts, lines = {}, {}, {}
+  for _, row in ipairs(subject.replay(small).schedule.schedule) do
+    local name = row[1]
+    if row.at and not IS_HARMLESS[name]
+       and not is_reset(row) then
+      names[#names + 1] = not counts[name] and name or nil
+      counts[name] = (counts[name] or 0) + 1
+      row.at, row.after = schedule.time_text(row.at), nil
+      lines[#lines + 1] = #lines < LISTED_MAX
+        and "--   " .. source.value(row) .. "\n" or nil
+    end
+  end
+  for i, name in ipairs(names) do
+    names[i] = ("%s %d"):format(name, counts[name])
+  end
+  if not names[1] then
+    return "", ""
+  end
+  return ", with its faults: " .. table.concat(names, ", "),
+    ("\n-- Beside these rows, the code of %s causes these faults:\n%s%s")
+      :format(subject.label, table.concat(lines),
+        #lines == LISTED_MAX and "--   …\n" or "")
+end
+
 --- Shrinks the run of a failing seed and writes the result to a file.
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param failure { name: string, text: string, seed: integer }
@@ -200,13 +246,17 @@ function shrink_command.run(subject, failure, path, watch)
     small.of = subject.label
   end
   small.machine, small.bug = first.machine, subject.bug
-  local written, message = output.create(path, schedule.text(small))
+  local remark, comment = "", ""
+  if info.method == "story" then
+    remark, comment = faults_of_code(subject, small)
+    remark = "; the scenario's own code still runs" .. remark
+  end
+  local written, message = output.create(path, schedule.text(small) .. comment)
   if not written then
     return nil, "cannot write " .. message
   end
   return true, ("made smaller: %s, %d rows of %d, in %d runs%s"):format(written,
-    info.rows, #first.schedule, info.runs, info.method == "story"
-      and "; the scenario's own code still runs" or ""), written
+    info.rows, #first.schedule, info.runs, remark), written
 end
 
 return shrink_command

@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- file.lua - the faults of a run on real processes, as a scenario that runs the
+-- original's workload again under the same faults.
+
+local nemesis = require "raft.nemesis"
+local scenario = require "raft.scenario"
+local source = require "raft.schedule.source"
+
+---@class FaultSchedule
+---@field faults ScheduledFault[]
+---@field duration_us integer of the workload
+---@field members integer
+---@field concurrency integer
+---@field seed integer
+---@field bug string?
+
+local file = {}
+
+local function fields_of(plan, of)
+  return { of = of, members = plan.members, seed = plan.seed, bug = plan.bug,
+    duration = source.time_text(plan.duration_us),
+    concurrency = plan.concurrency }
+end
+
+--- Makes the scenario that replays a schedule.
+---@param plan FaultSchedule
+---@param original Scenario
+---@return Scenario
+function file.scenario(plan, original)
+  local given = fields_of(plan, original.path or original.name)
+  given.nemesis = nemesis.schedule(plan.faults)
+  local made = scenario.new(given)
+  made.base, made.folder = original, original.folder
+  return made
+end
+
+local function add_fields(parts, given, names)
+  for name in names:gmatch "%S+" do
+    if given[name] ~= nil then
+      parts[#parts + 1] = ("%s = %s,"):format(name, source.value(given[name]))
+    end
+  end
+  return parts
+end
+
+local function text_of(fault)
+  if fault.at then
+    return source.value(fault)
+  end
+  local lines = { table.concat(add_fields({ "{" }, fault,
+    "name targets leader open"), " ") }
+  for _, call in ipairs(fault) do
+    lines[#lines + 1] = "  " .. source.value(call) .. ","
+  end
+  return table.concat(lines, "\n    ") .. "\n    }"
+end
+
+--- Writes the same scenario as Lua source.
+---@param plan FaultSchedule
+---@param of string the path of the original
+---@param comment string one line
+---@return string
+function file.text(plan, of, comment)
+  local lines = add_fields({ "return raft.scenario {" }, fields_of(plan, of),
+    "of members seed duration concurrency bug")
+  lines[#lines + 1] = "nemesis = raft.nemesis.schedule {"
+  for _, fault in ipairs(plan.faults) do
+    lines[#lines + 1] = "  " .. text_of(fault) .. ","
+  end
+  return ('-- %s\nlocal raft = require "raft"\n\n%s\n  },\n}\n'):format(
+    comment:gsub("%c", " "), table.concat(lines, "\n  "))
+end
+
+return file

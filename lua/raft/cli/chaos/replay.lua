@@ -1,0 +1,97 @@
+-- SPDX-License-Identifier: MIT
+--
+-- replay.lua - saves the faults of a run of luaraft chaos as a scenario,
+-- and shortens it for --shrink.
+
+local chaos = require "raft.chaos"
+local core = require "raft.core"
+local file = require "raft.chaos.schedule.file"
+local identity_of = require("raft.cli.sim.shrink").identity_of
+local output = require "raft.support.output"
+local scenario = require "raft.scenario"
+local shell = require "raft.support.shell"
+local shorten = require "raft.chaos.schedule.shorten"
+
+local replay = {}
+
+local WHOLE, SMALL = "replay.lua", "replay-small.lua"
+
+-- Writes a schedule, and returns the path of its file.
+local function write(run, name, plan)
+  local _, original = scenario.resolve(run.subject.scenario)
+  local of, path = original.path, run.kept .. "/" .. name
+  if of == WHOLE or of == SMALL then -- 'of' is first looked up beside the file
+    of = select(2, shell.finish("realpath -- %s", of))
+  end
+  local ok, message = output.write(path, "own", { file.text(plan, of,
+    ("The faults of %s, for luaraft chaos%s"):format(of, run.flags)) })
+  return ok and path or error(message, 0)
+end
+
+-- Returns a function that runs a schedule and says whether it fails like the
+-- original run.
+local function runner(io, run, given)
+  local count, dir = 0, run.dir .. "/again"
+  return function(plan)
+    count = count + 1
+    io.progress(("%s: making it smaller: %d faults, run %d of %d"):format(
+      run.subject.label, #plan.faults, count, given.shrink))
+    assert(shell.finish("rm -rf -- %s && mkdir -- %s", dir, dir))
+    local ok, result = pcall(chaos.run,
+      file.scenario(plan, run.subject.scenario), { dir = dir,
+        port = given.port, namespaces = given.namespaces or nil,
+        tls = given.tls, level = run.level, owns_process = true })
+    if core.sim_interrupted() then
+      error("interrupted", 0)
+    end
+    return ok and identity_of(result) == identity_of(run.result)
+  end
+end
+
+local function shrink(io, run, given)
+  local plan, path = run.result.fault_schedule, nil
+  local found = shorten.run(plan, { runs = given.shrink,
+    fails = runner(io, run, given),
+    on_better = function(better) -- at once, in case of Ctrl-C
+      path = better ~= plan and write(run, SMALL, better) or nil
+    end })
+  io.progress(nil)
+  local rate = ("fails again in %d of %d runs"):format(found.failed,
+    found.measured)
+  io.text(path and ("  made smaller: %s, %d faults of %d, %.1f s of %.1f s, in"
+    .. " %d runs; it %s\n"):format(path, #found.best.faults, #plan.faults,
+    found.best.duration_us / 1e6, plan.duration_us / 1e6, found.runs, rate)
+    or ("  not made smaller in %d runs; %s %s\n"):format(found.runs, WHOLE,
+      rate))
+  return { file = path, faults = #found.best.faults, runs = found.runs,
+           measured = found.measured, failed = found.failed }
+end
+
+--- Writes the files of a run that has been kept.
+---@param io { text: function, progress: function }
+---@param run { subject: table, result: SimResult, dir: string, kept: string,
+--- level: string } 'dir' is the temporary directory of the run
+---@param given table the parsed command line
+---@return table? replay for --json; nil: the run had no nemesis
+function replay.save(io, run, given)
+  local plan = run.result.fault_schedule
+  local violation = run.result.violation
+  -- An expectation is about the whole run, so a shorter one tests another.
+  local is_shrunk = given.shrink and violation
+    and violation.name ~= "expectation"
+  if not plan then
+    if is_shrunk then
+      io.text "  not made smaller: only the faults of a nemesis can be\n"
+    end
+    return nil
+  end
+  run.flags = (given.namespaces and " --namespaces" or "")
+    .. (given.tls and " --tls" or "")
+  local saved = { file = write(run, WHOLE, plan), faults = #plan.faults }
+  io.text(("  same faults: luaraft chaos %s%s\n"):format(
+    shell.typed(saved.file), run.flags))
+  saved.small = is_shrunk and shrink(io, run, given) or nil
+  return saved
+end
+
+return replay

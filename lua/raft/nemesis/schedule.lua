@@ -1,0 +1,204 @@
+-- SPDX-License-Identifier: MIT
+--
+-- schedule.lua - the nemesis that calls methods of the cluster at given times.
+--
+-- Real processes do not elect the same leader in each run. So a fault can say
+-- who led when it began; if another member leads in the replay, the two swap
+-- their ids. That happens only while no other such fault is active, so that
+-- faults which overlap keep their relation.
+
+local active_faults = require "raft.nemesis.active"
+local cycle = require "raft.nemesis.cycle"
+local messages = require "raft.support.messages"
+local options = require "raft.support.options"
+local quantity = require "raft.support.quantity"
+
+---@class ScheduledFault a list of calls such as { at = "1s", "kill", 2 }, or
+--- just one call
+---@field at string? of a call: the time since the nemesis began
+---@field name string? for reports
+---@field targets integer[]? for reports
+---@field leader integer? who led when the fault began; 0: nobody; nil: the ids
+--- are meant as they stand
+---@field open boolean? true: the fault lasts until the workload ends
+
+local schedule = {}
+
+local ALL = math.huge
+
+-- For each method: how many of its first arguments are members, and the nemesis
+-- with the same needs.
+local VERBS = {
+  cut = { 2, "partition" }, mend = { 2 }, partition = { ALL, "partition" },
+  join = { ALL }, reset = { 2, "reset" }, slow_link = { 2, "slow_link" },
+  network = { 0, "network" }, heal = { 0 }, heal_all = { 0 },
+  kill = { 1 }, crash = { 1, "crash" }, lose_names = { 1, "lose_names" },
+  restart = { 1 }, start = { 1 }, pause = { 1 }, resume = { 1 },
+  clock = { 1, "clock" }, disk = { 1, "disk" }, machine = { 1 },
+  wipe = { 1, "wipe" }, rot = { 1, "wipe" }, set_back = { 1, "set_back" },
+  undo_set_back = { 1 }, transfer = { 1, "transfer" },
+  set_members = { 2, "membership" }, snapshot = { 1, "snapshot" },
+}
+
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+--- Returns the calls of a fault.
+---@param fault ScheduledFault
+---@return table[]
+function schedule.calls_of(fault)
+  return fault.at ~= nil and { fault } or fault
+end
+
+-- ---- reading ---------------------------------------------------------------
+
+local FIELDS = { name = { "string" }, targets = { "table" },
+  leader = { "whole", min = 0 }, open = { "boolean" } }
+
+local function check_call(call)
+  if type(call) ~= "table" or call.at == nil then
+    return messages.expected('a call such as { at = "1s", "kill", 2 }', call)
+  elseif not VERBS[call[1]] then
+    return messages.expected('a fault method of the cluster, such as "kill"',
+      call[1])
+  end
+  return quantity.duration(call.at)
+end
+
+-- Returns all calls in the order of their times, as steps.
+local function steps_of(faults, level)
+  local steps = {}
+  for i = 1, messages.length(faults) do
+    local where, named = ("nemesis.schedule: fault %d"):format(i), {}
+    local fault = faults[i]
+    local is_list = type(fault) == "table" and type(fault[1]) == "table"
+      and fault.at == nil
+    local calls = is_list and fault or { fault or false }
+    for key, value in pairs(calls) do
+      named[key] = type(key) ~= "number" and value or nil
+    end
+    local about = options.check(where, named, FIELDS, level + 1)
+    for _, call in ipairs(calls) do
+      local us, message = check_call(call)
+      if not us then
+        error(where .. ": " .. message, level + 2)
+      end
+      steps[#steps + 1] = { us = us, number = #steps, call = call,
+                            about = about }
+    end
+    about.count = #calls
+  end
+  table.sort(steps, function(a, b)
+    return a.us < b.us or a.us == b.us and a.number < b.number
+  end)
+  return steps
+end
+
+-- ---- playing ---------------------------------------------------------------
+
+local function renamed(value, ids)
+  if type(value) ~= "table" then
+    return ids[value] or value
+  end
+  local list = {}
+  for i, id in ipairs(value) do
+    list[i] = ids[id] or id
+  end
+  return list
+end
+
+-- Swaps two entries of 'ids', so that 'recorded' stands for the current leader.
+local function follow_leader(cluster, ids, recorded)
+  local leader = cluster:leader()
+  for id, actual in ipairs(ids) do
+    if actual == leader and ids[recorded] then
+      ids[id], ids[recorded] = ids[recorded], leader
+      return
+    end
+  end
+end
+
+local function begin(cluster, about, ids)
+  local targets = about.targets and renamed(about.targets, ids)
+  return { left = about.count,
+    band = about.name and active_faults.of(cluster):open(cluster, about.name,
+      targets or {}) or {},
+    record = (about.count > 1 or about.name) and { name = about.name,
+      targets = targets, open = about.open,
+      leader = about.leader and (ids[about.leader] or 0) } }
+end
+
+local function perform(cluster, call, ids)
+  local arguments = { unpack(call, 2) }
+  for i = 1, math.min(#arguments, VERBS[call[1]][1]) do
+    arguments[i] = renamed(arguments[i], ids)
+  end
+  cluster[call[1]](cluster, unpack(arguments))
+end
+
+local function play(cluster, steps)
+  local began, ids = cluster:now(), cluster:members()
+  local journal = (cluster.handle --[[@as any]]).journal
+  local begun, active_count = {}, 0
+  for _, step in ipairs(steps) do
+    local about, call = step.about, step.call
+    if began + step.us > cluster:now() then
+      cycle.sleep(cluster, began + step.us - cluster:now())
+    end
+    if not cluster:is_running() then
+      return
+    end
+    local names = about.leader and ids or {}
+    if not begun[about] then
+      if about.leader and active_count == 0 then
+        follow_leader(cluster, ids, about.leader)
+      end
+      active_count = active_count + (about.leader and 1 or 0)
+      begun[about] = begin(cluster, about, names)
+    end
+    local fault = begun[about]
+    if journal then -- a replay is recorded too
+      journal:enter(fault.record)
+    end
+    perform(cluster, call, names)
+    fault.left = fault.left - 1
+    if fault.left == 0 and not about.open then
+      active_count = active_count - (about.leader and 1 or 0)
+      fault.band.to = cluster:now()
+    end
+  end
+end
+
+-- Asks an external service whether it can have the faults, as other nemeses do.
+local function lack(cluster, steps)
+  local handle = cluster.handle ---@type any
+  for _, step in ipairs(handle and handle.lacks and steps or {}) do
+    local call = step.call
+    local name = call[2] ~= "clients" and call[3] ~= "clients"
+      and VERBS[call[1]][2]
+    local why = name and handle:lacks(name, {})
+    if why then
+      return why
+    end
+  end
+end
+
+--- Makes the nemesis. It plays its faults once.
+---@param faults ScheduledFault[]
+---@param level integer stack level at which to report an error
+---@return Nemesis
+function schedule.new(faults, level)
+  if type(faults) ~= "table" then
+    error("nemesis.schedule: "
+      .. select(2, messages.expected("a list of faults", faults)), level + 2)
+  end
+  local steps = steps_of(faults, level + 1)
+  local made = cycle.new { pause = { 0, 0 },
+    act = function(cluster) play(cluster, steps) end,
+    lack = function(cluster) return lack(cluster, steps) end }
+  function made.rounds(self, cluster)
+    self:once(cluster)
+  end
+  return made
+end
+
+return schedule

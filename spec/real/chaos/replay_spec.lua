@@ -1,0 +1,61 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the replay of a run's faults, --shrink and --faults of luaraft chaos.
+
+local Runs = require "spec.real.chaos_runs"
+local json = require "raft.support.json"
+
+describe("luaraft chaos #once", function()
+  local runs
+
+  before_each(function()
+    runs = Runs.new()
+  end)
+
+  after_each(function()
+    runs:close()
+  end)
+
+  it("saves the faults of a failure, and finds the one that matters", function()
+    runs:scenario("down", [[
+local n = raft.nemesis
+return raft.scenario { members = 1, duration = "400ms", concurrency = 1,
+  nemesis = n.sequence { n.pause { every = "1ms", lasts = "1ms" },
+                         n.kill { every = "1ms", lasts = "1min" } },
+  workload = { client = function(_, cluster)
+    while cluster:is_running() do
+      assert(cluster:leader(), "down")
+      cluster:sleep "1ms"
+    end
+  end } }
+]])
+    local code, said = runs:run "down.lua --shrink 8"
+    assert.equal(1, code, said)
+    assert.matches("same faults: luaraft chaos down-1-chaos/replay.lua\n  made"
+      .. " smaller: down-1-chaos/replay-small.lua, 1 faults of 2", said, 1,
+      true)
+    assert.matches("it fails again in 2 of 2 runs", said)
+    code, said = runs:run "down-1-chaos/replay-small.lua"
+    assert.equal(1, code, said)
+    assert.matches("down.lua:8: down.*nemeses: kill 1\n", said)
+    assert.equal("", (runs:left()))
+  end)
+
+  it("lists the faults of a driver, and starts nothing", function()
+    local path = runs:scenario("listed", [[
+return raft.scenario { run = error, driver = { start = error, encode = error,
+  decode = error, cuts = true, faults = { network = false } } }
+]])
+    local code, said = runs:run(path .. " --faults")
+    assert.equal(0, code, said)
+    assert.matches("\n  partition +yes +yes +halves, ", said)
+    assert.matches("\n  network +no +no +loss, .*bandwidth: needs a driver"
+      .. " without faults = { network = false }\n", said)
+    assert.matches("\n  snapshot +no +no +needs members of luaraft\n", said)
+    assert.matches("\n  on leader +no +no +needs a driver that finds", said)
+    code, said = runs:run(path .. " --faults --json")
+    assert.equal(0, code, said)
+    assert.same({ nemesis = "kill", possible = true, in_mix = true },
+      select(2, json.decode(said)).faults[1])
+  end)
+end)
