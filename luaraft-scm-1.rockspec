@@ -49,8 +49,9 @@ XXHASH_INCDIR=$(XXHASH_INCDIR)
 END]],
   install_command = [[sh scripts/lib/install <<'END'
 $(LUADIR)
+$(PREFIX)/doc
 END]],
-  copy_directories = { "spec/bugs" }, -- for luaraft bugs
+  copy_directories = {}, -- the install command has copied the manual
   install = {
     bin = { luaraft = "scripts/luaraft" },
     lib = { ["raft.core"] = "raft/core.so" },

@@ -208,6 +208,10 @@ function commands.bugs(_, console, given)
   return require("raft.cli.bugs").run(console, given)
 end
 
+function commands.files(_, console, given)
+  return require("raft.cli.files").run(console, given, failed)
+end
+
 function commands.lab(_, console, given)
   return require("raft.cli.lab").run(console, given)
 end

@@ -50,7 +50,11 @@ describe("the rock #once", function ()
       local files = { "bindings/module.c", "core/base/slice.c",
         "lua/raft/init.lua", "lua/raft/compat/moved.lua", "spec/bugs/clients",
         "scripts/rock", "scripts/lib", "scripts/luaraft",
-        "scripts/luarocks-offline.lua", "luaraft-scm-1.rockspec" }
+        "scripts/luarocks-offline.lua", "luaraft-scm-1.rockspec", "LICENSE",
+        "README.md", "docs/formats.md", "docs/reference/errors.md",
+        "core/wal/record.h", "scripts/chaos/bridge.lua", "spec/tla/Model.cfg",
+        "scripts/machines/plain.lua", "scripts/paper/terms.lua",
+        "spec/tla/Raft.tla" }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,
         table.concat(files, " "), dir)
       write(dir .. "/checkout/lua/raft/page.md", "not a module")
@@ -83,10 +87,13 @@ describe("the rock #once", function ()
       builds("checkout", "build luaraft-scm-1.rockspec")
     end)
 
-    it("has all files of lua/, and the old names of modules", function ()
+    it("has the modules, also by their old names, and the manual", function ()
       builds("checkout", "make")
       run("cd %s/tree/share/lua/5.4/raft; test -e page.md -a ! -e init.lua~ &&"
         .. " cmp compat/moved.lua json.lua && cmp json.lua sim/world.lua", dir)
+      run("cd %s/tree/lib/luarocks/rocks-5.4/luaraft/scm-1/doc; test -e LICENSE"
+        .. " -a -e scripts/paper/terms.lua -a -e core/wal/record.h"
+        .. " -a ! -e core/base", dir)
     end)
 
     it("passes a directory's name to the compiler as it is", function ()

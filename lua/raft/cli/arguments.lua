@@ -309,6 +309,7 @@ local function parser_of(version)
   require("raft.cli.bugs").add(parser, read)
   require("raft.cli.lab").add(parser, read)
   add_lint(parser)
+  require("raft.cli.files").add(parser, read)
   local function with_help(one)
     for _, option in ipairs(one._options) do
       option:overwrite(false) -- an option given twice is an error

@@ -3,9 +3,9 @@
 -- bugs.lua - the subcommand luaraft bugs: lists known bugs of other Raft
 -- implementations.
 --
--- Each bug is a patch in spec/bugs that introduces the bug into luaraft. The
--- rock installs spec/bugs next to its bin directory.
+-- Each bug is a patch in spec/bugs that introduces the bug into luaraft.
 
+local files = require "raft.support.files"
 local messages = require "raft.support.messages"
 local shell = require "raft.support.shell"
 
@@ -21,12 +21,6 @@ function bugs.add(parser, read)
     :args("?"):argname("show")
     :convert(read.named("VERB", read.one_of { "show" }))
   command:argument("name", "Name of the bug."):args("?"):argname("NAME")
-end
-
--- Returns the directory of the patches. It is located relative to the luaraft
--- script, which is in scripts/ in a checkout and in bin/ in a rock.
-local function installed()
-  return ((arg and arg[0] or ""):match("^.*/") or "./") .. "../spec/bugs"
 end
 
 local function read(path)
@@ -74,7 +68,7 @@ end
 --- installed
 ---@return integer code the exit code
 function bugs.run(console, given, folder)
-  folder = folder or installed()
+  folder = folder or files.path "bugs" or "spec/bugs"
   local list, names = all(folder), {}
   if #list == 0 then
     console.err(("luaraft bugs: expected patches in %s, got none; they are in"

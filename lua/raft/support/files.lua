@@ -1,0 +1,67 @@
+-- SPDX-License-Identifier: MIT
+--
+-- files.lua - where the manual, the examples and other files of luaraft are.
+--
+-- The rock has them in its directory doc, under the paths that they have in a
+-- checkout (scripts/lib/install).
+
+local core = require "raft.core"
+
+local files = {}
+
+--- In the order in which `luaraft files` prints them.
+---@type { name: string, path: string }[]
+files.LIST = {
+  { name = "manual", path = "docs" },
+  { name = "examples", path = "docs/examples" },
+  { name = "machines", path = "scripts/machines" },
+  { name = "stories", path = "scripts/paper" },
+  { name = "scenarios", path = "scripts/chaos" },
+  { name = "deploy", path = "docs/deploy" },
+  { name = "bugs", path = "spec/bugs" },
+  { name = "readme", path = "README.md" },
+  { name = "licence", path = "LICENSE" },
+}
+
+local SOURCE = debug.getinfo(1, "S").source:match "^@(.*)$" or ""
+
+--- Returns the directories that may hold the files. This module is either in
+--- ROOT/lua of a checkout, or in TREE/share/lua/VERSION.
+---@return string[]
+local function candidates()
+  local modules = SOURCE:match "^(.-)/*raft/support/files%.lua$" or "."
+  if not modules:find "^/" then
+    modules = (core.file_link "/proc/self/cwd" or ".") .. "/" .. modules
+  end
+  modules = modules:gsub("/%./", "/"):gsub("/scripts/%.%./", "/")
+  local tree, version = modules:match "^(.*)/share/lua/([%d.]+)$"
+  if not tree then
+    return { (modules:gsub("/lua$", "")) }
+  end
+  local rock = ("%s/lib/luarocks/rocks-%s/luaraft"):format(tree, version)
+  local list = {}
+  for _, name in ipairs(core.file_list(rock) or {}) do
+    list[#list + 1] = ("%s/%s/doc"):format(rock, name)
+  end
+  table.sort(list, function (a, b) return a > b end) -- the newest first
+  return list
+end
+
+--- Returns the absolute path of one of files.LIST.
+---@param name string such as "stories"
+---@return string? path
+---@return string? message
+function files.path(name)
+  for _, root in ipairs(candidates()) do
+    for _, one in ipairs(files.LIST) do
+      local path = root .. "/" .. one.path
+      if one.name == name and core.file_look(path) then
+        return path
+      end
+    end
+  end
+  return nil, ("expected the %s of a rock or a checkout near %s, found none")
+    :format(name, SOURCE)
+end
+
+return files
