@@ -20,6 +20,13 @@
 ---@field close fun(self)
 ---@field is_closed fun(self): boolean
 
+--- See system/bell.h.
+---@class raft.core.Bell
+---@field fd fun(self): integer?
+---@field ring fun(self)
+---@field clear fun(self)
+---@field close fun(self)
+
 --- See node/node.c.
 ---@class raft.core.Node
 ---@field address fun(self): string

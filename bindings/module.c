@@ -30,6 +30,7 @@
 #include "bindings/relay/relay.h"
 #include "bindings/sim/sim.h"
 #include "bindings/supervisor/supervisor.h"
+#include "bindings/system/bell.h"
 #include "bindings/system/file.h"
 #include "bindings/system/process.h"
 #include "bindings/system/time_limit.h"
@@ -143,6 +144,7 @@ LUALIB_API int luaopen_raft_core (lua_State *L) {
   binding_node_open (L);
   binding_time_limit_open (L);
   binding_process_open (L);
+  binding_bell_open (L);
   binding_relay_open (L);
   binding_supervisor_open (L);
   binding_engine_open (L);

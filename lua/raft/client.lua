@@ -23,11 +23,11 @@
 
 local core = require("raft.core")
 local options = require("raft.support.options")
-local address = require("raft.support.address")
 local calls = require("raft.client.calls")
 local messages = require("raft.support.messages")
 local methods = require("raft.client.methods")
 local propose = require("raft.client.propose")
+local schedulers = require("raft.client.scheduler")
 local status = require("raft.client.status")
 local waits = require("raft.client.waits")
 
@@ -58,6 +58,7 @@ local await, track, type = calls.await, calls.track, type
 ---@field tasks table<thread, string> coroutines of client:go: "running" or
 --- "waiting". The keys are weak, since the host may run a coroutine to its end.
 ---@field waits raft.client.Waits?
+---@field scheduler raft.client.Scheduler? with the option poll
 ---@field is_watched boolean? the host has called client:fd
 local Client = {}
 Client.__index = Client
@@ -66,6 +67,8 @@ Client.__index = Client
 ---@field [integer] string addresses of members: "host:port", or several in
 --- one text, as for --to
 ---@field timeout string? how long a request may take; default "5s"
+---@field poll raft.client.Poll? lets calls suspend the coroutines of another
+--- scheduler
 ---@field retry string? pause between two attempts; default "10ms"
 ---@field session boolean? default true; false: a command that is sent again
 --- may be applied twice
@@ -74,6 +77,7 @@ Client.__index = Client
 local OPTIONS = {
   deadline = { alias = "timeout" },
   is_embedded = { "boolean", inner = true }, -- see node/client.lua
+  poll = { "function" },
   retry = { "duration", default = "10ms", min = 1 },
   session = { "boolean", default = true },
   timeout = { "duration", default = "5s", min = 1 },
@@ -98,21 +102,32 @@ end
 ---@param wait string? how long to wait for the network, "10ms"; default: not
 --- at all
 function Client:step(wait)
-  calls.check_self(self, Client, "step", "client")
+  methods.check_self(self, Client, "step", "client")
   local wait_us = 0
   if wait ~= nil then
     wait_us = options.check("client:step", { wait = wait },
       { wait = { "duration" } }).wait
   end
-  calls.iterate(self, wait_us)
+  if wait_us > 0 and self.scheduler and self.scheduler:can_wait() then
+    self.scheduler:step(wait_us)
+  else
+    calls.iterate(self, wait_us)
+  end
 end
 
 --- Runs the event loop until all requests and all coroutines of client:go have
 -- ended.
 function Client:run()
-  calls.check_self(self, Client, "run", "client")
-  while self.count > 0 or #self.ready > 0 or waits.timeout(self) do
-    calls.iterate(self, calls.WAIT_MAX_US)
+  methods.check_self(self, Client, "run", "client")
+  local function is_idle()
+    return not (self.count > 0 or #self.ready > 0 or waits.timeout(self))
+  end
+  while not is_idle() do
+    if self.scheduler and self.scheduler:can_wait() then
+      self.scheduler:wait { check = is_idle }
+    else
+      calls.iterate(self, calls.WAIT_MAX_US)
+    end
   end
   for task in pairs(self.tasks) do
     if coroutine.status(task) ~= "dead" then
@@ -129,7 +144,7 @@ end
 ---@return string? message
 ---@return string? code
 function Client:sleep(duration)
-  calls.check_self(self, Client, "sleep", "client")
+  methods.check_self(self, Client, "sleep", "client")
   check_open(self, "client:sleep", 2)
   local o = options.check("client:sleep", { duration = duration }, SLEEP)
   calls.sleep(self, core.now() + o.duration)
@@ -145,7 +160,7 @@ end
 ---@param ... any arguments for the function
 ---@return thread
 function Client:go(fn, ...)
-  calls.check_self(self, Client, "go", "client")
+  methods.check_self(self, Client, "go", "client")
   if type(fn) ~= "function" then
     error("client:go: " .. select(2, messages.expected("a function", fn)), 2)
   end
@@ -159,7 +174,7 @@ end
 -- client:timeout expires.
 ---@return integer
 function Client:fd()
-  calls.check_self(self, Client, "fd", "client")
+  methods.check_self(self, Client, "fd", "client")
   check_open(self, "client:fd", 2)
   self.is_watched = true
   return self.handle:fd()
@@ -170,7 +185,7 @@ end
 -- time, even if client:fd is not readable.
 ---@return number? seconds nil: no time limit
 function Client:timeout()
-  calls.check_self(self, Client, "timeout", "client")
+  methods.check_self(self, Client, "timeout", "client")
   check_open(self, "client:timeout", 2)
   if calls.has_work(self) then
     return 0
@@ -185,7 +200,7 @@ end
 --- Returns the number of requests that have not ended.
 ---@return integer
 function Client:outstanding()
-  calls.check_self(self, Client, "outstanding", "client")
+  methods.check_self(self, Client, "outstanding", "client")
   return self.count
 end
 
@@ -202,7 +217,7 @@ end
 ---@return function? callback
 local function read_arguments(self, method, given, callback)
   if not is_open[self] then
-    calls.check_self(self, Client, method.name, "client", 3)
+    methods.check_self(self, Client, method.name, "client", 3)
     check_open(self, method.where, 3)
   end
   if callback == nil then
@@ -325,11 +340,14 @@ Client.watch = require("raft.client.watch").start
 -- fail with the code "closed" if they were never sent. Otherwise they fail with
 -- "unknown", since the cluster may still apply them.
 function Client:close()
-  calls.check_self(self, Client, "close", "client")
+  methods.check_self(self, Client, "close", "client")
   if not self.handle:is_closed() then
     is_open[self] = nil
     self.handle:close()
     calls.dispatch(self)
+    if self.scheduler then
+      self.scheduler:release()
+    end
   end
 end
 
@@ -346,24 +364,8 @@ local client = {}
 ---@return string? code
 function client.new(given, level)
   level = (level or 1) + 1
-  given = type(given) == "string" and { given } or given
-  if type(given) ~= "table" then
-    error("raft.client: " .. select(2, messages.expected(
-      'a table such as { "host:port", timeout = "5s" }', given)), level)
-  end
-  local named = {}
-  for key, value in pairs(given) do
-    if type(key) ~= "number" then
-      named[key] = value
-    end
-  end
-  local list, message = address.list(given)
-  if not list then
-    error("raft.client: " .. message, level)
-  end
-  local read = options.check("raft.client", named, OPTIONS, level - 1)
-  local handle, code
-  handle, message, code = core.client(list, read.timeout, read.retry,
+  local list, read = methods.check_client("raft.client", given, OPTIONS, level)
+  local handle, message, code = core.client(list, read.timeout, read.retry,
     read.session, read.is_embedded, read.tls, read.is_embedded)
   if not handle then
     return nil, message, code
@@ -375,6 +377,7 @@ function client.new(given, level)
     tasks = setmetatable({}, { __mode = "k" }),
     numbers = {}, results = {}, batch_size = 0, finished = 0,
   }, Client)
+  self.scheduler = read.poll and schedulers.new(self, read.poll)
   is_open[self] = true
   return self
 end

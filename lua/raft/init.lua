@@ -33,6 +33,7 @@ local core = require "raft.core"
 ---@field nemesis table faults for scenarios
 ---@field node fun(given: raft.node.Options): raft.Node?, string?, string?
 ---@field ordered table pairs, next and sort with the same order on all members
+---@field plain table a client in pure Lua; see raft/plain.lua
 ---@field program table checks for a user's own Raft in the simulator
 ---@field recover fun(given: raft.recover.Options): true?, any, string?
 ---@field report table HTML pages that show a run
@@ -68,6 +69,7 @@ local MODULES = {
   kv = "raft.kv",
   nemesis = "raft.nemesis",
   ordered = "raft.ordered",
+  plain = "raft.plain",
   program = "raft.program",
   report = "raft.report",
   scenario = "raft.scenario",

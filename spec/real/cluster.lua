@@ -132,8 +132,12 @@ function Cluster:log_of(id)
   return read_all(self.dir .. "/" .. id .. ".log")
 end
 
---- Creates a client of all members. 'given' holds options for raft.client.
-function Cluster:client(given)
+--- The modules that make clients.
+Cluster.CLIENTS = { "raft.client", "raft.plain" }
+
+--- Creates a client of all members. 'given' holds options for 'module', which
+-- is raft.client by default.
+function Cluster:client(given, module)
   local all = { tls = self.member.tls }
   for key, value in pairs(given or {}) do
     all[key] = value
@@ -144,7 +148,7 @@ function Cluster:client(given)
   for id, at in ipairs(self.addresses) do
     all[id] = at
   end
-  return assert(raft.client(all))
+  return assert(require(module or "raft.client")(all))
 end
 
 -- ---- processes ------------------------------------------------------------

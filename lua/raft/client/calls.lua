@@ -8,7 +8,7 @@
 -- a callback never runs inside the function that started its call.
 
 local core = require("raft.core")
-local messages = require("raft.support.messages")
+local methods = require("raft.client.methods")
 local refusal = require("raft.support.refusal")
 local waits = require("raft.client.waits")
 
@@ -35,22 +35,6 @@ local PENDING = {}
 --- The longest time that one loop iteration waits for the network.
 calls.WAIT_MAX_US = 100 * 1000
 
---- Raises an error unless 'self' is an instance of the class. This catches
--- method calls written with a dot instead of a colon.
----@param self any
----@param class table the metatable that 'self' must have
----@param name string name of the method
----@param noun string what the object is: "client"
----@param level integer? stack level at which the error is reported, as for
---- error(); default 2
-function calls.check_self(self, class, name, noun, level)
-  if getmetatable(self) ~= class then
-    error(("%s:%s: %s; call it with a colon"):format(noun, name,
-      select(2, messages.expected("a " .. noun .. " as self", self))),
-      (level or 2) + 1)
-  end
-end
-
 -- ---- calls ----------------------------------------------------------------
 
 local function pack(...)
@@ -62,6 +46,14 @@ local function results_of(call)
     return unpack(call.results, 1, call.results.n)
   end
   return true, call.result
+end
+
+-- Tells a coroutine that waits in the option poll that there is work for it.
+-- The C client does so by itself for its requests.
+local function ring(client)
+  if client.scheduler then
+    client.scheduler:ring()
+  end
 end
 
 -- Moves the coroutines in 'tasks' to the ready queue.
@@ -86,6 +78,7 @@ local function finish(client, call, callback, result)
   if call.waiters then
     wake_tasks(client, call.waiters)
   end
+  ring(client)
   if callback then
     callback(results_of(call))
   end
@@ -116,6 +109,7 @@ function calls.track(client, callback, number, message, code)
   else
     call.results = pack(nil, message, code)
     client.refused[#client.refused + 1] = { call = call, callback = callback }
+    ring(client)
   end
   return call
 end
@@ -138,7 +132,7 @@ end
 -- cluster may still apply the command, or may have applied it.
 ---@return boolean was_active false if the call had already ended or was refused
 function Call:cancel()
-  calls.check_self(self, Call, "cancel", "call")
+  methods.check_self(self, Call, "cancel", "call")
   local handle = self.client.handle
   if self.result ~= PENDING or handle:is_closed() then
     return false
@@ -149,7 +143,7 @@ end
 
 ---@return boolean is_done whether the call has ended
 function Call:is_done()
-  calls.check_self(self, Call, "is_done", "call")
+  methods.check_self(self, Call, "is_done", "call")
   return self.result ~= PENDING
 end
 
@@ -169,6 +163,8 @@ local function wait_for(client, call)
       coroutine.yield()
     until call.result ~= PENDING
     tasks[task] = "running"
+  elseif client.scheduler and client.scheduler:can_wait() then
+    client.scheduler:delegate(wait_for, call)
   else
     repeat
       calls.iterate(client, calls.WAIT_MAX_US)
@@ -184,7 +180,7 @@ end
 ---@return table? detail the current 'leader' and the time to wait before a
 --- retry ('retry_ms'), if they are known
 function Call:wait()
-  calls.check_self(self, Call, "wait", "call")
+  methods.check_self(self, Call, "wait", "call")
   if self.result == PENDING then
     wait_for(self.client, self)
   end
@@ -305,6 +301,7 @@ end
 ---@param task thread
 function calls.resume(client, task, ...)
   client.tasks[task] = "running"
+  ring(client)
   on_resumed(client, task, coroutine.resume(task, ...))
 end
 
@@ -338,6 +335,7 @@ end
 -- that waited for them. Does not wait.
 ---@param client raft.Client
 function calls.dispatch(client)
+  ring(client)
   drain(client, "refused", finish_refused)
   repeat
     finish_batch(client)
@@ -383,6 +381,9 @@ function calls.sleep(client, due)
   local is_task = task and tasks[task]
   if is_task then
     waits.sleep(client, task, due)
+    ring(client)
+  elseif client.scheduler and client.scheduler:can_wait() then
+    return client.scheduler:delegate(calls.sleep, due)
   end
   repeat
     if is_task then

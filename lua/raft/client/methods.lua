@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- methods.lua - checks the options that a program gives with a client request.
+-- methods.lua - checks the arguments that a program gives to a client.
 
+local address = require("raft.support.address")
+local messages = require("raft.support.messages")
 local options = require("raft.support.options")
 
 local methods = {}
@@ -125,6 +127,48 @@ function methods.check_options(method, given)
     method.last, method.last_count, method.checked = last, count, checked
   end
   return checked
+end
+
+--- Raises an error unless 'self' is an instance of the class. This catches
+-- method calls written with a dot instead of a colon.
+---@param self any
+---@param class table the metatable that 'self' must have
+---@param name string name of the method
+---@param noun string what the object is: "client"
+---@param level integer? stack level at which the error is reported, as for
+--- error(); default 2
+function methods.check_self(self, class, name, noun, level)
+  if getmetatable(self) ~= class then
+    error(("%s:%s: %s; call it with a colon"):format(noun, name,
+      select(2, messages.expected("a " .. noun .. " as self", self))),
+      (level or 2) + 1)
+  end
+end
+
+--- Validates the argument of raft.client or raft.plain.
+---@param where string the name of that function
+---@param given any
+---@param schema table its options
+---@param level integer stack level at which misuse is reported, as for error()
+---@return string[] addresses
+---@return table options
+function methods.check_client(where, given, schema, level)
+  given = type(given) == "string" and { given } or given
+  if type(given) ~= "table" then
+    error(where .. ": " .. select(2, messages.expected(
+      'a table such as { "host:port", timeout = "5s" }', given)), level + 1)
+  end
+  local named = {}
+  for key, value in pairs(given) do
+    if type(key) ~= "number" then
+      named[key] = value
+    end
+  end
+  local list, message = address.list(given)
+  if not list then
+    error(where .. ": " .. message, level + 1)
+  end
+  return list, options.check(where, named, schema, level)
 end
 
 return methods

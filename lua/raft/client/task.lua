@@ -5,7 +5,7 @@
 local calls = require("raft.client.calls")
 local core = require("raft.core")
 
----@class raft.client.Task
+---@class raft.client.Task: raft.client.Steps
 ---@field client raft.Client
 ---@field request raft.Call? the latest request
 ---@field is_cancelled boolean?
@@ -33,6 +33,23 @@ end
 ---@param us number
 function Task:sleep(us)
   calls.sleep(self.client, core.now() + us)
+end
+
+---@return number
+function Task.now()
+  return core.now()
+end
+
+---@param value any
+---@return any
+function Task.copy(_, value)
+  local ok, bytes = core.encode(value)
+  return ok and select(2, core.decode(bytes)) or value
+end
+
+---@return boolean
+function Task:is_over()
+  return self.is_cancelled or self.client.handle:is_closed()
 end
 
 --- Raises an error at the user's line unless a method got an open client.

@@ -2,8 +2,6 @@
 --
 -- refusal.lua - tells refusals, by members or by services, from other errors.
 
-local core = require "raft.core"
-
 local refusal = {}
 
 --- Returns whether a command whose call ended with this code was not applied
@@ -11,7 +9,8 @@ local refusal = {}
 ---@param code string? such as "not_leader"
 ---@return boolean
 function refusal.is_certain(code)
-  local row = core.errors[code]
+  -- Not required above, since raft.plain runs without the C module.
+  local row = require("raft.core").errors[code]
   return row ~= nil and row.is_refusal
 end
 

@@ -11,11 +11,11 @@ local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match("%d.%d")
 describe("a client of three real members", function()
   local cluster, client
 
-  local function start(steady)
+  local function start(steady, module)
     cluster = Cluster.new { steady = steady, member = { machine = "raft.kv" } }
     cluster:start_all()
     cluster:ready()
-    client = cluster:client()
+    client = cluster:client(nil, module)
   end
 
   after_each(function()
@@ -120,63 +120,69 @@ describe("a client of three real members", function()
     assert.equal(rows[1].state_hash, rows[3].state_hash)
   end)
 
-  it("gets unknown without a majority, and the command may still apply",
-    function()
-      start(true)
-      assert.is_true((client:propose { "set", "t", 1 }))
-      local leader = cluster:leader()
-      for id = 1, 3 do
-        if id ~= leader then
-          cluster:kill(id)
-          cluster:wait_end(id)
+  local function blocking_specs(module)
+    it("gets unknown without a majority, and the command may still apply",
+      function()
+        start(true, module)
+        assert.is_true((client:propose { "set", "t", 1 }))
+        local leader = cluster:leader()
+        for id = 1, 3 do
+          if id ~= leader then
+            cluster:kill(id)
+            cluster:wait_end(id)
+          end
         end
-      end
-      local ok, message, code = client:propose({ "set", "u", 1 },
-        { deadline = "1s" })
-      assert.is_nil(ok)
-      assert.equal("timeout", code)
-      assert.truthy(message:find("unknown", 1, true))
-      assert.same({ true }, { client:query({ "get", "u" },
-        { read = "stale" }) })
-      for id = 1, 3 do
-        if id ~= leader then
-          cluster:start(id)
+        local ok, message, code = client:propose({ "set", "u", 1 },
+          { deadline = "1s" })
+        assert.is_nil(ok)
+        assert.equal("timeout", code)
+        assert.truthy(message:find("unknown", 1, true))
+        assert.same({ true }, { client:query({ "get", "u" },
+          { read = "stale" }) })
+        for id = 1, 3 do
+          if id ~= leader then
+            cluster:start(id)
+          end
         end
-      end
-      cluster:leader()
-      assert.is_true((client:propose { "set", "v", 1 }))
+        cluster:leader()
+        assert.is_true((client:propose { "set", "v", 1 }))
+      end)
+
+    it("asks a member for its status by position or address", function()
+      start(true, module)
+      local ok, status = client:status(2)
+      assert.is_true(ok)
+      assert.equal(2, status.id)
+      assert.equal("spec", status.name)
+      ok, status = client:status(cluster.addresses[3], { state_hash = true })
+      assert.is_true(ok)
+      assert.equal(3, status.id)
+      assert.equal(16, #status.state_hash)
     end)
 
-  it("asks a member for its status by position or address", function()
-    start(true)
-    local ok, status = client:status(2)
-    assert.is_true(ok)
-    assert.equal(2, status.id)
-    assert.equal("spec", status.name)
-    ok, status = client:status(cluster.addresses[3], { state_hash = true })
-    assert.is_true(ok)
-    assert.equal(3, status.id)
-    assert.equal(16, #status.state_hash)
-  end)
+    it("a value too large for an entry is refused, and nothing is lost",
+      function()
+        start(true, module)
+        for _, mebibytes in ipairs { 1, 2, 7, 9 } do
+          local ok, message, code
+          -- If the leader is slow, the client resends the command and warns
+          -- that an earlier attempt may be applied. Propose again until that
+          -- does not happen.
+          cluster:wait("an answer to a first attempt", function()
+            ok, message, code = client:propose { "set", "big",
+              ("x"):rep(mebibytes * 1024 * 1024) }
+            assert.is_nil(ok)
+            return not message:find "^an earlier attempt may be applied"
+          end)
+          assert.equal("too_large", code, message)
+        end
+        assert.same({ true }, { client:propose { "set", "small", 1 } })
+      end)
+  end
 
-  it("a value too large for an entry is refused, and nothing is lost",
-    function()
-      start(true)
-      for _, mebibytes in ipairs { 1, 2, 7, 9 } do
-        local ok, message, code
-        -- If the leader is slow, the client resends the command and warns that
-        -- an earlier attempt may be applied. Propose again until that does not
-        -- happen.
-        cluster:wait("an answer to a first attempt", function()
-          ok, message, code = client:propose { "set", "big",
-            ("x"):rep(mebibytes * 1024 * 1024) }
-          assert.is_nil(ok)
-          return not message:find "^an earlier attempt may be applied"
-        end)
-        assert.equal("too_large", code, message)
-      end
-      assert.same({ true }, { client:propose { "set", "small", 1 } })
-    end)
+  for _, module in ipairs(Cluster.CLIENTS) do
+    describe(module, function() blocking_specs(module) end)
+  end
 end)
 
 -- Starts a single-member cluster, which is closed when the spec ends.

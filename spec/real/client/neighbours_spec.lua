@@ -31,8 +31,6 @@ local EXAMPLES = {
       .. " @msgpack/msgpack@3" },
   { name = "Neovim", file = "client_nvim.lua", needs = "nvim", by_name = true,
     command = "nvim --headless -u NONE -c 'luafile %s' -c qa 2>&1" },
-  { name = "plain Lua", file = "client_plain.lua", needs = "lua5.3",
-    command = "env -u LUA_PATH -u LUA_CPATH lua5.3 %s %s" },
 }
 
 describe("docs/protocol.md #once", function ()

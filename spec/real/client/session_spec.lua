@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 
-describe("the session of a client", function ()
+local function specs(module)
   local cluster
 
   local function start(expire)
@@ -20,7 +20,7 @@ describe("the session of a client", function ()
 
   it("is replaced when it has expired between two commands", function ()
     start "200ms"
-    local client = cluster:client()
+    local client = cluster:client(nil, module)
     local replaced = 0
     local function count()
       return select(2, assert(client:query { "get", "n" })) or 0
@@ -48,7 +48,7 @@ describe("the session of a client", function ()
 
   it("ends with the client", function ()
     start "1h"
-    local client, other = cluster:client(), cluster:client()
+    local client, other = cluster:client(nil, module), cluster:client()
     assert(client:propose { "set", "x", 1 })
     -- The number of sessions is not known in advance. If the member was slow,
     -- the client has repeated open_session, and so opened a second session.
@@ -59,4 +59,8 @@ describe("the session of a client", function ()
     end)
     other:close()
   end)
-end)
+end
+
+for _, module in ipairs(Cluster.CLIENTS) do
+  describe("the session of " .. module, function () specs(module) end)
+end

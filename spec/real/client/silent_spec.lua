@@ -20,8 +20,9 @@ describe("a client of a server that never answers", function ()
     probe.socket_close(listener)
   end)
 
-  it("ends each call by its deadline, in all three calling styles", function ()
-    client = raft.client { host .. ":7101", deadline = "500ms" }
+  -- Returns the check of a call's results.
+  local function ends_by_deadline(module)
+    client = require(module) { host .. ":7101", deadline = "500ms" }
     local function silent(code, text, ok, message, got)
       assert.is_nil(ok)
       assert.equal(code, got)
@@ -33,6 +34,15 @@ describe("a client of a server that never answers", function ()
     silent("timeout", read, client:query { "get", "x" })
     silent("unreachable", "nothing was sent: ", client:propose { "set", 1 })
     silent("timeout", read, client:status(1))
+    return silent, read
+  end
+
+  it("ends each call of raft.plain by its deadline #once", function ()
+    ends_by_deadline "raft.plain"
+  end)
+
+  it("ends each call by its deadline, in all three calling styles", function ()
+    local silent, read = ends_by_deadline "raft.client"
     local told = 0
     client:query({ "get", "x" }, function (...)
       told = told + 1
@@ -76,18 +86,21 @@ describe("a client of a server that never answers", function ()
     probe.socket_close(second)
   end)
 
-  it("asks another member instead", function ()
-    local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
-    finally(function ()
-      cluster:close()
+  for _, module in ipairs(Cluster.CLIENTS) do
+    it("asks another member instead: " .. module, function ()
+      local cluster = Cluster.new { count = 1,
+        member = { machine = "raft.kv" } }
+      finally(function ()
+        cluster:close()
+      end)
+      cluster:start_all()
+      cluster:leader()
+      client = require(module) { host .. ":7101", cluster.addresses[1],
+        timeout = "60s" }
+      for i = 1, 3 do
+        assert.is_true((client:propose { "set", "x", i }))
+      end
+      assert.same({ true, 3 }, { client:query { "get", "x" } })
     end)
-    cluster:start_all()
-    cluster:leader()
-    client = raft.client { host .. ":7101", cluster.addresses[1],
-      timeout = "60s" }
-    for i = 1, 3 do
-      assert.is_true((client:propose { "set", "x", i }))
-    end
-    assert.same({ true, 3 }, { client:query { "get", "x" } })
-  end)
+  end
 end)

@@ -1,0 +1,156 @@
+-- SPDX-License-Identifier: MIT
+--
+-- steps.lua - calls that consist of several requests: a command with the option
+-- wait or index, and a watch. raft.client and raft.plain share them, so this
+-- file must not need the C module.
+
+local line = require("raft.client.line")
+local messages = require("raft.support.messages")
+local options = require("raft.support.options")
+
+local steps = {}
+
+--- What the steps need of a client. The functions block.
+---@class raft.client.Steps
+---@field client { addresses: string[], deadline: integer }
+---@field is_cancelled boolean?
+---@field send fun(self, method: string, ...): any, any, any, any makes a
+--- request; the methods and their arguments are those of raft.core.Client
+---@field sleep fun(self, us: number)
+---@field now fun(self): number monotonic time, in microseconds
+---@field copy fun(self, value: any): any
+---@field is_over fun(self): boolean the call is cancelled, or the client closed
+
+-- ---- commands -------------------------------------------------------------
+
+-- A member that is ready for a linearizable read has applied every command that
+-- was answered before, unless it has restarted since. Then it would have known
+-- its leader for a shorter time.
+local function applied_at(task, endpoint, timeout)
+  local began = task:now()
+  if task:send("ask", endpoint, "check_read", { true, "follower" }, timeout)
+  then
+    local ok, got = task:send("ask", endpoint, "status", {}, timeout)
+    return ok and (got.leader_age_us or 0) > task:now() - began and got.applied
+  end
+end
+
+-- Returns a committed log index at or after all commands that were answered, or
+-- nil if no member has told one in time.
+local function committed_index(task, timeout)
+  local ends, count = task:now() + timeout, #task.client.addresses
+  repeat
+    for endpoint = 0, count - 1 do
+      local index = applied_at(task, endpoint, math.ceil(timeout / count))
+      if index then
+        return index
+      end
+    end
+    task:sleep(line.PAUSE_US)
+  until task:now() >= ends or task:is_over()
+end
+
+local function link_of(task, o)
+  return {
+    now = function() return task:now() end,
+    sleep = function(us) task:sleep(us) end,
+    query = function(question, wait_us)
+      return task:send("query", question, "linear", o.timeout, nil, nil,
+        wait_us)
+    end,
+    propose = function(command, attempt)
+      if not attempt then
+        task.is_cancelled = false -- a cancelled call still leaves the line
+      end
+      return task:send("propose", command, o.timeout,
+        (line.key_of(o.key, attempt)))
+    end,
+  }
+end
+
+--- Proposes a command, and returns the results of client:propose.
+---@param task raft.client.Steps
+---@param command any
+---@param o table the checked options
+---@return true? ok, any result, any more, table? detail
+function steps.propose(task, command, o)
+  local ok, result, more, detail
+  if o.wait then
+    -- The caller may change its table while the command waits.
+    ok, result, more, detail = line.propose(link_of(task, o),
+      task:copy(command), o.wait)
+  else
+    ok, result, more, detail = task:send("propose", command, o.timeout, o.key)
+  end
+  if not ok then
+    return nil, result, more, detail
+  elseif o.index then
+    local began = task:now()
+    local index = committed_index(task, o.timeout or task.client.deadline)
+    return true, result, { index = index,
+      age_us = more and more.age_us + task:now() - began }
+  elseif o.wait then
+    return true, result, more
+  end
+  return true, result
+end
+
+-- ---- watches --------------------------------------------------------------
+
+local WAIT_US = 30 * 1000 * 1000
+
+---@class raft.client.WatchOptions
+---@field after string? a position; default: that of the topic's last event
+---@field prefix string? only events whose value has a 'key' that begins so
+---@field timeout string? of each request, on top of its wait
+
+local WATCH = {
+  after = { "string" },
+  prefix = { "string" },
+  timeout = { "duration", min = 1 },
+}
+
+local function follow(task, topic, o, fn)
+  local position = o.after
+  while true do
+    local ok, answer, code, detail = task:send("query",
+      { "events", topic, position, position and o.prefix }, "follower",
+      o.timeout, nil, nil, WAIT_US)
+    if ok and not (type(answer) == "table" and answer.events) then
+      return nil, "watch needs a machine made with raft.service", "unsupported"
+    elseif ok then
+      for _, event in ipairs(answer.events) do
+        if not task:is_over() then
+          fn(event)
+        end
+      end
+      position = answer.position
+    elseif line.may_ask_again(code, detail) then
+      task:sleep(line.PAUSE_US)
+    else
+      return nil, answer, code, detail
+    end
+  end
+end
+
+--- Checks the arguments of client:watch, and returns the steps of that call.
+---@param topic string
+---@param given raft.client.WatchOptions|function|nil
+---@param fn function?
+---@return fun(task: raft.client.Steps): nil, string, string, table?
+function steps.of_watch(topic, given, fn)
+  if fn == nil and type(given) == "function" then
+    given, fn = nil, given
+  end
+  if type(topic) ~= "string" then
+    error("client:watch: " .. select(2, messages.expected("a topic", topic)), 3)
+  elseif type(fn) ~= "function" then
+    error("client:watch: " .. select(2, messages.expected("a function", fn)), 3)
+  end
+  local o = options.check("client:watch", given --[[@as table?]], WATCH, 2)
+  return function(task)
+    return follow(task, topic, o, fn)
+  end
+end
+
+return steps

@@ -1,0 +1,209 @@
+-- SPDX-License-Identifier: MIT
+--
+-- plain.lua - raft.plain: a client in pure Lua, for OpenResty and LuaSocket.
+--
+--   local client = require "raft.plain" { "127.0.0.1:7101", "127.0.0.1:7102" }
+--   local ok, old = client:propose { "set", "x", 1 }
+--
+-- The results and error codes are those of raft.client. A call returns when it
+-- has ended. In nginx, or with the option poll, it suspends only its coroutine,
+-- and many calls may use one client at once.
+--
+-- Nothing that this module requires may need the C module.
+
+local certificate = require "raft.plain.certificate"
+local decode = require "raft.plain.decode"
+local members = require "raft.plain.members"
+local messages = require "raft.support.messages"
+local methods = require "raft.client.methods"
+local steps = require "raft.client.steps"
+local tasks = require "raft.plain.task"
+
+local METHODS = methods.by_name
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+---@class raft.plain.Client
+---@field addresses string[]
+---@field deadline integer default timeout of requests, in microseconds
+---@field sockets raft.plain.Sockets
+---@field members raft.plain.Members
+---@field has_session boolean
+---@field session raft.plain.Session?
+---@field opening_until number until then, some call tries to open the session
+---@field opening_refusal raft.plain.Response? the latest answer to such a try
+---@field pid any the process that owns the session and the connections
+---@field is_closed boolean?
+local Client = {}
+Client.__index = Client
+
+---@class raft.plain.Options: raft.client.Options
+---@field pool integer? idle connections that are kept per member; default 64
+---@field server_name string? in nginx: the host name that the certificates of
+--- all members have; default: the host of each address
+
+local OPTIONS = {
+  deadline = { alias = "timeout" },
+  in_order = { "boolean", inner = true },
+  poll = { "function" },
+  pool = { "whole", min = 1, max = 1024, default = 64 },
+  retry = { "duration", default = "10ms", min = 1 },
+  server_name = { "string" },
+  session = { "boolean", default = true },
+  timeout = { "duration", default = "5s", min = 1 },
+  tls = { "path" },
+}
+
+local CLOSE_US = 200 * 1000
+
+local function check_client(self, name, level)
+  methods.check_self(self, Client, name, "client", level + 1)
+  if self.is_closed and name ~= "close" then
+    error(("client:%s: expected an open client, got a closed one"):format(name),
+      level + 1)
+  end
+end
+
+local function read_arguments(self, method, given, callback)
+  check_client(self, method.name, 3)
+  if callback ~= nil or type(given) == "function" then
+    error(method.where .. ": raft.plain takes no callback; the call returns"
+      .. " its results", 3)
+  end
+  local o = given == nil and method.defaults
+    or methods.check_options(method, given)
+  return o
+end
+
+--- Sends a command, and returns the result of machine:apply.
+---@param command any
+---@param given raft.client.ProposeOptions?
+---@return true? ok, any result, any code, table? detail
+function Client:propose(command, given, ...)
+  local o = read_arguments(self, METHODS.propose, given, ...)
+  return steps.propose(tasks.new(self), command, o)
+end
+
+--- Sends a read-only query, and returns the result of machine:query.
+---@param question any
+---@param given raft.client.QueryOptions?
+---@return true? ok, any result, string? code, table? detail
+function Client:query(question, given, ...)
+  local o = read_arguments(self, METHODS.query, given, ...)
+  return tasks.new(self):send("query", question, o.read, o.timeout, o.max_age,
+    o.index, o.wait)
+end
+
+--- Returns the status of one member.
+---@param at string|integer its address, or its position in the client's list
+---@param given raft.client.StatusOptions?
+---@return true? ok, any status, string? code, table? detail
+function Client:status(at, given, ...)
+  local o = read_arguments(self, METHODS.status, given, ...)
+  for i, member in ipairs(self.addresses) do
+    if at == i or at == member then
+      return tasks.new(self):send("ask", i - 1, "status",
+        o.state_hash and { "state_hash" } or {}, o.timeout)
+    end
+  end
+  error("client:status: " .. select(2, messages.expected(
+    "an address of this client or its position", at)), 2)
+end
+
+---@class raft.plain.Watch
+---@field task raft.plain.Task
+---@field steps function? nil once it runs
+---@field results table?
+local Watch = {}
+Watch.__index = Watch
+
+--- Runs the watch in the calling coroutine, until it ends.
+---@return nil, string message, string code, table? detail
+function Watch:wait()
+  if not self.results then
+    local run = self.steps or error("call:wait: the watch already runs", 2)
+    self.steps = nil
+    self.results = { run(self.task) }
+  end
+  return unpack(self.results, 1, 4)
+end
+
+--- Ends the watch with the code "cancelled". No further event is delivered.
+---@return boolean was_active
+function Watch:cancel()
+  local was_active = not (self.results or self.task.is_cancelled)
+  self.task.is_cancelled = true
+  return was_active
+end
+
+---@return boolean
+function Watch:is_done()
+  return self.results ~= nil
+end
+
+--- Makes a watch, whose method wait calls fn(event) for each event of a topic,
+-- once and in order.
+---@param topic string
+---@param given raft.client.WatchOptions|function|nil
+---@param fn fun(event: { position: string, index: integer, value: any })?
+---@return raft.plain.Watch
+function Client:watch(topic, given, fn)
+  check_client(self, "watch", 2)
+  return setmetatable({ steps = steps.of_watch(topic, given, fn),
+    task = tasks.new(self, true) }, Watch)
+end
+
+--- Closes the session and the connections. Calls of other coroutines end soon
+-- after: with "unknown" if their command may be applied, else with "closed".
+function Client:close()
+  check_client(self, "close", 2)
+  if self.is_closed then
+    return
+  end
+  local task = tasks.new(self)
+  self.is_closed, task.is_closing = true, true
+  for i, at in ipairs(self.members.list) do
+    if self.session and at == self.members.current.leader
+       and self.sockets.is_allowed() then
+      task:send("ask", i - 1, "close_session", { self.session.id }, CLOSE_US)
+      break
+    end
+  end
+  self.sockets:forget()
+end
+
+Client.__close = Client.close
+
+local plain = { null = decode.null, map = decode.map }
+
+--- Makes a client; raft.plain { … } calls this. It connects at its first call.
+---@param given raft.plain.Options|string
+---@param level integer? stack level at which misuse is reported, as for error()
+---@return raft.plain.Client?
+---@return string? message
+---@return string? code
+function plain.new(given, level)
+  level = (level or 1) + 1
+  local list, o = methods.check_client("raft.plain", given, OPTIONS, level)
+  local files, sockets, message
+  if o.tls then
+    files, message = certificate.find(o.tls)
+  end
+  if files or not o.tls then
+    sockets, message = require(rawget(_G, "ngx") and "raft.plain.cosocket"
+      or "raft.plain.luasocket").new(o, files)
+  end
+  if not sockets then
+    return nil, message, "denied"
+  end
+  return setmetatable({ addresses = list, deadline = o.timeout,
+    sockets = sockets, has_session = o.session, opening_until = 0,
+    members = members.new(list, sockets.now, o.retry, o.in_order) }, Client)
+end
+
+return setmetatable(plain, {
+  __call = function(_, given)
+    -- Avoids a tail call, which would make errors point to the wrong caller.
+    local made, message, code = plain.new(given, 2)
+    return made, message, code
+  end,
+})

@@ -1,0 +1,125 @@
+-- SPDX-License-Identifier: MIT
+--
+-- cosocket.lua - the sockets of raft.plain inside nginx. nginx keeps the pool.
+
+local certificate = require "raft.plain.certificate"
+
+local ngx = rawget(_G, "ngx")
+local clock = require "resty.core.time"
+
+---@class raft.plain.Cosockets: raft.plain.Sockets
+---@field pool string clients share connections only if this name is the same
+---@field pool_size integer
+---@field server_name string?
+---@field chain any the client's certificate; nil: no TLS
+---@field key any
+local Sockets = { pid = ngx.worker.pid, is_exiting = ngx.worker.exiting }
+Sockets.__index = Sockets
+
+local cosocket = {}
+
+local IDLE_MS = 60 * 1000
+
+local function milliseconds(us)
+  return math.max(1, math.ceil(us / 1000)) -- 0 would mean the default timeout
+end
+
+function Sockets.now()
+  ngx.update_time()
+  return (clock.monotonic_time or ngx.now)() * 1e6
+end
+
+function Sockets.is_allowed()
+  return (pcall(ngx.socket.tcp))
+end
+
+function Sockets.sleep(_, us)
+  ngx.sleep(milliseconds(us) / 1000)
+end
+
+local function shake_hands(self, socket, at)
+  local name = self.server_name or at.host
+  local ok, reason = socket:setclientcert(self.chain, self.key)
+  if ok then
+    ok, reason = socket:sslhandshake(false, name, true)
+  end
+  if ok then
+    return true
+  elseif reason:find "host mismatch" then
+    return nil, ("the certificate of %s lacks the host name %s: see"
+      .. " luaraft cert member --host NAME, and the option server_name"):format(
+      at.address, name), true
+  elseif reason:find "^%d+: " then
+    return nil, ("the certificate of %s is refused: %s; see"
+      .. " lua_ssl_trusted_certificate"):format(at.address, reason), true
+  end
+  return nil, reason == "timeout" and reason
+    or reason .. " (TLS 1.3 needs lua_ssl_protocols TLSv1.3)"
+end
+
+function Sockets:connect(at, us)
+  local socket, is_denied = ngx.socket.tcp(), nil
+  socket:settimeout(milliseconds(us))
+  local ok, reason = socket:connect(at.address:match "^(.*):", at.port,
+    { pool = self.pool .. at.address, pool_size = self.pool_size })
+  local is_new = ok and socket:getreusedtimes() == 0
+  if is_new and self.chain then
+    ok, reason, is_denied = shake_hands(self, socket, at)
+  end
+  if not ok then
+    socket:close()
+    return nil, reason, is_denied
+  end
+  return socket, is_new
+end
+
+function Sockets.send(_, socket, bytes, us)
+  socket:settimeout(milliseconds(us))
+  return socket:send(bytes)
+end
+
+function Sockets.receive(_, socket, us)
+  socket:settimeout(milliseconds(us))
+  return socket:receiveany(64 * 1024)
+end
+
+function Sockets.keep(_, _, socket)
+  if not socket:setkeepalive(IDLE_MS) then
+    socket:close()
+  end
+end
+
+function Sockets.forget() end -- each worker has a pool of its own
+
+local function parse(path, parser)
+  local text, message = certificate.read(path)
+  if not text then
+    return nil, message
+  end
+  local parsed, reason = parser(text)
+  return parsed, parsed and text or path .. ": " .. reason
+end
+
+--- The files are read now, while nginx may still run as root.
+---@param o table the checked options of raft.plain
+---@param files raft.plain.Files?
+---@return raft.plain.Sockets?
+---@return string? message
+function cosocket.new(o, files)
+  local self = setmetatable({ pool = "raft.plain ", pool_size = o.pool,
+    server_name = o.server_name }, Sockets)
+  if files then
+    local ssl = require "ngx.ssl"
+    local text, message
+    self.chain, text = parse(files.certificate, ssl.parse_pem_cert)
+    self.key, message = parse(files.key, ssl.parse_pem_priv_key)
+    if not (self.chain and self.key) then
+      return nil, self.chain and message or text
+    end
+    self.pool = ("raft.plain %s %s "):format(ngx.encode_base64(
+      ngx.sha1_bin(text)), o.server_name or "")
+  end
+  return self
+end
+
+return cosocket

@@ -1,0 +1,158 @@
+-- SPDX-License-Identifier: MIT
+--
+-- exchange.lua - one attempt: sends a request to one member, and reads the
+-- response.
+--
+-- An attempt has a connection to itself, which returns to the pool only after a
+-- whole response. So a response can never reach another call.
+
+local decode = require "raft.plain.decode"
+local encode = require "raft.plain.encode"
+local errors = require "raft.plain.errors"
+
+local exchange = {}
+
+--- The sockets of nginx (cosocket.lua) or of LuaSocket (luasocket.lua). Times
+-- are in microseconds. A failure's reason is "timeout", "closed" or a text.
+---@class raft.plain.Sockets
+---@field now fun(): number
+---@field pid fun(): any changes in the child of a fork
+---@field is_exiting fun(): boolean the host waits for watches to end
+---@field is_allowed fun(): boolean some phases of nginx have no sockets
+---@field sleep fun(self, us: number)
+---@field connect fun(self, at: raft.plain.Endpoint, us: number): any, any, any
+--- returns a connection and whether it is new; or nil, the reason, and whether
+--- a certificate was refused
+---@field send fun(self, connection: any, bytes: string, us: number): any, any
+---@field receive fun(self, connection: any, us: number): string?, string?
+---@field keep fun(self, at: raft.plain.Endpoint, connection: any)
+---@field forget fun(self) closes the connections of the pool
+
+---@class raft.plain.Response
+---@field code string? nil: a success
+---@field message string?
+---@field detail table?
+---@field bytes string the whole response
+---@field at integer where the result begins
+
+-- The member sends keep-alives while it works, so silence means a failure.
+local GREETING = encode { 2, "hello",
+  { { role = "client", protocol = 1, keep_alive_ms = 100 } } }
+local RESPONSE, NOTIFICATION = "\148\1\1", "\147\2" -- [1, 1, … and [2, …
+local CONNECT_US = 1000 * 1000
+local PIECE_BYTES = 64 * 1024 -- each piece of a request has its own timeout
+
+local WORDS = { closed = "the connection was closed", timeout = "no response" }
+
+local function response_of(bytes)
+  local at, problem = decode.value(bytes, #RESPONSE + 1)
+  if at and problem == nil then
+    return { bytes = bytes, at = at }
+  elseif at and type(problem) == "table" and type(problem[1]) == "number"
+     and type(problem[2]) == "string" then
+    return { code = errors.names[problem[1]] or "unknown_code",
+      message = problem[2],
+      detail = type(problem[3]) == "table" and problem[3] or {} }
+  end
+end
+
+-- Returns how long the call waits for the next sign of the member.
+local function patience(call, sockets)
+  return math.max(1, math.min(call.silence_us, call.deadline - sockets.now()))
+end
+
+local function send(call, sockets, connection, bytes)
+  for at = 1, #bytes, PIECE_BYTES do
+    local ok, reason = sockets:send(connection,
+      bytes:sub(at, at + PIECE_BYTES - 1), patience(call, sockets))
+    if not ok then
+      return nil, reason
+    end
+  end
+  return true
+end
+
+-- Returns the response, and whether the connection holds nothing else.
+local function receive(call, sockets, connection)
+  local parts, state, chunk = {}, {}, ""
+  while true do
+    local last = decode.scan(state, chunk)
+    parts[#parts + 1] = last and chunk:sub(1, last) or chunk
+    local bytes = last and table.concat(parts) or ""
+    if bytes:sub(1, #NOTIFICATION) == NOTIFICATION then
+      parts, state, chunk = {}, {}, chunk:sub(last + 1)
+      call.is_heard = true
+    elseif last ~= nil then
+      local response = bytes:sub(1, #RESPONSE) == RESPONSE
+        and response_of(bytes)
+      return response, response and last == #chunk or not response
+        and "invalid response"
+    elseif call.task:is_over() or sockets.now() >= call.deadline then
+      return nil
+    else
+      local more, reason = sockets:receive(connection, patience(call, sockets))
+      if not more and (reason ~= "timeout" or call.may_resend) then
+        return nil, reason
+      end
+      chunk = more or "" -- a request that cannot be repeated goes on waiting
+    end
+  end
+end
+
+--- Makes one attempt, and counts it in call.unresolved once it may have reached
+-- the member.
+---@param call raft.plain.Request
+---@param at raft.plain.Endpoint
+---@param method string
+---@param params_of fun(): string returns the encoded params
+---@return raft.plain.Response? response nil: the attempt has failed, or the
+--- call has ended
+function exchange.run(call, at, method, params_of)
+  local sockets, members = call.client.sockets, call.client.members
+  local left_us = math.max(1, call.deadline - sockets.now())
+  local connection, detail, is_denied = sockets:connect(at,
+    math.min(CONNECT_US, left_us))
+  if detail == "timeout" and left_us < call.silence_us then
+    at.reason = WORDS.timeout -- too short a time to blame the member
+    return nil
+  elseif not connection then
+    return members:failed(at, WORDS[detail] or detail,
+      is_denied and "denied" or detail == "timeout" and "silent" or "down")
+  elseif call.task:is_over() then
+    connection:close()
+    return nil
+  end
+  call.unresolved, call.sent_at = call.unresolved + 1, sockets.now()
+  local response
+  local is_sent, more = send(call, sockets, connection,
+    (detail and GREETING or "") .. "\148\0\1" .. encode(method) .. params_of())
+  if is_sent then
+    response, more = receive(call, sockets, connection)
+  end
+  if response and more and not call.client.is_closed then
+    sockets:keep(at, connection)
+  else
+    connection:close()
+  end
+  if response then
+    call.sent_at = nil
+    members:answered(at, response.message)
+  elseif more == "timeout" and sockets.now() + 1000 >= call.deadline then
+    at.reason, at.is_down = WORDS.timeout, false
+  elseif more then
+    -- With TLS 1.3 a client learns only now that its certificate is refused.
+    -- The member has then read nothing.
+    is_denied = detail and more:find "alert"
+      and (more:find "certificate" or more:find "unknown ca")
+    call.sent_at = nil
+    call.unresolved = call.unresolved - (is_denied and 1 or 0)
+    -- Members of an older luaraft send no keep-alives.
+    call.silence_us = call.silence_us * (more == "timeout" and 2 or 1)
+    members:failed(at, is_denied and "the member refuses our certificate: "
+      .. more or WORDS[more] or more,
+      is_denied and "denied" or more == "timeout" and "silent" or nil)
+  end
+  return response or nil
+end
+
+return exchange

@@ -1,0 +1,190 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luasocket.lua - the sockets of raft.plain outside nginx, and their pool.
+
+local socket = require "socket"
+
+---@class raft.plain.LuaSockets: raft.plain.Sockets
+---@field idle table<raft.plain.Endpoint, any[]> the pool
+---@field pool_size integer
+---@field poll raft.client.Poll?
+---@field tls raft.plain.LuaSec?
+local Sockets = {}
+Sockets.__index = Sockets
+
+local luasocket = {}
+
+local latest, set_back = 0, 0
+
+--- LuaSocket has only the wall clock. Its steps backwards are left out.
+function Sockets.now()
+  local now = socket.gettime() * 1e6 + set_back
+  set_back, latest = set_back + math.max(0, latest - now), math.max(latest, now)
+  return latest
+end
+
+function Sockets.pid()
+  local file = io.open "/proc/self/stat"
+  local pid = file and file:read "*n"
+  if file then
+    file:close()
+  end
+  return pid
+end
+
+function Sockets.is_exiting()
+  return false
+end
+
+function Sockets.is_allowed()
+  return true
+end
+
+local function poll_of(self)
+  local thread, is_main = coroutine.running()
+  return thread and not is_main and self.poll
+end
+
+function Sockets:sleep(us)
+  local poll = poll_of(self)
+  if poll then
+    poll(nil, nil, us / 1e6)
+  else
+    socket.sleep(us / 1e6)
+  end
+end
+
+local EVENTS = { wantread = "r", wantwrite = "w" }
+
+-- Repeats an operation that returns a result, or nil and a reason, until it
+-- need not wait any more. LuaSec names the event that it waits for.
+local function await(self, connection, events, us, operation)
+  local poll, ends = poll_of(self), self.now() + us
+  while true do
+    connection:settimeout(poll and 0 or math.max(0, ends - self.now()) / 1e6)
+    local result, reason = operation()
+    if result or reason ~= "timeout" and not EVENTS[reason] then
+      return result, reason
+    elseif self.now() >= ends then
+      return nil, "timeout"
+    elseif poll then
+      poll(math.floor(connection:getfd()), EVENTS[reason] or events,
+        math.max(0, ends - self.now()) / 1e6)
+    end
+  end
+end
+
+local function connect_to(self, found, port, us)
+  local connection, reason = socket[found.family == "inet6" and "tcp6"
+    or "tcp4"]()
+  if not connection then
+    return nil, reason
+  end
+  local ok
+  ok, reason = await(self, connection, "w", us, function()
+    local result, why = connection:connect(found.addr, port)
+    return result or why == "already connected",
+      why == "Operation already in progress" and "timeout" or why
+  end)
+  if not ok then
+    connection:close()
+    return nil, reason
+  end
+  connection:setoption("tcp-nodelay", true)
+  return connection
+end
+
+-- A member sends nothing on an idle connection, unless it has closed it.
+local function take_idle(self, at)
+  local idle = self.idle[at] or {}
+  while idle[1] do
+    local connection = table.remove(idle)
+    connection:settimeout(0)
+    local _, reason = connection:receive(1)
+    if reason == "timeout" or reason == "wantread" then
+      return connection
+    end
+    connection:close()
+  end
+end
+
+function Sockets:connect(at, us)
+  local connection = take_idle(self, at)
+  if connection then
+    return connection, false
+  end
+  local list, reason = socket.dns.getaddrinfo(at.host)
+  for _, found in ipairs(list or {}) do
+    if not connection then
+      connection, reason = connect_to(self, found, at.port, us / #list)
+    end
+  end
+  if not connection then
+    return nil, reason
+  elseif self.tls then
+    return self.tls:wrap(connection, at, function(wrapped)
+      return await(self, wrapped, "r", us, function()
+        return wrapped:dohandshake()
+      end)
+    end)
+  end
+  return connection, true
+end
+
+function Sockets:send(connection, bytes, us)
+  local done = 0
+  return await(self, connection, "w", us, function()
+    local last, reason, partial = connection:send(bytes, done + 1)
+    done = partial or done
+    return last, reason
+  end)
+end
+
+function Sockets:receive(connection, us)
+  local first, reason = await(self, connection, "r", us, function()
+    return connection:receive(1)
+  end)
+  if not first then
+    return nil, reason
+  end
+  connection:settimeout(0)
+  local all, _, partial = connection:receive(64 * 1024, first)
+  return all or partial
+end
+
+function Sockets:keep(at, connection)
+  local idle = self.idle[at] or {}
+  self.idle[at] = idle
+  if #idle < self.pool_size then
+    idle[#idle + 1] = connection
+  else
+    connection:close()
+  end
+end
+
+function Sockets:forget()
+  for _, idle in pairs(self.idle) do
+    for _, connection in ipairs(idle) do
+      connection:close()
+    end
+  end
+  self.idle = {}
+end
+
+---@param o table the checked options of raft.plain
+---@param files raft.plain.Files?
+---@return raft.plain.Sockets?
+---@return string? message
+function luasocket.new(o, files)
+  local tls, message
+  if files then
+    tls, message = require("raft.plain.luasec").new(files)
+    if not tls then
+      return nil, message
+    end
+  end
+  return setmetatable({ idle = {}, pool_size = o.pool, poll = o.poll,
+    tls = tls }, Sockets)
+end
+
+return luasocket

@@ -1,0 +1,183 @@
+-- SPDX-License-Identifier: MIT
+--
+-- members.lua - chooses the member for each attempt, and the pause before it.
+-- The rules are those of core/client/target.c.
+
+local address = require "raft.support.address"
+
+---@class raft.plain.Endpoint
+---@field address string
+---@field host string
+---@field port integer
+---@field failures integer since the last success
+---@field pause_until number no attempt begins before this time
+---@field silent_until number until then, other members are preferred
+---@field reason string? why the last attempt failed
+---@field is_down boolean? the last attempt could not connect
+---@field is_denied boolean? one side has refused the other's certificate
+
+---@class raft.plain.Members
+---@field list raft.plain.Endpoint[]
+---@field now fun(): number
+---@field retry_us integer
+---@field chance number the state of a random generator
+---@field current table<string, raft.plain.Endpoint?> by role: "leader", or
+--- "reader" for queries that any member can answer
+---@field last table<string, integer> by role: the position that was chosen last
+---@field hops integer redirects since the last success
+local Members = {}
+Members.__index = Members
+
+local members = {}
+
+local DOUBLINGS_MAX = 5
+local HOPS_MAX = 3
+-- A silent member may be a leader that has only stalled, so this is short.
+local AVOID_US = 400 * 1000
+
+-- The program's math.random stays untouched. The time is mixed in, because the
+-- workers of nginx inherit one state.
+local function random(self)
+  self.chance = (self.chance * 16807 + self.now() % 1e6 + 1) % 2147483647
+  return self.chance * 16807 % 2147483647 / 2147483647
+end
+
+--- Returns 50 to 100 % of an exponential backoff, but at least 'hint_us'.
+---@param tries integer
+---@param hint_us number?
+---@return number microseconds
+function Members:pause(tries, hint_us)
+  local pause = self.retry_us * 2 ^ math.min(tries, DOUBLINGS_MAX)
+  return math.max(pause / 2 * (1 + random(self)),
+    (hint_us or 0) * (1 + random(self) / 2))
+end
+
+local function add(self, text)
+  local parsed = #self.list < address.LIST_MAX and address.parse(text)
+  if parsed then
+    self.list[#self.list + 1] = { address = text, host = parsed.host,
+      port = parsed.port, failures = 0, pause_until = 0, silent_until = 0 }
+    return self.list[#self.list]
+  end
+end
+
+--- Returns the member that the next attempt goes to.
+---@param role string
+---@return raft.plain.Endpoint
+function Members:choose(role)
+  if not self.current[role] then
+    local now, count, best, soonest = self.now(), #self.list, 1, math.huge
+    local last = self.last[role] or math.floor(random(self) * count)
+    for i = last, last + count - 1 do
+      local at = self.list[i % count + 1]
+      local due = math.max(now, at.pause_until, at.silent_until)
+      if due < soonest then
+        best, soonest = i % count + 1, due
+      end
+    end
+    self.current[role], self.last[role] = self.list[best], best
+    self.hops = role == "leader" and 0 or self.hops
+  end
+  return assert(self.current[role])
+end
+
+--- Makes the next attempt of this role go to another member.
+---@param role string
+---@param at raft.plain.Endpoint
+function Members:leave(role, at)
+  if self.current[role] == at then
+    self.current[role] = nil
+  end
+end
+
+--- Handles the answer not_leader of the member 'at'.
+---@param at raft.plain.Endpoint
+---@param named any the leader's address, if the member has named one
+---@return boolean is_followed
+function Members:redirect(at, named)
+  local hint
+  for _, other in ipairs(self.list) do
+    hint = other.address == named and other or hint
+  end
+  hint = hint or add(self, named)
+  -- Members may name each other although none of them leads any more.
+  if not hint or hint == at or self.hops >= HOPS_MAX
+     or math.max(hint.pause_until, hint.silent_until) > self.now() then
+    self:leave("leader", at)
+    return false
+  elseif self.current.leader == at then
+    self.current.leader, self.hops = hint, self.hops + 1
+  end
+  return true
+end
+
+---@param at raft.plain.Endpoint
+---@param reason string
+---@param how "down"|"denied"|"silent"|nil
+function Members:failed(at, reason, how)
+  local now = self.now()
+  at.reason, at.is_down, at.is_denied = reason, how == "down", how == "denied"
+  if at.pause_until <= now then -- concurrent calls count as one failure
+    at.pause_until, at.failures = now + self:pause(at.failures), at.failures + 1
+  end
+  if how == "silent" then
+    at.silent_until = now + AVOID_US
+  end
+  self:leave("leader", at)
+  self:leave("reader", at)
+end
+
+--- Notes a response.
+---@param at raft.plain.Endpoint
+---@param reason string? its error
+function Members:answered(at, reason)
+  at.reason, at.is_down, at.is_denied, at.silent_until = reason, false, false, 0
+  if not reason then
+    at.failures, at.pause_until, self.hops = 0, 0, 0
+  end
+end
+
+--- Returns whether most members refuse the certificate, or are refused, and no
+-- other can be reached. A single one may only have outdated files.
+---@return boolean
+function Members:is_hopeless()
+  local count = 0
+  for _, at in ipairs(self.list) do
+    if at.is_denied then
+      count = count + 1
+    elseif not at.is_down then
+      return false
+    end
+  end
+  return 2 * count > #self.list
+end
+
+--- Says why each member, or the one given, has failed.
+---@param only raft.plain.Endpoint?
+---@return string
+function Members:describe(only)
+  local parts = {}
+  for i, at in ipairs(only and { only } or self.list) do
+    parts[i] = i > 7 and "and others" or ("%s%s: %s"):format(
+      at.is_down and "cannot connect to " or "", at.address,
+      at.reason or "not tried")
+  end
+  return table.concat(parts, "; ", 1, math.min(#parts, 8))
+end
+
+---@param addresses string[]
+---@param now fun(): number
+---@param retry_us integer
+---@param is_in_order boolean? begins with the first address, not a random one
+---@return raft.plain.Members
+function members.new(addresses, now, retry_us, is_in_order)
+  local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
+    chance = 1.0, current = {}, hops = 0,
+    last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
+  for _, text in ipairs(addresses) do
+    add(self, text)
+  end
+  return self
+end
+
+return members

@@ -1,0 +1,368 @@
+-- SPDX-License-Identifier: MIT
+--
+-- request.lua - repeats a request until it is answered or its deadline passes.
+-- The rules and the messages are those of core/client/answer.c and failure.c.
+--
+-- Invariant: a command ends with a refusal (errors.is_refusal) only if each of
+--            its attempts was refused.
+-- Invariant: a command that may have been applied is sent again only with the
+--            same session and sequence number, or with its key.
+
+local decode = require "raft.plain.decode"
+local encode = require "raft.plain.encode"
+local errors = require "raft.plain.errors"
+local exchange = require "raft.plain.exchange"
+local refusal = require "raft.support.refusal"
+local sessions = require "raft.plain.session"
+
+local request = {}
+
+---@class raft.plain.Request
+---@field task raft.plain.Task
+---@field client raft.plain.Client
+---@field is_command boolean?
+---@field may_resend boolean whether a second attempt is always safe
+---@field role string? see raft.plain.Members
+---@field only raft.plain.Endpoint? the one member that is asked, once
+---@field deadline number
+---@field silence_us number how long a member may send nothing
+---@field tries integer
+---@field unresolved integer attempts that were neither answered nor refused
+---@field sent_at number? when the attempt was sent that is still under way
+---@field is_heard boolean? a member has sent a keep-alive
+---@field refusal raft.plain.Response? the latest
+---@field due number the next attempt does not begin earlier
+
+local BYTES_MAX = 8 * 1024 * 1024
+local SILENCE_MIN_US, SILENCE_MAX_US = 250 * 1000, 400 * 1000
+local SLOW_US = 100 * 1000
+
+-- After these errors a later attempt may succeed.
+local PASSING = { busy = true, closed = true, no_memory = true,
+  not_leader = true, overloaded = true }
+
+local UNTIL_DEADLINE = {
+  busy = "leadership was being transferred until the deadline, nothing was"
+    .. " applied: ",
+  not_leader = "no leader is known, nothing was applied: ",
+  overloaded = "the members were overloaded until the deadline, nothing was"
+    .. " applied: ",
+}
+
+local function new(task, timeout, call)
+  local client = task.client
+  timeout = timeout or client.deadline
+  call.task, call.client, call.tries, call.unresolved = task, client, 0, 0
+  call.deadline, call.due = client.sockets.now() + timeout, 0
+  call.silence_us = math.max(SILENCE_MIN_US,
+    math.min(timeout / 4, SILENCE_MAX_US))
+  return call
+end
+
+-- ---- failures -------------------------------------------------------------
+
+local function is_in_doubt(call)
+  return call.is_command and call.unresolved > 0
+end
+
+local function retry_ms_of(response)
+  local ms = response and response.detail.retry_ms
+  return type(ms) == "number" and ms > 0 and ms <= 10000 and ms or nil
+end
+
+local function failure(call, message, code, response)
+  if errors.is_refusal[code] and is_in_doubt(call) then
+    message, code = "an earlier attempt may be applied; the last one was"
+      .. " refused: " .. message, "unknown"
+  end
+  local text, own = refusal.of_service(message, code)
+  if own then
+    return nil, text, own, { refused = true }
+  end
+  response = response or call.refusal
+  local leader, retry_ms = response and response.detail.leader,
+    retry_ms_of(response)
+  leader = leader ~= 0 and leader or nil
+  return nil, message, code,
+    (leader or retry_ms) and { leader = leader, retry_ms = retry_ms } or nil
+end
+
+-- Returns the message and the code of a call that ends without a response.
+local function why_unanswered(call)
+  local client, in_doubt = call.client, is_in_doubt(call)
+  if call.task.is_cancelled then
+    return "cancelled", "cancelled" -- only a watch can be cancelled
+  elseif call.task:is_over() and in_doubt then
+    return "the outcome is unknown", "unknown"
+  elseif call.task:is_over() then
+    return "the client was closed", "closed"
+  elseif in_doubt then
+    return "the deadline passed, the outcome is unknown", "timeout"
+  end
+  local members, is_reached, denial = client.members, false, nil
+  for _, at in ipairs(members.list) do
+    is_reached = is_reached
+      or call.refusal and at.reason == call.refusal.message
+    denial = denial or at.is_denied and at.reason
+  end
+  local is_slow = call.sent_at and call.deadline - call.sent_at >= SLOW_US
+  local code = not is_slow and is_reached and call.refusal.code
+  if UNTIL_DEADLINE[code] then
+    return UNTIL_DEADLINE[code] .. members:describe(call.only), code
+  elseif is_slow or call.unresolved > 0 then
+    return "the deadline passed before a response arrived: "
+      .. members:describe(call.only), "timeout"
+  elseif denial and not call.only then
+    return denial, "denied"
+  end
+  return "no member could be reached in time, nothing was sent: "
+    .. members:describe(call.only), "unreachable"
+end
+
+-- ---- attempts -------------------------------------------------------------
+
+local function is_worth_another_try(call, code)
+  return not call.only and (PASSING[code]
+    or code == "unknown" and call.may_resend
+    or code == "machine" and not call.is_command
+    or code == "too_stale" and call.tries < #call.client.members.list)
+    and (call.may_resend or call.unresolved == 0)
+end
+
+-- Prepares the next attempt after an error, and returns the pause before it.
+local function move_on(call, at, response)
+  local members, code = call.client.members, response.code
+  if code == "too_stale" then
+    members:leave(call.role, at)
+    return 0
+  elseif code == "not_leader" and call.role == "reader" then
+    members:leave(call.role, at)
+    return members:pause(1)
+  elseif code == "not_leader" then
+    return members:redirect(at, response.detail.address) and call.tries <= 3
+      and 0 or members:pause(1)
+  elseif code == "closed" or code == "machine" then
+    members:failed(at, response.message)
+  end
+  return members:pause(call.tries, (retry_ms_of(response) or 0) * 1000)
+end
+
+-- Waits for at most one pause, or makes one attempt. Returns nothing if the
+-- call goes on; else the final response, or false, the message and the code.
+local function advance(call, method, params_of)
+  local members, sockets = call.client.members, call.client.sockets
+  local now = sockets.now()
+  if now >= call.deadline or call.task:is_over() then
+    return false, why_unanswered(call)
+  end
+  local at = call.only or members:choose(call.role)
+  local due = math.max(call.due, call.only and 0 or at.pause_until)
+  if due > now then
+    return call.task:sleep(math.min(due, call.deadline) - now)
+  end
+  call.tries = call.tries + 1
+  local response = exchange.run(call, at, method, params_of)
+  if response then
+    if errors.is_refusal[response.code] then
+      call.unresolved, call.refusal = call.unresolved - 1, response
+    end
+    if not is_worth_another_try(call, response.code) then
+      return response
+    end
+    call.due = sockets.now() + move_on(call, at, response)
+  elseif call.sent_at or call.task:is_over() then
+    return false, why_unanswered(call)
+  elseif at.is_denied and (call.only or members:is_hopeless()) then
+    return false, at.reason, "denied"
+  elseif call.only then
+    return false, members:describe(at), "unreachable"
+  elseif not call.may_resend and call.unresolved > 0 then
+    return false, "the connection was closed before a response arrived",
+      "unknown"
+  end
+end
+
+local function run(call, method, params_of)
+  while true do
+    local response, message, code = advance(call, method, params_of)
+    if response ~= nil then
+      return response, message, code
+    end
+  end
+end
+
+local function results_of(call, response, message, code)
+  if not response then
+    return failure(call, message, code)
+  elseif response.code then
+    return failure(call, response.message, response.code, response)
+  end
+  local after, result, why = decode.value(response.bytes, response.at)
+  if not after then
+    return nil, result, call.is_command and "result_lost" or why
+  end
+  return true, result
+end
+
+-- ---- sessions -------------------------------------------------------------
+
+local function no_params()
+  return "\144"
+end
+
+-- Returns the client's session, or nil and the results of a failure. Concurrent
+-- calls take turns, one attempt at a time, so that they do not open a session
+-- each. A turn expires, since the call that has it may be dropped.
+local function session_for(command)
+  local client, now = command.client, command.client.sockets.now
+  if client.session then
+    return client.session
+  end
+  local call = new(command.task, command.deadline - now(),
+    { role = "leader", may_resend = true })
+  while not client.session do
+    local response, message, code
+    if client.opening_until > now() and now() < call.deadline
+       and not call.task:is_over() then
+      call.task:sleep(client.members:pause(0))
+      call.refusal = client.opening_refusal
+    else
+      local turn = now() + call.silence_us
+      client.opening_until = turn
+      response, message, code = advance(call, "open_session", no_params)
+      client.opening_refusal = call.refusal
+      client.opening_until = client.opening_until == turn and 0
+        or client.opening_until
+    end
+    if code == "timeout" and not call.is_heard then
+      call.unresolved, call.sent_at = 0, nil -- the command was never sent
+      message, code = why_unanswered(call)
+    end
+    if response ~= nil then
+      local ok, id, why, detail = results_of(call, response, message, code)
+      if not ok then
+        return nil, id, why, detail
+      end
+      client.session = client.session or sessions.new(id)
+    end
+  end
+  return client.session
+end
+
+local function propose_in_session(call, body)
+  local client = call.client
+  while true do
+    local session, message, code, detail = session_for(call)
+    if not session then
+      return nil, message, code, detail
+    end
+    local sequence = session:take(call.deadline)
+    local response
+    response, message, code = run(call, "propose", function()
+      return "\148" .. body .. encode(session.id) .. encode(sequence)
+        .. encode(math.min(session:lowest(client.sockets.now()), sequence))
+    end)
+    local is_overtaken = sequence < session.first
+    session:finish(sequence)
+    code = response and response.code or code
+    if code == "result_lost" and is_overtaken then
+      -- Members say so of every number below 'first', applied or not.
+      return failure(call, why_unanswered(call))
+    elseif code ~= "session_expired" then
+      return results_of(call, response, message, code)
+    end
+    client.session = client.session ~= session and client.session or nil
+    if call.unresolved > 1 then
+      return failure(call, "the session has expired; the command may have been"
+        .. " applied before", code)
+    end
+    call.unresolved = 0
+    call.due = call.tries > 1
+      and client.sockets.now() + client.members:pause(call.tries) or 0
+  end
+end
+
+-- ---- requests -------------------------------------------------------------
+
+local function body_of(value)
+  local body, message = encode(value)
+  if not body then
+    return nil, message, "invalid"
+  elseif #body > BYTES_MAX then
+    return nil, ("expected a value of at most %d bytes, got one of %d"):format(
+      BYTES_MAX, #body), "too_large"
+  end
+  return body
+end
+
+---@param task raft.plain.Task
+---@param command any
+---@param timeout integer? microseconds
+---@param key string?
+---@return true? ok, any result, string? code, table? detail
+function request.propose(task, command, timeout, key)
+  local body, message, code = body_of(command)
+  if not body then
+    return nil, message, code
+  end
+  local has_session = task.client.has_session and not key
+  local call = new(task, timeout, { role = "leader", is_command = true,
+    may_resend = has_session or key ~= nil })
+  if has_session then
+    return propose_in_session(call, body)
+  end
+  return results_of(call, run(call, "propose", function()
+    return key and "\146" .. body .. encode { key = key } or "\145" .. body
+  end))
+end
+
+---@param task raft.plain.Task
+---@param question any
+---@param read string
+---@param timeout integer? microseconds
+---@param ... number? max_age, index and wait, as for the C client
+---@return true? ok, any result, string? code, table? detail
+function request.query(task, question, read, timeout, ...)
+  local max_age, index, wait = ...
+  local body, message, code = body_of(question)
+  if not body then
+    return nil, message, code
+  end
+  local now = task.client.sockets.now
+  local call = new(task, timeout, { may_resend = true,
+    role = (read == "stale" or read == "follower") and "reader" or "leader" })
+  local wait_until = wait and wait > 0 and now() + wait
+  call.deadline = call.deadline + (wait or 0)
+  local response
+  response, message, code = run(call, "query", function()
+    -- A retry sends what remains of the wait.
+    local bounds = { max_age_us = max_age, index = index,
+      wait_us = wait_until and math.max(1, math.ceil(wait_until - now()))
+        or nil }
+    return next(bounds) and "\147" .. body .. encode(read) .. encode(bounds)
+      or "\146" .. body .. encode(read)
+  end)
+  if wait_until and response and response.code == "malformed"
+     and response.message:find "^query: expected %[" then
+    return nil, "the member runs an older luaraft, whose queries cannot wait",
+      "unsupported"
+  end
+  return results_of(call, response, message, code)
+end
+
+--- Sends a request to one member, once.
+---@param task raft.plain.Task
+---@param endpoint integer the member's position, from 0
+---@param method string
+---@param params any[]
+---@param timeout integer? microseconds
+---@return true? ok, any result, string? code, table? detail
+function request.ask(task, endpoint, method, params, timeout)
+  local call = new(task, timeout, { may_resend = false,
+    only = task.client.members.list[endpoint + 1] })
+  return results_of(call, run(call, method, function()
+    return encode(params)
+  end))
+end
+
+return request

@@ -1,0 +1,236 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the retry rules of raft.plain with scripted members and a virtual
+-- clock. spec/real/client runs it with real members.
+
+local core = require "raft.core"
+local plain = require "raft.plain"
+
+local null = core.null
+local SILENT, DROPPED = {}, {}
+
+local function refusal(code, detail)
+  return { problem = { math.abs(core.errors[code].number), code, detail } }
+end
+
+-- Returns a client of the members a:1, b:1 and c:1, and what they receive.
+-- answer(request) returns a result, a refusal, SILENT or DROPPED; it may yield.
+local function rig(answer, given)
+  given = given or {}
+  given[1], given[2], given[3], given.in_order = "a:1", "b:1", "c:1", true
+  local client, seen, time = assert(plain(given)), { pid = 1 }, 1
+  local sockets = { forget = function() end, keep = function() end,
+    pid = function() return seen.pid end, now = function() return time end,
+    is_exiting = function() return seen.is_exiting end,
+    is_allowed = function() return true end }
+  function sockets.sleep(_, us)
+    time = time + math.ceil(us)
+    if seen.is_concurrent then
+      coroutine.yield()
+    end
+  end
+  function sockets.connect(_, at)
+    return { to = at.host, close = function() end }, false
+  end
+  function sockets.send(_, connection, bytes)
+    local message = select(2, assert(core.decode(bytes)))
+    connection.method, connection.params = message[3], message[4]
+    seen[#seen + 1] = connection
+    return true
+  end
+  function sockets.receive(_, request, us)
+    local got = answer(request)
+    if got == SILENT or got == DROPPED then
+      time = time + (got == SILENT and us or 1)
+      return nil, got == SILENT and "timeout" or "closed"
+    end
+    local problem = type(got) == "table" and got.problem
+    return type(got) == "table" and got.bytes or select(2, core.encode
+      { 1, 1, problem or null, problem and null or got })
+  end
+  client.sockets, client.members.now = sockets, sockets.now
+  return client, seen
+end
+
+-- Opens the sessions 101, 102, …; gives other requests these answers in turn,
+-- and then the last one for ever.
+local function script(...)
+  local answers, count, session = { ... }, 0, 100
+  return function(request)
+    if request.method == "open_session" then
+      session = session + 1
+      return session
+    end
+    count = math.min(count + 1, #answers)
+    return answers[count]
+  end
+end
+
+local function commands(seen)
+  local list = {}
+  for _, request in ipairs(seen) do
+    if request.method == "propose" then
+      list[#list + 1] = request.to .. " " .. table.concat(request.params, " ")
+    end
+  end
+  return list
+end
+
+local function code_of(_, _, code)
+  return code
+end
+
+describe("raft.plain", function()
+  it("repeats a command with its number, and follows hints", function()
+    local client, seen = rig(script(SILENT, refusal("not_leader",
+      { leader = 4, address = "d:1" }), refusal "unknown", 7, 8))
+    assert.same({ true, 7 }, { client:propose "x" })
+    assert.same({ true, 8 }, { client:propose "y" })
+    assert.same({ "a x 101 1 1", "b x 101 1 1", "d x 101 1 1", "d x 101 1 1",
+      "d y 101 2 2" }, commands(seen))
+  end)
+
+  it("reports a refusal only if every attempt was refused", function()
+    for _, row in ipairs {
+      { "disk_full", refusal "not_leader", refusal "disk_full" },
+      { "unknown", DROPPED, refusal "disk_full" },
+      { "not_leader", refusal "not_leader" },
+      { "overloaded", refusal("overloaded", { retry_ms = 900 }) },
+      { "busy", refusal "busy" },
+      { "timeout", DROPPED, refusal "not_leader" },
+      { "timeout", SILENT },
+      { "session_expired", DROPPED, refusal "session_expired", 1 },
+      { "result_lost", { bytes = "\148\1\1\192\207" .. ("\255"):rep(8) } },
+      { "timeout", { bytes = "HTTP/1.1 400" } },
+    } do
+      assert.equal(row[1],
+        code_of(rig(script(row[2], row[3], row[4])):propose "x"))
+    end
+  end)
+
+  it("pauses as long as an overloaded member asks", function()
+    local client, seen = rig(script(refusal("overloaded", { retry_ms = 900 })))
+    assert.same({ retry_ms = 900 }, select(4, client:propose "x"))
+    assert.is_true(#commands(seen) <= 6)
+  end)
+
+  it("takes a new session if no attempt can have been applied", function()
+    local client, seen = rig(script(refusal "session_expired", 1))
+    assert.same({ true, 1 }, { client:propose "x" })
+    assert.same({ "a x 101 1 1", "a x 102 1 1" }, commands(seen))
+  end)
+
+  it("without a session repeats only refused or keyed commands", function()
+    for _, lost in ipairs { DROPPED, SILENT, refusal "unknown" } do
+      local client, seen = rig(script(refusal "not_leader", lost),
+        { session = false })
+      assert.equal(lost == SILENT and "timeout" or "unknown",
+        code_of(client:propose "x"))
+      assert.same({ "a x", "b x" }, commands(seen))
+      client = rig(script(lost, 1), { session = false })
+      assert.same({ true, 1 }, { client:propose("x", { key = "k" }) })
+    end
+  end)
+
+  it("tries each member once for a fresh enough state", function()
+    local client, seen = rig(script(refusal "too_stale"))
+    assert.equal("too_stale",
+      code_of(client:query("x", { read = "stale", index = 5 })))
+    assert.same({ 3, "a", "b", "c" },
+      { #seen, seen[1].to, seen[2].to, seen[3].to })
+    assert.same({ "x", "stale", { index = 5 } }, seen[3].params)
+  end)
+
+  describe("with concurrent calls", function()
+    local client, seen, results
+
+    local function start(command, timeout)
+      local call = coroutine.wrap(function()
+        results[command] = { client:propose(command, { timeout = timeout }) }
+      end)
+      call()
+      return call
+    end
+
+    before_each(function()
+      client, seen = rig(function() return coroutine.yield() end)
+      seen.is_concurrent, results = true, {}
+    end)
+
+    it("opens one session, and keeps the results of open calls", function()
+      local x, y, z = start "x", start "y", start "z"
+      assert.equal(1, #seen)
+      x(101); y(); y(2); z(); x(1); z(3); start "w"
+      assert.same({ "a x 101 1 1", "a y 101 2 1", "a z 101 3 1",
+        "a w 101 4 4" }, commands(seen))
+      assert.same({ x = { true, 1 }, y = { true, 2 }, z = { true, 3 } },
+        results)
+    end)
+
+    it("goes on if calls are dropped", function()
+      start "never opens"
+      local x = start("x", "2s")
+      for _ = 1, 100 do
+        x(#seen == 2 and 101 or nil)
+        if #seen == 3 then
+          break
+        end
+      end
+      assert.same({ "a x 101 1 1" }, commands(seen))
+      coroutine.wrap(client.sockets.sleep)(nil, 3e6)
+      start "y"
+      assert.equal("a y 101 2 2", commands(seen)[2])
+      x(refusal "result_lost") -- which does not prove that x was applied
+      assert.equal("timeout", results.x[3])
+    end)
+
+    it("ends them when it is closed", function()
+      local x = start "x"
+      x(101)
+      coroutine.wrap(client.close)(client)
+      assert.same({ "close_session", { 101 } },
+        { seen[3].method, seen[3].params })
+      x { bytes = "\147\2\165alive\144" }
+      assert.equal("unknown", results.x[3])
+    end)
+  end)
+
+  it("leaves the session of its parent alone after a fork", function()
+    local client, seen = rig(script(1))
+    client:propose "x"
+    seen.pid = 2
+    client:propose "x"
+    assert.same({ "a x 101 1 1", "a x 102 1 1" }, commands(seen))
+  end)
+
+  it("ends a watch when its worker exits", function()
+    local client, seen = rig(script(DROPPED,
+      { events = { { value = 1 }, { value = 2 } }, position = "1-2" }))
+    local count = 0
+    assert.equal("closed", code_of(client:watch("t", function()
+      count, seen.is_exiting = count + 1, true
+      assert(count == 1)
+    end):wait()))
+  end)
+
+  it("reports misuse at the caller's line", function()
+    local client = rig(script(1))
+    for text, fn in pairs {
+      ["raft.plain: expected a table"] = function() plain(1) end,
+      ["raft.plain: expected an address"] = function() plain "a" end,
+      ['did you mean "pool"'] = function() plain { "a:1", pools = 1 } end,
+      ["option read"] = function() client:query(1, { read = "x" }) end,
+      ["option key"] = function() client:propose(1, { key = "" }) end,
+      ["takes no callback"] = function() client:propose(1, print) end,
+      ["an address of this client"] = function() client:status(4) end,
+      ["with a colon"] = function() client.query {} end,
+      ["expected a topic"] = function() client:watch(1, print) end,
+      ["option after"] = function() client:watch("", { after = 1 }, print) end,
+    } do
+      local _, message = pcall(fn)
+      assert.matches("^[^:]*plain_spec.lua:%d+: .*" .. text, message)
+    end
+    assert.equal("invalid", code_of(client:propose { print }))
+    assert.equal("denied", code_of(plain { "a:1", tls = "/no/such/folder" }))
+  end)
+end)

@@ -1,0 +1,209 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Runs docs/openresty.md, and raft.plain under load, in real nginx.
+
+local Cluster = require "spec.real.cluster"
+local Nginx = require "spec.real.nginx"
+local process = require "spec.real.process"
+local raft = require "raft"
+local workshop = require "spec.support.workshop"
+
+local function read(path)
+  local file = assert(io.open(path, "rb"))
+  local text = file:read "*a"
+  file:close()
+  return text
+end
+
+describe("raft.plain in nginx #once", function()
+  local cluster, servers
+
+  after_each(function()
+    for _, server in ipairs(servers) do
+      server:close()
+    end
+    cluster:close()
+  end)
+
+  -- Returns a block of the page, with the paths and addresses of this spec.
+  local function block(language)
+    return (read "docs/openresty.md":match("\n```" .. language .. "\n(.-\n)```")
+      :gsub("/opt/luaraft", cluster.dir .. "/lua")
+      :gsub("/etc/luaraft", cluster.dir)
+      :gsub('10%.0%.0%.1:[^"]*', table.concat(cluster.addresses, ","))
+      :gsub("10%.0%.0%.9:8080", cluster.host .. ":8089"))
+  end
+
+  local function serve(http)
+    assert.equal(0, (Cluster.sh("CLONE=.; " .. block "sh" .. "chmod a+rx "
+      .. cluster.dir)))
+    servers[#servers + 1] = Nginx.start(cluster.dir .. "/nginx" .. #servers,
+      http)
+    return servers[#servers]
+  end
+
+  -- Returns the body and the status.
+  local function get(port, path, host)
+    local _, out = Cluster.sh(("curl -s --noproxy '*' -m 60 -w '%%{http_code}.'"
+      .. " -H 'Host: %s' http://%s:%d%s"):format(host or "shop.example",
+      cluster.host, port, path))
+    return out:sub(1, -5), tonumber(out:sub(-4, -2))
+  end
+
+  local function reload(server)
+    local old = server:workers()
+    server:reload()
+    cluster:wait("the old workers to end", function()
+      for pid in pairs(old) do
+        old[pid] = not process.has_ended(pid) or nil
+      end
+      return next(old) == nil
+    end)
+  end
+
+  local function page_on(port, more)
+    return block "nginx":gsub("listen 8080;", ("listen %s:%d; %s"):format(
+      cluster.host, port, more or "")):gsub('"2s"', '"60s"'):gsub("1min", "1h")
+  end
+
+  local function start_named()
+    cluster, servers = Cluster.new { count = 1, tls = true,
+      member = { machine = "raft.services" } }, {}
+    assert(raft.cert.member { tls = cluster.member.tls, id = 1, renew = true,
+      hosts = "raft.internal" })
+    cluster:start_all()
+    cluster:ready()
+  end
+
+  it("shares a rate limit and a routing table, as the page says", function()
+    start_named()
+    local one = serve(page_on(8081) .. ("server { listen %s:8089;"
+      .. " return 200 shop; }\n"):format(cluster.host))
+    assert.same({ 404 }, { select(2, get(8081, "/")) })
+    assert.same({ 0, "" }, { Cluster.sh(("env -u LUA_CPATH LUA_PATH='%s/lua/"
+      .. "?.lua;;' lua5.4 %s"):format(cluster.dir, workshop.write(block "lua",
+      cluster.dir .. "/route.lua"))) })
+    serve((page_on(8082)))
+    local function next_status(port)
+      return cluster:wait("a route", function()
+        local body, status = get(port, "/")
+        assert(status ~= 200 or body == "shop", body)
+        return status ~= 404 and status
+      end)
+    end
+    for i = 1, 12 do
+      assert.equal(i <= 10 and 200 or 429, next_status(8081 + i % 2), one:log())
+    end
+    reload(one) -- the old workers end in spite of their watches
+    assert.equal(429, next_status(8081))
+    assert(cluster.watcher:propose({ "delete", "routes/shop.example" },
+      { timeout = "60s" }))
+    cluster:wait("the route to go", function()
+      return select(2, get(8081, "/")) == 404
+        and select(2, get(8082, "/")) == 404
+    end)
+    assert.is_nil(one:log():find "%[error%]", one:log())
+  end)
+
+  it("verifies the name and the authority of a member", function()
+    start_named()
+    local other = cluster.dir .. "/other"
+    assert(raft.cert.authority { tls = other, name = "spec" })
+    local ask = [[content_by_lua_block {
+      local plain = require "raft.plain"
+      local _, message, code = assert(plain { "%s", timeout = "60s",
+        tls = "%s/tls", server_name = ngx.var.arg_name }):query { "get", "x" }
+      ngx.print(code, " ", code and message) }]]
+    ask = ask:format(cluster.addresses[1], cluster.dir)
+    Cluster.sh("chmod -R a+rX " .. cluster.member.tls)
+    serve((page_on(8081, ("location /own { %s } location /other { %s"
+      .. " lua_ssl_trusted_certificate %s/ca.crt; }"):format(ask, ask, other))
+      :gsub("ngx.timer.at", "type")))
+    assert.matches("^denied .* is refused: .*lua_ssl_trusted_certificate",
+      (get(8081, "/other?name=raft.internal")))
+    assert.equal("nil nil", (get(8081, "/own?name=raft.internal")))
+    for _, path in ipairs { "/own?name=else.internal", "/own" } do
+      assert.matches("^denied .*cert member %-%-host NAME", (get(8081, path)))
+    end
+  end)
+
+  local COUNTER = [[
+    lua_package_path "%s/lua/?.lua;;";
+    lua_socket_log_errors off;
+    init_by_lua_block {
+      package.loaded.client = require "raft.plain" { "%s", timeout = "60s" }
+    }
+    server {
+      listen %s:8081 reuseport;
+      keepalive_timeout 0;
+      location /ping { return 200 $pid; }
+      location /add { content_by_lua_block {
+        local ok, sum = require "client":propose { "add", "n", 1 }
+        ngx.say(ngx.worker.pid(), ok and " " or " failed: ", sum)
+      } }
+    }]]
+
+  -- Sends increments, 64 at a time. Meanwhile it kills the leader, reloads
+  -- nginx, and freezes all members.
+  local function counts_once(total)
+    cluster, servers = Cluster.new { member = { machine = "raft.kv" } }, {}
+    cluster:start_all()
+    cluster:ready()
+    local server = serve(COUNTER:format(cluster.dir,
+      table.concat(cluster.addresses, ","), cluster.host))
+    local seen, workers = {}, {}
+    -- Sends a part of the increments, and calls fault() after the first fifth.
+    local function load(part, fault)
+      local count, pipe = 0, assert(io.popen(("curl -sS --noproxy '*' -m 90 -N"
+        .. " -Z --no-progress-meter --parallel-immediate --parallel-max 64"
+        .. " 'http://%s:8081/add?[1-%d]' 2>&1"):format(cluster.host, part)))
+      for line in pipe:lines() do
+        local pid, sum = line:match "^(%d+) (%d+)$"
+        assert(sum and not seen[sum], line)
+        seen[sum], workers[pid], count = true, true, count + 1
+        if fault and count == part / 5 then
+          fault()
+        end
+      end
+      pipe:close()
+      assert.equal(part, count)
+    end
+    load(total / 5, function()
+      for id = 1, 3 do
+        cluster:kill(id, "STOP")
+      end
+      -- No increment can end now, and yet both workers answer.
+      local waiting = server:workers()
+      cluster:wait("both workers to answer", function()
+        waiting[get(8081, "/ping")] = nil
+        return next(waiting) == nil
+      end)
+      for id = 1, 3 do
+        cluster:kill(id, "CONT")
+      end
+    end)
+    local leader = cluster:leader()
+    load(total * 3 / 5, function()
+      cluster:kill(leader)
+      reload(server)
+      cluster:start(leader)
+    end)
+    load(total / 5)
+    assert.same({ true, total },
+      { cluster.watcher:query({ "get", "n" }, { timeout = "60s" }) })
+    local pids = 0
+    for _ in pairs(workers) do
+      pids = pids + 1
+    end
+    assert.equal(4, pids, "two old and two new workers")
+    assert.is_true(select(2, cluster:ready()).sessions < 40)
+  end
+
+  it("applies each increment once under faults and a reload", function()
+    counts_once(1500)
+  end)
+
+  it("does so 100,000 times #full", function()
+    counts_once(100000)
+  end)
+end)
