@@ -222,6 +222,12 @@ void binding_sim_push_status (lua_State *L, struct simulation *sim,
   field_set_number (L, "sessions", status.sessions);
   field_set_number (L, "pending_proposals", status.pending_proposals);
   field_set_number (L, "pending_reads", status.pending_reads);
+  field_set_number (L, "waiting_reads", status.waiting_reads);
+  field_set_number (L, "ticks", status.ticks);
+  field_set_number (L, "tick_failures", status.tick_failures);
+  if (status.next_tick_us != MACHINE_NO_TICK) {
+    field_set_number (L, "next_tick_us", status.next_tick_us);
+  }
   push_peers (L, &status.raft);
   field_push_hex (L, status.result_hash);
   lua_setfield (L, -2, "result_hash");

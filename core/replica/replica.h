@@ -112,6 +112,10 @@ struct replica_status {
   uint64_t session_bytes;
   uint64_t pending_proposals;
   uint64_t pending_reads;
+  uint64_t waiting_reads;
+  uint64_t ticks;                /* applied since the process started */
+  uint64_t tick_failures;
+  raft_time next_tick_us;        /* or MACHINE_NO_TICK */
   raft_time apply_stall;         /* age of the oldest entry that is
                                     committed but not applied; 0: none */
   bool stalled;

@@ -6,10 +6,12 @@
 local lint = require "raft.lint"
 local raft = require "raft"
 local shell = require "raft.support.shell"
+local situations = require "spec.services.situations"
 local story = require "spec.ticks.story"
 local workshop = require "spec.support.workshop"
 
 local LOCKS = "docs/examples/locks.lua"
+local storm = dofile "spec/services/storm.lua"
 
 local function replaced(path, old, new)
   local file = assert(io.open(path))
@@ -34,14 +36,12 @@ local function with_mistake(name, old, new, fn)
   return result
 end
 
-local function violation_of(workload, machine)
-  local scenario = raft.scenario { machine = machine or workload.machine,
-    machine_options = { keep = { events = 8 } }, workload = workload,
-    duration = "8s", nemesis = raft.nemesis.everything {} }
-  for seed = 1, 3 do
-    local result = scenario:run { seed = seed }
+-- Returns the first violation in the seeds from 'first' to 'last'.
+local function violation_of(scenario, first, last)
+  for seed = first, last do
+    local result = scenario:run { seed = seed, keep_traces = 0 }
     if not result.ok then
-      return result.violation and result.violation.text or result.unknown
+      return result.violation and result.violation.text or result.unknown, seed
     end
   end
   return "none"
@@ -135,37 +135,50 @@ describe("a simulated service", function()
   end)
 
   it("keeps its promises amid faults and upgrades #once", function()
-    local storm = dofile "spec/services/storm.lua"
-    for seed = 1, 3 do
-      local result = storm:run { seed = seed }
+    local counts = {}
+    for seed = 1, 21, 2 do
+      local result = situations.run(storm, seed, counts)
       assert(result.ok, result.violation and result.violation.text)
     end
-    assert.equal("none", violation_of(raft.workload.lock {}, LOCKS))
+    for _, name in ipairs(situations.NAMES) do
+      assert.is_true(counts[name] > 0, name)
+    end
+    assert.equal("none", (violation_of(raft.scenario { machine = LOCKS,
+      workload = raft.workload.lock {}, duration = "8s",
+      nemesis = raft.nemesis.everything {} }, 1, 2)))
   end)
 end)
 
+-- The third value of a row is the first seed of storm.lua that finds it.
 describe("the workloads of services #once", function()
-  local watch = raft.workload.watch { keep = 8 }
   for _, row in ipairs {
-    { "a timer that starts at its command", "two holders",
-      raft.workload.lock { keys = 3, ttl = "300ms" }, "service/timers.lua",
+    { "a timer that starts at its command", "two ", 8, "service/timers.lua",
       "set(self, NEW, 0,", "set(self, STEADY, self.steady + duration," },
-    { "tokens that shrink", "lock: t", raft.workload.lock {},
-      "services/lock.lua", "self:token()", "2 ^ 50 - self:token()" },
-    { "a job that stays visible", "two workers", raft.workload.jobs {},
-      "services/queue.lua", "= job, nil", "= job, id" },
-    { "a job that is not offered again", "is lost", raft.workload.jobs {},
-      "services/queue.lua", '  self:after(ttl, "offer", id)\n', "" },
-    { "dropped events that are skipped", "a gap", watch, "service/topics.lua",
+    { "leases that follow the wall clock", "two ", 11, "service/timers.lua",
+      "+ entry.elapsed,",
+      "+ math.max(entry.elapsed, math.min(entry.time - self.wall, 9e6))," },
+    { "a restore that drops the timers", "never becomes free", 7,
+      "service.lua", "  self._service.fields, self._service.limits =",
+      "  self._service.timers = timers.new()\n"
+        .. "  self._service.fields, self._service.limits =" },
+    { "a hand-over that wakes nobody", "wait", 7, "service/dispatch.lua",
+      'then\n    running.entry.wake("line " .. ticket)', "then" },
+    { "tokens that shrink", "lock: t", 7, "services/lock.lua", "self:token()",
+      "2 ^ 50 - self:token()" },
+    { "a job that stays visible", "two workers", 14, "services/queue.lua",
+      "= job, nil", "= job, id" },
+    { "a job that is not offered again", "is lost", 14, "services/queue.lua",
+      '  self:after(ttl, "offer", id)\n', "" },
+    { "dropped events that are skipped", "a gap", 1, "service/topics.lua",
       "if number < own.dropped then",
       "if number < own.dropped then return own.dropped, own.dropped_time"
         .. " elseif false then" },
-    { "events that are dropped early", "too early", watch,
-      "service/topics.lua", "> keep.events", "> 2" },
+    { "events that are dropped early", "too early", 1, "service/topics.lua",
+      "> keep.events", "> 0" },
   } do
     it("find " .. row[1], function()
       assert.matches(row[2], with_mistake(row[4], row[5], row[6], function()
-        return violation_of(row[3])
+        return (violation_of(storm, row[3], row[3] + 40))
       end))
     end)
   end

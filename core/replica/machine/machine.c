@@ -330,6 +330,9 @@ void replica_machine_get_status (const struct replica *replica,
   status->hash_index = machine->digest.compared;
   status->sessions = machine->sessions.session_count;
   status->session_bytes = machine->sessions.bytes;
+  status->ticks = machine->ticks.applied;
+  status->tick_failures = machine->ticks.failures;
+  status->next_tick_us = replica_wanted_tick (replica);
 }
 
 void replica_machine_map (const struct replica *replica,

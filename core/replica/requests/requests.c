@@ -58,6 +58,7 @@ void replica_requests_get_status (const struct replica *replica,
   status->pending_proposals
     = requests->queue.proposal_count + replica_waiting_count (replica);
   status->pending_reads = replica_reads_waiting (&requests->reads);
+  status->waiting_reads = requests->reads.waited_count;
 }
 
 /* Returns whether the oldest query that the machine has not answered arrived
