@@ -33,7 +33,7 @@ local HANDLERS = { "command", "question", "ready", "timer" }
 -- The fields of a part that a combination does not take over.
 local OWN = { command = true, question = true, ready = true, timer = true,
   new = true, init = true, commands = true, migrate = true, version = true,
-  __index = true, _parts = true }
+  __index = true, _guarded = true, _parts = true }
 
 local Machine = { apply = dispatch.apply, query = dispatch.query,
   on_tick = dispatch.on_tick }
@@ -132,7 +132,8 @@ local function new_instance(class, options)
       init(self, part, options)
     end
   end
-  for name in pairs(class.ready) do
+  class._guarded = ordered.keys(class.ready)
+  for _, name in ipairs(class._guarded) do
     if not class.command[name] then
       error("ready." .. name .. ": expected a command with this name", 0)
     end

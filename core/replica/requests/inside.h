@@ -24,6 +24,11 @@ struct replica_waits {
   raft_time sweep_at;
   raft_index lowest_index; /* that a stale read waits for */
   raft_term term;          /* at the last sweep */
+  /* A follower's newest entry, while it is durable and not known as committed;
+  ** when the follower next asks the leader, and the pause before that. */
+  raft_index uncommitted;
+  raft_time ask_at;
+  raft_time ask_pause_us;
 };
 
 /* The state that the files in replica/requests share. */
@@ -65,6 +70,9 @@ int replica_sender_check (struct replica *replica, struct wire_entry *entry,
 /* ---- query.c ---------------------------------------------------------- */
 void replica_fail_reads (struct replica *replica, int status);
 
+/* Makes a follower ask for a read index that no read needs. The leader answers
+** with heartbeats, which carry its commit index. */
+void replica_ask_for_commit (struct replica *replica);
 /* Writes to *why that this member has not applied 'index' yet. Returns
 ** RAFT_ETOO_STALE. */
 int replica_explain_behind (const struct replica *replica, raft_index index,

@@ -8,7 +8,9 @@
 **       index to be applied, but the engine may reuse an index that is recent
 **       enough. Stale reads without a maximum age go to the machine at once.
 ** Rule: the machine has at most READS_ASKED_MAX queries at a time. Further
-**       queries are queued, up to limits.reads pending reads in total. */
+**       queries are queued, up to limits.reads pending reads in total.
+** Rule: an event wakes many equal queries, so queries with a wait share an
+**       answer if it comes from a state that is recent enough for each. */
 
 #include <string.h>
 
@@ -126,6 +128,17 @@ void replica_flush_reads (struct replica *replica) {
   }
 }
 
+void replica_ask_for_commit (struct replica *replica) {
+  static const uint64_t no_read = 0;
+  struct raft_event event = { .kind = RAFT_EVENT_READ };
+  event.as.read.kind = RAFT_READ_FOLLOWER;
+  event.as.read.ids = &no_read;
+  event.as.read.count = 1;
+  if (may_ask (replica, RAFT_READ_FOLLOWER)) {
+    (void)replica_step (replica, &event);
+  }
+}
+
 void replica_read_confirmed (struct replica *replica,
                              const struct raft_effect *effect) {
   struct replica_reads *reads = &replica->requests->reads;
@@ -228,6 +241,51 @@ static void finish (struct replica *replica, uint32_t slot,
   }
 }
 
+static void conclude (struct replica *replica, uint32_t slot,
+                      const struct machine_request *request) {
+  if (is_waiting (replica, replica_reads_at (&replica->requests->reads, slot),
+                  request)) {
+    replica_wait (replica, slot, request->signals.topic);
+  } else {
+    finish (replica, slot, request);
+  }
+}
+
+static bool may_share (const struct replica_read *read) {
+  return read->wait_until != 0 && read->kind != RAFT_READ_STALE;
+}
+
+static bool is_same (struct raft_slice a, struct raft_slice b) {
+  return a.size == b.size
+         && (a.size == 0 || memcmp (a.data, b.data, a.size) == 0);
+}
+
+/* Gives the answer to 'asked' to the equal reads that are ready. Those that are
+** parked miss no wake, because a later batch completes later. The search gives
+** up after a run of other reads, so that it takes no quadratic time. */
+static void share_answer (struct replica *replica,
+                          const struct replica_read *asked,
+                          const struct machine_request *request) {
+  struct replica_reads *reads = &replica->requests->reads;
+  uint32_t slot = reads->lists[READ_READY].first, misses = 0;
+  if (request->status != RAFT_OK || !replica_may_query (replica)) {
+    return;
+  }
+  while (slot != 0 && misses++ < READS_ASKED_MAX) {
+    struct replica_read *read = replica_reads_at (reads, slot);
+    uint32_t next = read->links[READ_LINK_STATE].next;
+    if (may_share (read) && read->index <= asked->index
+        && is_same (read->question, asked->question)
+        && is_same (read->client, asked->client)) {
+      read->index = asked->index;
+      read->time = asked->time;
+      conclude (replica, slot, request);
+      misses = 0;
+    }
+    slot = next;
+  }
+}
+
 static void on_answered (struct machine_request *request) {
   struct replica *replica = request->owner;
   struct replica_reads *reads = &replica->requests->reads;
@@ -237,11 +295,10 @@ static void on_answered (struct machine_request *request) {
   reads->asked[i] = 0;
   reads->asked_count--;
   replica_claim_if (replica, ACTIVITY_QUERY, reads->asked_count > 0);
-  if (is_waiting (replica, replica_reads_at (reads, slot), request)) {
-    replica_wait (replica, slot, request->signals.topic);
-  } else {
-    finish (replica, slot, request);
+  if (may_share (replica_reads_at (reads, slot))) {
+    share_answer (replica, replica_reads_at (reads, slot), request);
   }
+  conclude (replica, slot, request);
   replica_request_done (request);
   replica_leave (replica);
 }

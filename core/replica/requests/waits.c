@@ -23,6 +23,9 @@
 ** These are the bounds of the time between two sweeps. */
 #define SWEEP_MIN_US (10 * RAFT_MILLISECOND)
 #define SWEEP_MAX_US (100 * RAFT_MILLISECOND)
+/* The first and the last pause before a follower asks what is committed. */
+#define ASK_MIN_US RAFT_MILLISECOND
+#define ASK_MAX_US (32 * RAFT_MILLISECOND)
 
 static bool has_waits (const struct replica_reads *reads) {
   return (reads->lists[READ_PARKED].count | reads->lists[READ_BEHIND].count)
@@ -42,11 +45,10 @@ static void note_wait (struct replica *replica,
 }
 
 static void begin_round (struct replica *replica) {
-  replica->requests->waits = (struct replica_waits){
-    .sweep_at = replica->now + SWEEP_MAX_US,
-    .lowest_index = RAFT_INDEX_MAX,
-    .term = replica->term,
-  };
+  struct replica_waits *waits = &replica->requests->waits;
+  waits->sweep_at = replica->now + SWEEP_MAX_US;
+  waits->lowest_index = RAFT_INDEX_MAX;
+  waits->term = replica->term;
 }
 
 static void refuse (struct replica *replica, uint32_t slot, int status,
@@ -113,6 +115,32 @@ static void wake (struct replica *replica, const struct replica_wakes *wakes) {
   }
 }
 
+/* The commit index reaches a follower with the next entry or heartbeat, so the
+** last event before a lull would wait for a heartbeat. A follower with waiting
+** queries therefore asks, after pauses that double. Returns whether it did. */
+static bool maybe_ask_for_commit (struct replica *replica) {
+  struct replica_waits *waits = &replica->requests->waits;
+  struct raft_indexes at = raft_get_indexes (replica->raft);
+  if (replica->role != RAFT_FOLLOWER || replica->commit >= at.last
+      || at.stable < at.last || !has_waits (&replica->requests->reads)) {
+    waits->uncommitted = 0;
+    return false;
+  }
+  if (waits->uncommitted != at.last) {
+    waits->uncommitted = at.last;
+    waits->ask_pause_us = ASK_MIN_US;
+    waits->ask_at = replica->now + ASK_MIN_US;
+  }
+  if (replica->now < waits->ask_at) {
+    return false;
+  }
+  waits->ask_pause_us *= 2;
+  waits->ask_at = waits->ask_pause_us <= ASK_MAX_US
+                    ? replica->now + waits->ask_pause_us : RAFT_TIME_MAX;
+  replica_ask_for_commit (replica);
+  return true;
+}
+
 /* ---- sweeps ------------------------------------------------------------ */
 
 static void sweep_behind (struct replica *replica, uint32_t slot,
@@ -162,6 +190,9 @@ bool replica_process_waits (struct replica *replica) {
   if (replica_take_wakes (replica, &wakes)) {
     wake (replica, &wakes);
   }
+  if (maybe_ask_for_commit (replica)) {
+    return true;
+  }
   if (!has_waits (reads)
       || (replica->now < waits->sweep_at && !has_new_term
           && replica->leader != RAFT_ID_NONE
@@ -176,8 +207,12 @@ bool replica_process_waits (struct replica *replica) {
 }
 
 raft_time replica_waits_deadline (const struct replica *replica) {
-  return has_waits (&replica->requests->reads)
-           ? replica->requests->waits.sweep_at : RAFT_TIME_MAX;
+  const struct replica_waits *waits = &replica->requests->waits;
+  if (!has_waits (&replica->requests->reads)) {
+    return RAFT_TIME_MAX;
+  }
+  return waits->uncommitted != 0 && waits->ask_at < waits->sweep_at
+           ? waits->ask_at : waits->sweep_at;
 }
 
 bool replica_next_parked (const struct replica *replica, uint32_t *slot,

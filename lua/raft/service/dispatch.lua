@@ -30,6 +30,9 @@ local function given(value)
 end
 
 local function call(self, handler, list)
+  if list[5] == nil then
+    return handler(self, given(list[2]), given(list[3]), given(list[4]))
+  end
   return handler(self, given(list[2]), given(list[3]), given(list[4]),
     given(list[5]), given(list[6]), given(list[7]), given(list[8]))
 end
@@ -98,7 +101,9 @@ end
 ---@param topic string
 function dispatch.wake(topic)
   running.entry_for("wake").wake(topic)
-  woken[#woken + 1] = topic
+  if woken[#woken] ~= topic then
+    woken[#woken + 1] = topic
+  end
 end
 
 local function leave(self, ticket)
@@ -183,8 +188,8 @@ local function run(self, entry, body, argument)
   dispatch.begin(entry)
   local ok, result = pcall(body, self, argument)
   for i = 1, self._service.lines.count > 0 and #woken or 0 do
-    for verb in pairs(self.ready) do
-      offer(self, lines.name(verb, woken[i]))
+    for j = 1, #self._guarded do
+      offer(self, lines.name(self._guarded[j], woken[i]))
     end
   end
   if not ok then

@@ -27,7 +27,7 @@ end
 ---@param topic string
 ---@return string
 function lines.name(verb, topic)
-  return string.format("%d %d %s%s", #verb, #topic, verb, topic)
+  return #verb .. " " .. #topic .. " " .. verb .. topic
 end
 
 --- Returns the topic in the name of a line.

@@ -34,7 +34,7 @@ local function slot(topic, number)
 end
 
 local function position_of(number, time)
-  return string.format("%.0f-%.0f", number, time)
+  return tostring(number) .. "-" .. tostring(time)
 end
 
 --- Returns the position of a topic's last event.

@@ -8,6 +8,8 @@ local refuse = require("raft.service.running").refuse
 
 local values = {}
 
+local next, sub, tostring, type = ordered.next, string.sub, tostring, type
+
 local UNITS = { us = 1, ms = 1e3, s = 1e6, min = 6e7, h = 36e8, d = 864e8 }
 local TIME_MAX = 2 ^ 52 -- the sum of two times is exact on every Lua
 local DEPTH_MAX = 32 -- leaves room for the tables of answers and snapshots
@@ -98,11 +100,12 @@ function values.size(value)
   return size_of(value, 0)
 end
 
---- Returns a whole number as text that sorts like the number.
+--- Returns a whole number as text that sorts like the number. The sandbox's
+-- string.format would take several times as long.
 ---@param number number
 ---@return string
 function values.sortable(number)
-  return string.format("%016.0f", number)
+  return sub("000000000000000" .. tostring(number), -16)
 end
 
 --- Returns the first key of a compact map that is longer than 'prefix' and
@@ -112,8 +115,8 @@ end
 ---@return string? key
 ---@return any value
 function values.first(map, prefix)
-  local key, value = ordered.next(map, prefix)
-  if key and key:sub(1, #prefix) == prefix then
+  local key, value = next(map, prefix)
+  if key and sub(key, 1, #prefix) == prefix then
     return key, value
   end
 end
