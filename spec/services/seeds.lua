@@ -3,7 +3,7 @@
 -- seeds.lua FIRST LAST - runs seeds of storm.lua. Prints a line for each
 -- failure, and then in how many runs each situation occurred.
 --
---   RAFT_LUA=5.4 scripts/lua spec/services/seeds.lua 1 1000
+--   RAFT_LUA=jit scripts/lua spec/services/seeds.lua 1 1000
 
 local compiled = require "spec.services.compiled"
 local situations = require "spec.services.situations"
@@ -23,8 +23,8 @@ compiled.run(function()
     end
   end
 end)
-local words = { ("seeds %d..%d failures=%d cpu_ms=%.0f"):format(first, last,
-  failures, os.clock() * 1000) }
+local words = { ("seeds %d..%d failures=%d"):format(first, last,
+  failures) }
 for _, name in ipairs(situations.NAMES) do
   words[#words + 1] = ("%s=%d"):format(name, counts[name] or 0)
 end
