@@ -186,6 +186,23 @@ describe("links #once", function ()
     end
   end)
 
+  -- scripts/lib/install copies the sources that these pages name.
+  it("lead users only to files that the rock has", function ()
+    local OF_CHECKOUT = { architecture = true, bugs = true, building = true,
+      performance = true }
+    local SHIPPED = { chaos = true, machines = true, paper = true }
+    for page in pages "docs/*.md docs/reference/*.md" do
+      local text = OF_CHECKOUT[page:match "([^/]*)%.md$"] and "" or read(page)
+      for name in text:gmatch "[^%w/]scripts/([%w_]+)" do
+        assert(SHIPPED[name], page .. " names scripts/" .. name)
+      end
+      assert.is_nil(text:match "[ (]build/[%w_]+", page)
+      for _, folder in ipairs { "scripts", "docs" } do -- in a command
+        assert.is_nil(text:match("luaraft [^\n`|]* " .. folder .. "/%S*"), page)
+      end
+    end
+  end)
+
   it("name only files and headings that exist", function ()
     for page in pages "README.md docs/*.md docs/*/*.md" do
       local directory = page:match "^.*/" or ""

@@ -235,7 +235,7 @@ describe("luaraft: an earlier flag means the same:", function ()
       snapshot = method("snapshot", { index = 9 }) }
     local code, out = command_line.run({ ... }, setmetatable({
       admin = function (dir)
-        called[#called + 1] = dir
+        called[#called + 1] = dir.dir or dir
         return operator
       end,
       inspect = function (dir, given)
