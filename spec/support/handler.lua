@@ -2,7 +2,8 @@
 --
 -- handler.lua - the output handler of busted that scripts/test uses.
 --
--- It prints the plain output, the slowest specs, and one line of counts:
+-- It prints the plain output, the slowest specs and files, and one line of
+-- counts:
 --
 --   specs: 120 passed, 0 failed, 2 pending
 --
@@ -13,7 +14,7 @@ local busted = require "busted"
 local plain = require "busted.outputHandlers.plainTerminal"
 
 local SLOW = 1 -- seconds; slower specs are listed
-local SHOWN = 5
+local SHOWN = 25
 
 local function by_duration(a, b)
   return a.duration > b.duration
@@ -21,7 +22,14 @@ end
 
 return function (options)
   local handler = plain(options)
-  local slow = {}
+  local slow, files = {}, {}
+
+  local function file_end(element)
+    if element.duration and element.duration > SLOW then
+      files[#files + 1] = { duration = element.duration, name = element.name }
+    end
+    return nil, true
+  end
 
   local function test_end(element)
     if element.duration and element.duration > SLOW then
@@ -32,9 +40,11 @@ return function (options)
   end
 
   local function suite_end()
-    table.sort(slow, by_duration)
-    for i = 1, math.min(#slow, SHOWN) do
-      print(("slow: %5.1f s  %s"):format(slow[i].duration, slow[i].name))
+    for _, list in ipairs { files, slow } do
+      table.sort(list, by_duration)
+      for i = 1, math.min(#list, SHOWN) do
+        print(("slow: %5.1f s  %s"):format(list[i].duration, list[i].name))
+      end
     end
     print(("specs: %d passed, %d failed, %d pending"):format(
       handler.successesCount, handler.failuresCount + handler.errorsCount,
@@ -44,6 +54,7 @@ return function (options)
   end
 
   busted.subscribe({ "test", "end" }, test_end)
+  busted.subscribe({ "file", "end" }, file_end)
   busted.subscribe({ "suite", "end" }, suite_end)
   return handler
 end
