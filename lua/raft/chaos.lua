@@ -38,6 +38,7 @@ local SEGMENT_BYTES = 512 * 1024
 --- none has; default: those of another service have, if its faults need them
 ---@field owns_process boolean? true: a run may create namespaces unasked, even
 --- if this process cannot return from them (chaos/hosts.lua)
+---@field plain boolean? the clients are those of raft.plain
 ---@field tls boolean? members and clients use TLS, and their certificates are
 --- renewed during the run
 ---@field modules string? the package.cpath for members, to run another build
@@ -60,6 +61,7 @@ local RUN = {
   modules = { "string" },
   nodes = { alias = "members" },
   owns_process = { "boolean" },
+  plain = { "boolean" },
   port = { "whole", min = 1, max = 65000 },
   progress = { "function" },
   seed = { "whole" },
@@ -228,6 +230,8 @@ local function new_program(asked, given)
   if asked.tls or asked.namespaces then
     not_applicable("a program has a simulated network, without TLS or"
       .. " namespaces")
+  elseif asked.plain then
+    not_applicable("raft.plain cannot talk to a program")
   end
   local host, initial
   host, initial = given.simulate { dir = asked.dir,
@@ -263,6 +267,8 @@ local function maker(asked, own)
     local nodes = flat.members + (flat.spares or 0)
     if given.read.driver and asked.tls then
       not_applicable("other services do not take luaraft's certificates")
+    elseif given.read.driver and asked.plain then
+      not_applicable("raft.plain cannot talk to other services")
     elseif given.read.driver then
       local service = new_service(asked, given)
       local warn = not own.is_repeated and asked.warn or function(_) end
@@ -282,7 +288,7 @@ local function maker(asked, own)
     local handle = chaos_cluster.new {
       dir = asked.dir, nodes = nodes, seed = flat.seed,
       addresses = addresses_of(nodes, asked.port, own.hosts),
-      hosts = own.hosts, tls = asked.tls,
+      hosts = own.hosts, tls = asked.tls, is_plain = asked.plain,
       member = member_of(flat, machine, asked), modules = asked.modules,
       keeps_copies = (flat.set_back or 0) > 0,
       founders = flat.members, settings = settings_of(flat),

@@ -13,6 +13,7 @@ local core = require "raft.core"
 ---@field now fun(): integer
 ---@field keep integer only the first 'keep' operations are kept for reports
 ---@field tls string?
+---@field new_handle function core.client, or its like for raft.plain
 ---@field kept table[]
 ---@field clients table[]
 ---@field fds integer[]
@@ -30,13 +31,16 @@ local RETRY_US = 10 * 1000
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
 ---@param given { addresses: string[], now: function, keep: integer,
---- tls: string? } 'keep' is the number of operations to keep for reports
+--- tls: string?, is_plain: boolean? } 'keep' is the number of operations to
+--- keep for reports
 ---@return Calls
 function chaos_calls.new(given)
   return setmetatable({
     addresses = given.addresses, now = given.now, keep = given.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
     outstanding = 0, counts = {}, longest = 0, tls = given.tls,
+    new_handle = given.is_plain and require("raft.chaos.plain").new
+      or core.client,
   }, Calls)
 end
 
@@ -62,7 +66,7 @@ end
 ---@param only boolean? true: the client tries no member other than 'home'
 ---@return integer number
 function Calls:client(has_session, home, only)
-  local handle, message = core.client(addresses_for(self, home, only),
+  local handle, message = self.new_handle(addresses_for(self, home, only),
     DEADLINE_US, RETRY_US, has_session, home ~= nil, self.tls)
   if not handle then
     error("a client cannot be made: " .. tostring(message), 0)

@@ -250,6 +250,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field member table options of raft.node
 ---@field keeps_copies boolean?
 ---@field tls boolean?
+---@field is_plain boolean? the clients are those of raft.plain
 ---@field keep_traces integer
 ---@field modules string? the package.cpath of another build
 ---@field hosts Hosts?
@@ -285,7 +286,7 @@ function chaos_cluster.new(given)
     end
   end
   self.calls = calls.new { addresses = given.addresses, keep = 200000,
-    tls = given.member.tls,
+    tls = given.member.tls, is_plain = given.is_plain,
     now = function()
       return self:now()
     end }

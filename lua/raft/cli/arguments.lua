@@ -231,6 +231,7 @@ local function add_chaos(parser)
       one_of { "info", "debug", "wire" }))
   command:option("--port", "Members use the ports after this one.")
     :args(1):argname("N"):convert(named("--port", a_port))
+  command:flag("--plain", "Use the client in pure Lua, raft.plain.")
   command:flag("--tls", "Use TLS, and renew certificates during the run.")
   command:flag("--namespaces", "Give each member its own network namespace, so"
     .. " that real TCP connections break.")

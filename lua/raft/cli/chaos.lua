@@ -222,7 +222,7 @@ local function run_in(io, dir, subject, seed, given)
     duration = given.time and subject.duration
       and ("%.0fus"):format(given.time), port = given.port,
     level = level_of(subject, given), namespaces = given.namespaces or nil,
-    tls = given.tls, owns_process = true,
+    tls = given.tls, plain = given.plain, owns_process = true,
     warn = function(text)
       io.err(("luaraft chaos: %s: %s\n"):format(subject.label, text))
     end,

@@ -80,7 +80,9 @@ end
 
 function Sockets.receive(_, socket, us)
   socket:settimeout(milliseconds(us))
-  return socket:receiveany(64 * 1024)
+  local bytes, reason = socket:receiveany(64 * 1024)
+  return bytes, reason == "error"
+    and "a TLS error, such as a refused certificate: see nginx's log" or reason
 end
 
 function Sockets.keep(_, _, socket)

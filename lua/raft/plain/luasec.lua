@@ -86,7 +86,8 @@ function LuaSec:wrap(connection, at, shake_hands)
   if ok then
     reason = "expected that of a member of the cluster " .. self.cluster
   elseif not tostring(reason):find "certificate" then
-    return nil, tostring(reason)
+    return nil, reason == "timeout" and reason
+      or "no answer to a TLS handshake: does it run without --tls?"
   end
   return nil, ("the certificate of %s is refused: %s"):format(at.address,
     reason), true

@@ -149,6 +149,9 @@ function Members:is_hopeless()
       return false
     end
   end
+  for _, at in ipairs(2 * count > #self.list and self.list or {}) do
+    at.is_denied, at.is_down = false, false -- later calls try each again
+  end
   return 2 * count > #self.list
 end
 
