@@ -18,7 +18,7 @@
 #include "bindings/system/time_limit.h"
 
 #define CHECK_INTERVAL 10000 /* instructions between two checks */
-#define PREFIX_MAX 512
+#define PREFIX_BYTES 512
 #define SOURCE_MAX 4096
 
 struct turn {
@@ -33,7 +33,8 @@ struct turn {
   char text[LUA_IDSIZE + 200]; /* error message; empty: not raised yet */
   lua_Alloc allocate; /* Lua's allocator, which this file wraps */
   void *context;
-  double bytes; /* memory in use */
+  /* Memory in use. Between turns: that part of it which Lua does not count. */
+  double bytes;
   double bytes_max;
   /* Set once the limit has made an allocation fail in this turn. It stays set
   ** even if Lua frees memory afterwards. */
@@ -42,7 +43,7 @@ struct turn {
   char short_source[LUA_IDSIZE];
   /* name of the file whose current line is recorded; empty: none */
   char source[SOURCE_MAX];
-  char prefix[PREFIX_MAX];
+  char prefix[PREFIX_BYTES];
 };
 
 static const char turn_key = 0;  /* its address is the key in the registry */
@@ -135,6 +136,17 @@ static void *allocate (void *context, void *block, size_t old_size,
   return moved;
 }
 
+static double counted_bytes (lua_State *L) {
+  return lua_gc (L, LUA_GCCOUNT, 0) * 1024.0 + lua_gc (L, LUA_GCCOUNTB, 0);
+}
+
+/* Lua 5.5 does not count the long strings that its libraries build. It frees
+** each with the allocator that made it, so 'allocate' sees that in any turn,
+** and between turns. */
+static double uncounted_bytes (lua_State *L, const struct turn *turn) {
+  return LUA_VERSION_NUM >= 505 ? turn->bytes - counted_bytes (L) : 0;
+}
+
 /* ---- running a coroutine under the limits ------------------------------ */
 
 static lua_Number limit_of (lua_State *L, const char *name) {
@@ -171,7 +183,7 @@ int binding_sim_begin_turn (lua_State *L) {
   turn->text[0] = '\0';
   turn->line = 0;
   turn->is_full = false;
-  turn->bytes = lua_gc (L, LUA_GCCOUNT, 0) * 1024.0;
+  turn->bytes += counted_bytes (L);
   turn->allocate = lua_getallocf (L, &turn->context);
   lua_sethook (thread, on_hook, mask_of (turn), CHECK_INTERVAL);
   turn->thread = thread;
@@ -186,6 +198,7 @@ int binding_sim_end_turn (lua_State *L) {
   if (turn->thread != NULL) {
     (void)binding_time_limit_begin ((struct timed_turn){ NULL, "", 0 });
     lua_setallocf (L, turn->allocate, turn->context);
+    turn->bytes = uncounted_bytes (L, turn);
     lua_sethook (turn->thread, NULL, 0, 0);
     turn->thread = NULL;
   }
