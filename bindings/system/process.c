@@ -61,6 +61,7 @@
 
 #include "base/error.h"
 #include "bindings/system/foreground.h"
+#include "bindings/system/socket.h"
 #include "bindings/value/value.h"
 
 #define PROCESS "raft.process"
@@ -512,4 +513,5 @@ void binding_process_open (lua_State *L) {
   lua_setfield (L, -2, "take_signal");
   lua_pushcfunction (L, process_poll);
   lua_setfield (L, -2, "poll");
+  binding_socket_open (L);
 }

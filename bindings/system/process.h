@@ -11,7 +11,7 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds process_start and poll to the table on top of the stack. */
+/* Adds process_start, poll and sockets to the table on top of the stack. */
 void binding_process_open (lua_State *L);
 
 RAFT_HIDDEN_END

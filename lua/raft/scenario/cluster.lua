@@ -76,10 +76,15 @@ function Cluster:spares()
   return list
 end
 
---- Returns the current leader.
+--- Returns the current leader. If another service is electing one, waits for
+--- the outcome.
 ---@return integer? id nil: there is none
 function Cluster:leader()
-  return self.handle:leader()
+  local handle, active = self.handle --[[@as any]], self.processes.active
+  if handle.is_electing and active and active.thread == coroutine.running() then
+    self:wait_until(function() return not handle:is_electing() end)
+  end
+  return handle:leader()
 end
 
 --- Waits for a leader. Raises an error if there is none in time.
@@ -88,7 +93,7 @@ end
 function Cluster:await_leader(timeout)
   local where = "cluster:await_leader"
   local us = arguments.read_duration(where, "timeout", timeout or "30s")
-  if not self:wait_until(function() return self:leader() ~= nil end,
+  if not self:wait_until(function() return self.handle:leader() ~= nil end,
                          timeout or "30s") then
     user_line.raise(("%s: expected a leader within %s, got none"):format(where,
       timeout or ("%.0fs"):format(us / 1e6)))

@@ -3,6 +3,7 @@
 -- Tests the drivers through which luaraft chaos runs third-party services, such
 -- as Redis: the bytes of requests and responses, and network isolation.
 
+local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
 local driver_command = require "raft.chaos.driver.command"
@@ -29,7 +30,8 @@ describe("the driver of etcd", function ()
     assert.same({ "ok", 7, "" }, { etcd.decode(http("200 OK",
       '{"kvs":[{"value":"Nw=="}]}'), get) })
     assert.same({ "ok", nil, "" }, { etcd.decode(http("200 OK", "{}"), get) })
-    local chunks = "HTTP/1.1 200 OK\r\n\r\n2\r\n{}\r\n0\r\n\r\n"
+    local chunks = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+      .. "2\r\n{}\r\n0\r\n\r\n"
     assert.equal("ok", (etcd.decode(chunks, get)))
     assert.equal("more", (etcd.decode(chunks:sub(1, -8), get)))
   end)
@@ -163,18 +165,82 @@ describe("a custom driver", function ()
   end)
 end)
 
+describe("a driver with encode and decode", function ()
+  local function old(fields)
+    fields.start, fields.encode, fields.decode = print, print, print
+    return driver.load(fields)
+  end
+
+  it("may use the names of other fields for itself", function ()
+    local loaded = old { user = "admin", ports = 7, ready = true, call = print }
+    assert.same({}, { loaded.user, loaded.ports, loaded.ready })
+    assert.not_equal(print, loaded.call)
+    assert.equal("admin", old { user = "admin", hooks = true }.user)
+  end)
+
+  it("may replace a function of a built-in driver", function ()
+    local function load(fields)
+      fields.binaries = {}
+      return driver.load(setmetatable(fields, { __index = redis }))
+    end
+    assert.equal(redis.call, load { start = print }.call)
+    assert.not_equal(redis.call, load { encode = print }.call)
+    assert.not_equal(redis.appoint, load { promote = print }.appoint)
+  end)
+
+  it("finds the requests about leaders in the built-in drivers", function ()
+    local requests = redis.promote { nodes = 2, leader = 2,
+      host_of = function () return "h" end,
+      port_of = function (to, from) return to * 10 + from end }
+    assert.same({ 2, 1 }, { requests[1].id, requests[2].id })
+    assert.matches("NO\r\n$3\r\nONE", requests[1].bytes, 1, true)
+    assert.matches("h\r\n$2\r\n21", requests[2].bytes, 1, true)
+    assert.matches("^POST /v3/maintenance/status", etcd.role_request)
+    local status = '{"header":{"member_id":"5"},"leader":"%s","raftTerm":"3"}'
+    assert.equal(3, etcd.decode_role(http("200 OK", status:format "5")))
+    assert.is_false(etcd.decode_role(http("200 OK", status:format "6")))
+    assert.is_nil(etcd.decode_role "HTTP/1.1 200")
+  end)
+end)
+
+describe("a changed driver", function ()
+  it("has the fields of both", function ()
+    local loaded = driver.load { "etcd", binaries = {},
+      faults = { disk = true }, settings = { a = 1.5, b = false } }
+    assert.same({ "etcd", true, { a = "1.5", b = "false" }, "linearizable" },
+      { loaded.name, loaded.faults.disk, loaded.settings,
+        loaded.options.reads })
+    assert.is_nil(etcd.faults)
+  end)
+
+  it("gets an error for a mistake", function ()
+    for text, changes in pairs {
+      ["fault.*faults"] = { fault = {} },
+      ["disks.*disk"] = { faults = { disks = true } },
+      ["one of linearizable, serializable"] = { options = { reads = "x" } },
+      ["settings: expected strings"] = { settings = { a = {} } },
+      ["ports: expected a list"] = { ports = { peer = 1 } },
+      ["ready: expected a function"] = { ready = "yes" },
+    } do
+      changes[1] = "etcd"
+      assert.matches("^driver.*" .. text,
+        select(2, pcall(driver.load, changes)))
+    end
+  end)
+end)
+
 describe("a client of a service", function ()
   it("receives nothing from a member during a partition, and times it",
       function ()
     local now, is_cut, answer = 0, false, ""
-    local calls = service_calls.new { nodes = 1, driver = {
-        encode = tostring, decode = redis.decode,
+    local calls = service_calls.new { nodes = 1, driver = driver.load {
+        start = print, encode = tostring, decode = redis.decode,
         connect = function ()
           return { fd = -1, send = function () return true end,
             close = function () end, receive = function () return answer end }
         end },
       now = function () return now end,
-      place = function () return {} end,
+      connection_to = function () return connection.new {} end,
       target = function () return 1 end,
       is_cut = function () return is_cut end }
     local client = calls:client()
@@ -220,7 +286,7 @@ describe("the ports that all peers of a member share", function ()
       local name, value = debug.getupvalue(new, i)
       place_of = name == "ServiceCluster" and value.place_of or place_of
     end
-    local place = place_of({ members = { {} }, port = 100,
+    local place = place_of({ members = { {} }, port = 100, driver = {},
       host_of = function () end,
       peer_port = function (_, id) return 200 + id end }, 1)
     assert.same({ 202, 202 }, { place.shared_port_of(2), place.door_of(2) })

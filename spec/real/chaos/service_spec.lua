@@ -123,10 +123,10 @@ end }
     assert.equal(0, code, said)
   end)
 
-  -- Uses the example driver of docs/chaos.md with a small server written in
+  -- Uses the example driver of docs/drivers.md with a small server written in
   -- Lua.
   it("runs the custom driver of the manual", function ()
-    local file = assert(io.open("docs/chaos.md", "rb"))
+    local file = assert(io.open("docs/drivers.md", "rb"))
     local page = file:read "*a"
     file:close()
     local source = page:match "```\n(local lines.-)```"

@@ -41,7 +41,8 @@ local UNSAFE_ETCD = [[setmetatable({ start = function(place)
 -- then read its last acknowledged value, or a later one.
 local SCENARIO = [[
 require("raft.chaos.service.cluster").SETTLE_US = 0
-return raft.scenario { driver = %s, members = %d, run = function(cluster)
+return raft.scenario { driver = %s, members = %d, timeout = "30min",
+  run = function(cluster)
   local function until_done(client, command)
     while true do
       local ok, result = client:try(
@@ -132,5 +133,23 @@ describe("power losses of other services #once", function()
 
   it_on "redis-server" ("#full pass Redis 20 times", function()
     passes('"redis"', 1, 20)
+  end)
+
+  local function it_with(name)
+    return pcall(require("raft.chaos.driver").load, name) and it or pending
+  end
+
+  it_with "zookeeper" ("#full pass ZooKeeper 20 times", function()
+    passes('{ "zookeeper", faults = { disk = true } }', 3, 20)
+  end)
+
+  it_with "postgres" ("#full pass PostgreSQL 20 times", function()
+    passes('{ "postgres", faults = { disk = true } }', 2, 20)
+  end)
+
+  it_with "postgres" ("#full fail PostgreSQL without synchronous commits",
+  function()
+    fails('{ "postgres", faults = { disk = true }, settings = {'
+      .. ' synchronous_commit = "off", wal_writer_delay = "10s" } }', 1)
   end)
 end)

@@ -17,7 +17,8 @@
 -- from the number 7. If a command exits with 0, its output is the answer. If it
 -- exits with the code given in the option 'refused', it must have had no
 -- effect; the client then tries another member. After any other exit code the
--- outcome is unknown.
+-- outcome is unknown. The commands setup, ready and leads stand for the
+-- driver's functions of these names, and exit with 0 for yes.
 
 local core = require "raft.core"
 local options = require "raft.support.options"
@@ -30,6 +31,7 @@ local SCHEMA = {
   name = { "string", default = "the command line" },
   refused = { "whole", min = 1, max = 255, default = 75 },
   start = { "string", required = true },
+  leads = { "string" }, ready = { "string" }, setup = { "string" },
 }
 
 -- Quotes a value for the shell. fill() runs twice on a command line: first for
@@ -40,15 +42,19 @@ local function quoted(value)
   return (shell.quoted(tostring(value)):gsub("{", "{''"))
 end
 
+local PLACEHOLDERS = { dir = true, host = true, id = true, key = true,
+  leader = true, new = true, nodes = true, port = true, value = true }
+
 -- Substitutes values for placeholders such as {key}. Placeholders that are not
 -- in 'given' are left for a later call.
 local function fill(line, given)
   return (line:gsub("{(%l+)}", function(name)
-    local value = given[name]
+    local value = PLACEHOLDERS[name] and given[name]
+      or given.ports and given.ports[name]
     if type(value) == "number" then
       value = ("%.0f"):format(value)
     end
-    return value ~= nil and quoted(value) or nil
+    return value and quoted(value) or nil
   end))
 end
 
@@ -62,8 +68,10 @@ local request_count = 0 -- used to name the output file of each request
 function Request:send(line)
   request_count = request_count + 1
   self.path = ("%s.answer-%d"):format(self.place.dir, request_count)
-  self.process = core.process_start { "/bin/sh", "-c",
-    fill(line, self.place), log = self.path }
+  local plan = { "/bin/sh", "-c", fill(line, self.place) }
+  plan = self.place.wrap and self.place.wrap(plan) or plan
+  plan.log = self.path
+  self.process = core.process_start(plan)
   return self.process ~= nil
 end
 
@@ -95,13 +103,24 @@ end
 local NAMES = { get = { "key" }, set = { "key", "value" },
   add = { "key", "value" }, cas = { "key", "value", "new" } }
 
+local function words(line)
+  return function(place)
+    return { "/bin/sh", "-c", fill(line, place) }
+  end
+end
+
+local function succeeds(line)
+  return function(conn, place)
+    return conn:run(words(line)(place)) == 0
+  end
+end
+
 return function(given)
   local lines = options.check("raft.chaos.driver.command", given, SCHEMA)
-  local driver = { name = lines.name }
-
-  function driver.start(place)
-    return { "/bin/sh", "-c", fill(lines.start, place) }
-  end
+  local driver = { name = lines.name, hooks = true, start = words(lines.start),
+    setup = lines.setup and words(lines.setup),
+    ready = lines.ready and succeeds(lines.ready),
+    leads = lines.leads and succeeds(lines.leads) }
 
   function driver.connect(place)
     return setmetatable({ place = place, fd = -1 }, Request)

@@ -2,16 +2,19 @@
 --
 -- etcd.lua - a driver for etcd, through the JSON gateway of its API v3.
 --
--- The driver supports the commands get, set and cas of raft.kv. All reads are
--- linearizable, which is etcd's default.
+-- The driver supports the commands get, set and cas of raft.kv.
 
+local bytes = require "raft.chaos.driver.bytes"
+local http = require "raft.chaos.driver.http"
 local json = require "raft.support.json"
+local ordered = require "raft.ordered"
 local values = require "raft.chaos.driver.values"
 
 local PEER_PORT = 1000 -- added to the client port to get the peer port
 
 local etcd = { name = "etcd", binaries = { "etcd" }, cuts = "shared_ports",
-               peer_port = PEER_PORT }
+  peer_port = PEER_PORT,
+  choices = { reads = { "linearizable", "serializable" } } }
 
 local function url(host, port)
   return ("http://%s:%d"):format(host, port)
@@ -19,6 +22,8 @@ end
 
 --- The command line of one member. In etcd the address of a member is part of
 --- its identity, so all peers must reach the member at the same address.
+---@param place DriverPlace
+---@return string[]
 function etcd.start(place)
   local cluster = {}
   for id = 1, place.nodes do
@@ -26,13 +31,17 @@ function etcd.start(place)
       place.shared_port_of(id)))
   end
   local own = url(place.host, place.port)
-  return { "etcd", "--name", "m" .. place.id, "--data-dir",
+  local words = { "etcd", "--name", "m" .. place.id, "--data-dir",
     place.dir .. "/etcd", "--listen-client-urls", own,
     "--advertise-client-urls", own, "--listen-peer-urls",
     url(place.host, place.port + PEER_PORT), "--initial-advertise-peer-urls",
     url(place.host, place.shared_port_of(place.id)), "--initial-cluster",
     table.concat(cluster, ","), "--initial-cluster-state", "new",
     "--heartbeat-interval", "50", "--election-timeout", "500" }
+  for name, value in ordered.pairs(place.settings or {}) do
+    words[#words + 1] = "--" .. name .. "=" .. value
+  end
+  return words
 end
 
 -- ---- base 64 --------------------------------------------------------------
@@ -74,75 +83,21 @@ end
 
 -- ---- requests -------------------------------------------------------------
 
-local function key(command)
-  return to_base64(values.key(command[2]))
+local JSON = { ["Content-Type"] = "application/json" }
+
+local function post(conn, path, request)
+  local status, body = http.request(conn, "POST", "/v3/" .. path,
+    request and json.encode(request) or "{}", JSON)
+  local ok, answer = json.decode(body)
+  if status ~= 200 or not ok or type(answer) ~= "table" or answer.error
+     or answer.code then
+    conn:fail(body)
+  end
+  return answer
 end
 
 local function text_of(value)
   return to_base64(values.encode(value))
-end
-
-local REQUESTS = {
-  get = function(command)
-    return "range", { key = key(command) }
-  end,
-  set = function(command)
-    return "put", { key = key(command), value = text_of(command[3]),
-                    prev_kv = true }
-  end,
-  cas = function(command)
-    return "txn", {
-      compare = { { key = key(command), target = "VALUE",
-                    value = text_of(command[3]) } },
-      success = { { requestPut = { key = key(command),
-                                   value = text_of(command[4]) } } },
-    }
-  end,
-}
-
-local function post(path, body)
-  return ("POST /v3/%s HTTP/1.1\r\nHost: etcd\r\nContent-Type:"
-    .. " application/json\r\nContent-Length: %d\r\n\r\n%s"):format(path, #body,
-    body)
-end
-
-etcd.role_request = post("maintenance/status", "{}")
-
-function etcd.encode(command)
-  local request = REQUESTS[command[1]]
-  if not request then
-    error({ not_applicable = ("the driver of etcd has no %s"):format(
-      tostring(command[1])) }, 0)
-  end
-  local method, body = request(command)
-  return post("kv/" .. method, json.encode(body))
-end
-
--- ---- answers --------------------------------------------------------------
-
--- Returns the body of an HTTP response and the bytes after it, or nil if the
--- response is incomplete.
-local function body_of(bytes)
-  local head, at = bytes:match("^(.-\r\n\r\n)()")
-  local size = head and tonumber(head:match("[Cc]ontent%-[Ll]ength: (%d+)"))
-  if size then
-    if #bytes >= at + size - 1 then
-      return bytes:sub(at, at + size - 1), bytes:sub(at + size)
-    end
-  elseif head then
-    local parts = {}
-    while true do
-      local hex, from = bytes:match("^(%x+)\r\n()", at)
-      local length = tonumber(hex or "", 16)
-      if not length or #bytes < from + length + 1 then
-        return nil
-      elseif length == 0 then
-        return table.concat(parts), bytes:sub(from + 2)
-      end
-      parts[#parts + 1] = bytes:sub(from, from + length - 1)
-      at = from + length + 2
-    end
-  end
 end
 
 local function value_of(kv)
@@ -151,33 +106,48 @@ local function value_of(kv)
   end
 end
 
-function etcd.decode(bytes, command)
-  local body, rest = body_of(bytes)
-  if not body then
-    return "more"
+---@param conn DriverConnection
+---@param command table
+---@return any
+function etcd.call(conn, command)
+  local verb = command[1]
+  if verb ~= "get" and verb ~= "set" and verb ~= "cas" then
+    conn:unsupported(command)
   end
-  local ok, answer = json.decode(body)
-  if not ok or type(answer) ~= "table" or answer.error or answer.code
-     or not bytes:find("^HTTP/1%.1 200") then
-    return "failed", body
-  elseif command[1] == "get" then
-    return "ok", value_of(answer.kvs and answer.kvs[1]), rest
-  elseif command[1] == "cas" then
-    return "ok", answer.succeeded == true, rest
+  local key = to_base64(values.key(command[2]))
+  if verb == "get" then
+    local kvs = post(conn, "kv/range", { key = key,
+      serializable = conn.place.options.reads == "serializable" or nil }).kvs
+    return value_of(kvs and kvs[1])
+  elseif verb == "set" then
+    return value_of(post(conn, "kv/put",
+      { key = key, value = text_of(command[3]), prev_kv = true }).prev_kv)
   end
-  return "ok", value_of(answer.prev_kv), rest
+  return post(conn, "kv/txn", {
+    compare = { { key = key, target = "VALUE", value = text_of(command[3]) } },
+    success = { { requestPut = { key = key, value = text_of(command[4]) } } },
+  }).succeeded == true
 end
 
 --- The status of a member has its own id and that of its leader, as strings.
-function etcd.decode_role(bytes)
-  local body = body_of(bytes)
-  if not body then
-    return nil
-  end
-  local ok, status = json.decode(body)
-  return ok and type(status) == "table" and type(status.header) == "table"
-    and status.leader ~= nil and status.leader == status.header.member_id
+---@param conn DriverConnection
+---@return number|false term
+function etcd.leads(conn)
+  local status = post(conn, "maintenance/status")
+  return type(status.header) == "table" and status.leader ~= nil
+    and status.leader == status.header.member_id
     and tonumber(status.raftTerm) or false
 end
+
+--- A member answers a linearizable read once it has caught up with a leader.
+---@param conn DriverConnection
+---@return boolean
+function etcd.ready(conn)
+  return post(conn, "kv/range", { key = to_base64 "ready" }) ~= nil
+end
+
+bytes.offer(etcd, function(verb)
+  return { (verb == "get" or verb == "cas") and verb or "set", "", 0, 0 }
+end)
 
 return etcd

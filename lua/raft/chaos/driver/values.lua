@@ -75,4 +75,37 @@ function values.key(key)
   return type(key) == "string" and key or values.encode(key)
 end
 
+local CHANGES = {
+  set = function(old, new)
+    return old, values.encode(new)
+  end,
+  cas = function(old, expected, new)
+    return old == expected, old == expected and values.encode(new) or nil
+  end,
+  add = function(old, amount)
+    return (old or 0) + amount, values.encode((old or 0) + amount)
+  end,
+  append = function(old, text)
+    local new = (old or "") .. text
+    return #new, values.encode(new)
+  end,
+}
+
+--- Returns whether values.change knows a command.
+---@param command table
+---@return boolean
+function values.is_change(command)
+  return CHANGES[command[1]] ~= nil
+end
+
+--- Computes set, cas, add or append as raft.kv does, for a driver that reads a
+--- key and writes it back atomically.
+---@param command table
+---@param old any the value of the key
+---@return any result
+---@return string? text what to store; nil: the key stays as it is
+function values.change(command, old)
+  return CHANGES[command[1]](old, command[3], command[4])
+end
+
 return values

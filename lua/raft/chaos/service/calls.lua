@@ -3,20 +3,20 @@
 -- calls.lua - the clients of an external service such as Redis, with the
 -- methods of chaos/calls.lua.
 --
--- Each client has one connection and one request at a time. The driver encodes
--- requests and decodes answers. A request that certainly had no effect is sent
+-- Each client has one connection and one request at a time. The driver's
+-- function 'call' makes the request. One that certainly had no effect is sent
 -- again to another member. A write that gets no answer fails with the code
 -- "timeout" or "unknown", because its outcome is unknown.
 
 local chaos_calls = require "raft.chaos.calls"
+local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
-local wire = require "raft.chaos.service.wire"
 
 ---@class ServiceCallsOptions
 ---@field driver table
 ---@field nodes integer
 ---@field now fun(): integer
----@field place fun(id: integer): table what driver.connect receives
+---@field connection_to fun(id: integer): DriverConnection
 ---@field target fun(id: integer): integer? returns the member to contact when a
 --- client would try 'id': the primary if there is one, otherwise 'id' itself
 ---@field is_cut fun(id: integer): boolean whether clients cannot reach the
@@ -62,10 +62,16 @@ end
 -- ---- results --------------------------------------------------------------
 
 local function disconnect(client)
-  if client.wire then
-    client.wire:close()
+  if client.conn then
+    connection.close(client.conn)
   end
-  client.wire, client.input, client.is_sent = nil, nil, false
+  client.conn = nil
+end
+
+local function encoded(self, result)
+  local ok, bytes = core.encode(result)
+  return ok and bytes or error(("driver %s: the result of a call: %s"):format(
+    self.driver.name, bytes), 0)
 end
 
 local function finish(self, client, ok, result, code)
@@ -79,12 +85,10 @@ local function finish(self, client, ok, result, code)
   end
   if ok then
     call.result, call.member = result, client.member
-    done.bytes = result ~= nil and select(2, assert(core.encode(result)))
-      or ""
+    done.bytes = result ~= nil and encoded(self, result) or ""
   end
   self.counts[done.code] = (self.counts[done.code] or 0) + 1
   client.done[#client.done + 1] = done
-  client.is_sent = false
   self.any = true
 end
 
@@ -97,8 +101,7 @@ local function again(self, client, why)
   end
 end
 
-local function broken(self, client)
-  local was_sent = client.is_sent
+local function broken(self, client, was_sent)
   disconnect(client)
   if was_sent and client.queue[1].kind == "write" then
     finish(self, client, false, "the connection ended", "unknown")
@@ -111,45 +114,30 @@ end
 
 local function connect(self, client)
   local id = self.target(client.at)
-  local place = self.place(id or client.at)
-  local made = id and not self.is_cut(id)
-    and (self.driver.connect and self.driver.connect(place)
-      or wire.connect(place.host, place.port))
-  if not made then
+  if not id or self.is_cut(id) then
     again(self, client, "unreachable")
     return false
   end
-  client.wire, client.input, client.member = made, "", id
+  client.conn, client.member = self.connection_to(id), id
   return true
 end
 
-local function send(self, client)
-  client.is_sent = true
-  if not client.wire:send(self.driver.encode(client.queue[1].value)) then
-    broken(self, client)
+local function proceed(self, client)
+  local conn = client.conn
+  if not conn.task then
+    connection.begin(conn, self.driver.call, client.queue[1].value)
   end
-end
-
-local function receive(self, client)
-  local bytes = client.wire:receive()
-  if not bytes then
-    broken(self, client)
-    return
-  elseif bytes == "" then
-    return
-  end
-  client.input = client.input .. bytes
-  local what, result, rest = self.driver.decode(client.input,
-    client.queue[1].value)
-  if what == "ok" then
-    client.input = rest
+  local outcome, result = connection.step(conn)
+  if outcome == "ok" then
     finish(self, client, true, result)
-  elseif what == "refused" then
+  elseif outcome == "refused" then
     again(self, client, "not_leader")
     client.refusal = result
-  elseif what == "failed" then
+  elseif outcome == "failed" then
     disconnect(client)
     finish(self, client, false, result, "unknown")
+  elseif outcome then
+    broken(self, client, outcome == "ended")
   end
 end
 
@@ -158,21 +146,17 @@ local function step(self, client)
   if not call then
     return
   elseif self.now() >= call.deadline then
-    local was_sent = client.is_sent
+    local was_sent = client.conn and connection.has_sent(client.conn)
     disconnect(client)
     finish(self, client, false, "no answer in time" .. (client.refusal
       and "; refused with: " .. tostring(client.refusal) or ""),
       was_sent and "timeout" or client.why or "unreachable")
   elseif client.pause and self.now() < client.pause then
     return
-  elseif client.wire and self.is_cut(client.member) then
+  elseif client.conn and self.is_cut(client.member) then
     return -- the link to the member is cut, so the call waits
-  elseif not client.wire and not connect(self, client) then
-    return
-  elseif not client.is_sent then
-    send(self, client)
-  else
-    receive(self, client)
+  elseif client.conn or connect(self, client) then
+    proceed(self, client)
   end
 end
 
@@ -210,8 +194,9 @@ end
 ---@param list integer[]
 function Calls:descriptors(list)
   for _, client in ipairs(self.clients) do
-    if client.wire and client.is_sent then
-      list[#list + 1] = client.wire.fd
+    local task = client.conn and client.conn.task
+    if task and not self.is_cut(client.member) then
+      list[#list + 1] = task.fd
     end
   end
 end
@@ -223,8 +208,8 @@ function Calls:run_once()
   self.any = false
   for _, client in ipairs(self.clients) do
     step(self, client)
-    if client.queue[1] and client.wire and not client.is_sent then
-      step(self, client) -- sends the request on the new connection
+    if client.conn and not client.conn.task then
+      step(self, client) -- begins the next call
     end
   end
   return self.any
@@ -234,14 +219,21 @@ end
 ---@param id integer
 function Calls:reset(id)
   for _, client in ipairs(self.clients) do
-    if client.wire and client.member == id then
+    if client.conn and client.member == id then
       if client.queue[1] then
-        broken(self, client)
+        broken(self, client, connection.has_sent(client.conn))
       else
         disconnect(client)
       end
     end
   end
+end
+
+--- Does not count the time since 'from' as time without an acknowledged write.
+---@param from integer
+function Calls:excuse(from)
+  self.written = self.written
+    and self.written + self.now() - math.max(from, self.written)
 end
 
 function Calls:operations()

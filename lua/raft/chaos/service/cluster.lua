@@ -3,8 +3,9 @@
 -- cluster.lua - a cluster of an external service such as Redis: processes of
 -- this computer, started by a driver (chaos/driver.lua).
 --
--- This cluster has the same methods as a simulated one. Clients are in
--- chaos/service/calls.lua, links in links.lua, leaders in operators.lua and
+-- This cluster has the same methods as a simulated one. Processes start in
+-- chaos/service/launch.lua and readiness.lua. Clients are in
+-- calls.lua, links in links.lua, leaders in operators.lua and
 -- elected.lua, disks and clocks in devices.lua, and the faults that a service
 -- cannot have in support.lua. If a member exits on its own, the run fails,
 -- unless its disk has had a fault.
@@ -14,16 +15,16 @@ local core = require "raft.core"
 local devices = require "raft.chaos.service.devices"
 local elected = require "raft.chaos.service.elected"
 local family = require "raft.chaos.service.family"
+local launch = require "raft.chaos.service.launch"
 local not_applicable = require("raft.chaos.process").not_applicable
 local operators = require "raft.chaos.service.operators"
 local packets = require "raft.chaos.service.packets"
+local readiness = require "raft.chaos.service.readiness"
 local real_clock = require "raft.chaos.clock"
 local records = require "raft.chaos.records"
 local links = require "raft.chaos.service.links"
 local shell = require "raft.support.shell"
-local shorten = require "raft.support.shorten"
 local support = require "raft.chaos.service.support"
-local wire = require "raft.chaos.service.wire"
 
 ---@class ServiceCluster: RealClock
 ---@field driver table
@@ -41,7 +42,7 @@ local ServiceCluster = {}
 ServiceCluster.__index = ServiceCluster
 
 for _, part in ipairs { real_clock, operators, elected, links, packets, devices,
-                        support } do
+                        launch, readiness, support } do
   for name, method in pairs(part) do
     ServiceCluster[name] = method
   end
@@ -50,9 +51,7 @@ end
 local service_cluster = {}
 
 local CLIENTS = 0
--- How long to wait for all members to listen.
-local OPENING_US = 30 * 1000 * 1000
--- Time that a service gets to recover after faults.
+-- Time that a service gets to recover if its driver has no function 'ready'.
 service_cluster.SETTLE_US = 5 * 1000 * 1000
 
 -- ---- processes ------------------------------------------------------------
@@ -64,83 +63,6 @@ function ServiceCluster:host_of(id)
   return self.hosts and self.hosts:address(id) or self.host
 end
 
---- Returns the description of a member that is passed to the driver's functions
---- (see chaos/driver.lua).
----@param id integer
----@return table
-function ServiceCluster:place_of(id)
-  local function shared_port_of(other)
-    return self.proxy and self.proxy:port_of(nil, other)
-      or self:peer_port(other)
-  end
-  return { id = id, dir = self.members[id].dir, host = self:host_of(id),
-    port = self.port + id, nodes = self.nodes, leader = self.primary,
-    host_of = function(other)
-      return self:host_of(other)
-    end,
-    shared_port_of = shared_port_of,
-    door_of = shared_port_of, -- the earlier name
-    port_of = function(to, from)
-      from = from or id
-      return self.proxy and from ~= to and self.proxy:port_of(from, to)
-        or self:peer_port(to)
-    end }
-end
-
--- A service may start child processes. A watchdog shell in the service's
--- process group kills that group, and all processes with the member's mark,
--- when the test runner exits. The shell is detached, so that the service does
--- not see a child process that it did not start.
-local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
-  .. 'grep -qs "^NSpid:.[0-9]*$" /proc/self/status &&'
-  .. ' grep -lszxF "$0" /proc/[0-9]*/environ | cut -d/ -f3) 0) &);'
-  .. ' exec 3<&-; export "$0"; exec "$@"'
-
-local function start_process(self, id, given)
-  local mark = family.new_mark()
-  local words = { "/bin/sh", "-c", WATCHED, mark, log = given.log }
-  self.members[id].mark = mark
-  for _, word in ipairs(given) do
-    words[#words + 1] = word
-  end
-  if not self.hosts then
-    return core.process_start(words)
-  end
-  return self.hosts:within(id, function()
-    return core.process_start(words)
-  end)
-end
-
-local function last_words(member)
-  local file = io.open(member.log, "rb")
-  local text = file and file:read("*a") or ""
-  if file then
-    file:close()
-  end
-  return (shorten.keep_last(text, 300):gsub("%s+", " "):gsub(" $", ""))
-end
-
--- Waits until all members listen, which takes seconds for some services. Does
--- not wait if the service does not use TCP.
-local function await_ports(self)
-  local ends = self:now() + OPENING_US
-  for id, member in ipairs(self.driver.connect and {} or self.members) do
-    local made
-    repeat
-      self:run_once(ends - self:now())
-      made = wire.connect(self:host_of(id), self.port + id)
-    until made or self.violation or core.sim_interrupted()
-      or self:now() >= ends
-    if made then
-      made:close()
-    elseif self:now() >= ends then
-      error(("member %d does not listen at %s:%d after %.0f s; its log ends"
-        .. " with: %s"):format(id, self:host_of(id), self.port + id,
-        OPENING_US / 1e6, last_words(member)), 0)
-    end
-  end
-end
-
 --- Starts a member unless it is already running.
 ---@param id integer
 function ServiceCluster:start(id)
@@ -148,19 +70,12 @@ function ServiceCluster:start(id)
   if member.process then
     return
   end
-  local words = self:supervised(id, self.driver.start(self:place_of(id)))
-  words.log = member.log
-  local process, message = start_process(self, id, words)
-  if not process then
-    error(("member %d: %s"):format(id, message), 0)
-  end
-  member.process, member.state, member.paused = process, "up", false
+  member.process, member.state, member.paused = self:launch(id), "up", false
   self.records:note(self:now(), "sim.start", id, { life = 1 })
   self:queue_promotion(id)
   if not self.is_open and id == self.nodes then
     self.is_open = true
-    await_ports(self)
-    self:await_election()
+    self:await_start()
   end
 end
 
@@ -251,7 +166,7 @@ end
 function ServiceCluster:status(id)
   local member = self.members[id]
   return { id = id, state = member.state, paused = member.paused,
-    role = (self.driver.has_leader or self.driver.role_request)
+    role = (self.driver.has_leader or self.driver.leads)
       and (id == self:leader() and "leader" or "follower") or nil }
 end
 
@@ -262,7 +177,7 @@ local NO_PROGRAM = { [126] = true, [127] = true }
 --- leader (operators.lua), also sends the queued requests that announce it.
 function ServiceCluster:check_members()
   self:send_pending()
-  if self.driver.role_request then
+  if self.driver.leads then
     self:ask_roles()
   end
   for id, member in ipairs(self.members) do
@@ -274,12 +189,12 @@ function ServiceCluster:check_members()
       clean_up(self, member, "stopped")
       if how == "exit" and NO_PROGRAM[code] then
         error(("member %d cannot be started: %s"):format(id,
-          last_words(member)), 0)
+          self:last_words(id)), 0)
       end
       if not (member.is_faulted or member.is_lost) then
         self.violation = self.violation or { name = "member",
           time = self:now(), text = ("member %d has ended; its log ends with:"
-            .. " %s"):format(id, last_words(member)) }
+            .. " %s"):format(id, self:last_words(id)) }
       end
     end
   end
@@ -315,10 +230,7 @@ function ServiceCluster:settle()
     self:resume(id)
     self:start(id)
   end
-  local ends = self:now() + service_cluster.SETTLE_US
-  repeat
-    self:advance(ends)
-  until self.violation or core.sim_interrupted() or self:now() >= ends
+  self:await_recovery(service_cluster.SETTLE_US)
   self:check_cuts()
   self:check_devices()
   return self.violation == nil
@@ -370,8 +282,8 @@ function service_cluster.new(given)
     now = function()
       return self:now()
     end,
-    place = function(id)
-      return self:place_of(id)
+    connection_to = function(id)
+      return self:connection_to(id)
     end,
     target = function(id)
       return given.driver.has_leader and self.primary or id

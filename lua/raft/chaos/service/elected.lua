@@ -2,51 +2,41 @@
 --
 -- elected.lua - finds the leader of a service that elects one itself.
 --
--- Each member is asked regularly, with the driver's 'role_request'. Nothing
+-- Each member is asked regularly, with the driver's function 'leads'. Nothing
 -- waits for the answers, because this process also passes the members' messages
 -- to each other (chaos/service/proxy.lua).
 
+local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
-local wire = require "raft.chaos.service.wire"
 
 ---@class ServiceCluster
+---@field led_time integer? when a member last led, or no majority was running
 local ServiceCluster = {}
 
-local ASK_US = 25 * 1000 -- from an answer to the next request
-local FRESH_US = 500 * 1000 -- an older answer, or request, is dropped
-local ELECTION_US = 10 * 1000 * 1000 -- longest wait for the first leader
+local ASK_US = 40 * 1000 -- from an answer to the next request
+local ANSWER_US = 2 * 1000 * 1000 -- then a request is dropped
+local FRESH_US = 1000 * 1000 -- an older answer does not count
+local ELECTION_US = 10 * 1000 * 1000 -- longest wait for a leader
 
 --- Forgets what a member has said, and closes the connection to it.
 function ServiceCluster:forget_role(member) -- luacheck: no self
-  if member.role and member.role.wire then
-    member.role.wire:close()
+  if member.role then
+    connection.close(member.role.conn)
   end
   member.role = nil
 end
 
--- Reads the answer if it has arrived. Returns false if it will not.
-local function receive(self, role)
-  local bytes = role.wire:receive()
-  role.input = role.input .. (bytes or "")
-  local term = nil ---@type any
-  if bytes and bytes ~= "" then
-    term = self.driver.decode_role(role.input)
+local function ask(self, member)
+  member.role = member.role or { conn = self:connection_to(member.id) }
+  local role = member.role
+  local outcome, term = connection.poll(role.conn, self.driver.leads, ASK_US,
+    ANSWER_US)
+  if outcome then
+    role.time = self:now()
+    role.term = outcome == "ok" and (term == true and 0 or term)
+  elseif role.term and self:now() - role.time > FRESH_US then
+    role.term = nil
   end
-  if term ~= nil then
-    role.input, role.time, role.term = nil, self:now(), term == true and 0
-      or term
-  end
-  return bytes ~= nil and self:now() - role.time < FRESH_US
-end
-
--- Sends the next request if it is due. Returns false if the connection ended.
-local function ask(self, id, role)
-  if self:now() - role.time < ASK_US then
-    return true
-  end
-  role.time, role.input = self:now(), ""
-  role.wire = role.wire or wire.connect(self:host_of(id), self.port + id)
-  return role.wire ~= nil and role.wire:send(self.driver.role_request)
 end
 
 --- Returns the member that says that it leads. If several do, returns the one
@@ -63,33 +53,44 @@ function ServiceCluster:elected()
   return leader
 end
 
---- Waits for the first leader, if the service elects one. So a scenario can
---- begin with cluster:leader(), as it can on every other service.
+local function has_majority(self)
+  local running = 0
+  for _, member in ipairs(self.members) do
+    running = running + (member.process and not member.paused and 1 or 0)
+  end
+  return running * 2 > self.nodes
+end
+
+--- Returns whether a leader is worth waiting for: there is none, but a majority
+--- is running, and has not tried for long.
+---@return boolean
+function ServiceCluster:is_electing()
+  return self.driver.leads ~= nil and not self.driver.has_leader
+    and not self:elected() and has_majority(self)
+    and self:now() - (self.led_time or 0) < ELECTION_US
+end
+
+--- Waits for the first leader, if the service elects one.
 function ServiceCluster:await_election()
-  local ends = self:now() + ELECTION_US
-  while self.driver.role_request and self:now() < ends
-        and not (self:elected() or self.violation or core.sim_interrupted()) do
-    self:run_once(ends - self:now())
+  self.led_time = self:now()
+  while self:is_electing() and not (self.violation or core.sim_interrupted()) do
+    self:run_once(ELECTION_US)
   end
 end
 
 --- Takes the next step in asking each member for its role.
 function ServiceCluster:ask_roles()
-  for id, member in ipairs(self.members) do
-    local goes_on = member.process and not member.paused
-    if goes_on then
-      member.role = member.role or { time = self:now() }
-      if member.role.input then
-        goes_on = receive(self, member.role)
-      else
-        goes_on = ask(self, id, member.role)
-      end
-    end
-    if not goes_on then
+  for _, member in ipairs(self.members) do
+    if member.process and not member.paused then
+      ask(self, member)
+    else
       self:forget_role(member)
     end
   end
   local leader, last = self:elected(), self.leaders[#self.leaders]
+  if leader or not has_majority(self) then
+    self.led_time = self:now()
+  end
   if leader and leader ~= (last and last.member) then
     self.leaders[#self.leaders + 1] = { time = self:now(), member = leader }
     self.records.elections = self.records.elections + 1

@@ -66,7 +66,7 @@ local NEEDS = {
       and packet_need(self, o, is_mixed)
   end,
   transfer = function(self)
-    return not self.driver.promote and "a driver with the function 'promote'"
+    return not self.driver.appoint and "a driver with the function 'appoint'"
   end,
 }
 
@@ -74,7 +74,7 @@ local NEEDS = {
 ---@return boolean
 function ServiceCluster:knows_leader()
   return self.nodes == 1 or self.driver.has_leader == true
-    or self.driver.role_request ~= nil
+    or self.driver.leads ~= nil
 end
 
 --- Says why a nemesis cannot inject its fault into this service.
@@ -95,7 +95,7 @@ function ServiceCluster:lacks(name, o, is_mixed)
   if not need and name ~= "transfer" and not self:knows_leader()
      and (o.target == "leader" or o.target == "follower") then
     fault = ('%s { target = "%s" }'):format(name, o.target)
-    need = "a driver that finds the leader ('role_request' or 'has_leader')"
+    need = "a driver that finds the leader ('leads' or 'has_leader')"
   end
   if need then
     return ("nemesis.%s on %s needs %s"):format(fault, service, need), fault

@@ -1,15 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
 -- wire.lua - non-blocking TCP connections and listeners, for testing external
--- services. It uses luasocket and offers descriptors for polling.
+-- services. They offer descriptors for polling.
+
+local core = require "raft.core"
 
 -- The kernel accepts or refuses a local connection at once, even if the
 -- listening process is paused. This timeout matters only under heavy load.
-local CONNECT_SECONDS = 0.5
-local CHUNK = 65536
+local CONNECT_US = 500 * 1000
 
 ---@class Wire
----@field tcp table a socket of LuaSocket
+---@field socket any see bindings/system/socket.c
 ---@field fd integer
 ---@field out string bytes that are not sent yet
 local Wire = {}
@@ -17,36 +18,45 @@ Wire.__index = Wire
 
 local service_wire = {}
 
-local function library()
-  local ok, socket = pcall(require, "socket")
-  if not ok then
-    error("scenarios with a driver need luasocket: apt-get install lua-socket,"
-      .. " or luarocks install luasocket", 0)
-  end
-  return socket
-end
-
 ---@return Wire
-local function new(tcp)
-  tcp:settimeout(0)
-  tcp:setoption("tcp-nodelay", true)
-  return setmetatable({ tcp = tcp, fd = tcp:getfd(), out = "" }, Wire)
+local function new(socket)
+  return setmetatable({ socket = socket, fd = socket:fd(), out = "" }, Wire)
 end
 
---- Opens a connection.
+--- Begins to open a connection. Wire:is_open tells the outcome.
+---@param host string
+---@param port integer
+---@return Wire?
+---@return string? message
+function service_wire.open(host, port)
+  local socket, message = core.socket_connect(host, port)
+  return socket and new(socket), message
+end
+
+--- Returns whether the connection has been made.
+---@param wait_us integer? longest time to wait; default: 0
+---@return boolean? is_open false: not yet; nil: it has failed
+---@return string? message
+function Wire:is_open(wait_us)
+  return self.socket:is_connected(wait_us)
+end
+
+--- Opens a connection, and waits for it.
 ---@param host string
 ---@param port integer
 ---@return Wire?
 ---@return string? message
 function service_wire.connect(host, port)
-  local tcp = library().tcp()
-  tcp:settimeout(CONNECT_SECONDS)
-  local ok, message = tcp:connect(host, port)
-  if not ok then
-    tcp:close()
+  local made, message = service_wire.open(host, port)
+  if not made then
     return nil, message
   end
-  return new(tcp), nil
+  local is_open, why = made:is_open(CONNECT_US)
+  if not is_open then
+    made:close()
+    return nil, why or "timeout"
+  end
+  return made, nil
 end
 
 --- Sends as many bytes as possible without waiting. The next call sends the
@@ -55,33 +65,26 @@ end
 ---@return boolean ok false: the connection has ended
 function Wire:send(bytes)
   self.out = self.out .. bytes
-  local last, message, partial = self.tcp:send(self.out)
-  self.out = self.out:sub((last or partial or 0) + 1)
-  return last ~= nil or message == "timeout"
+  local count = self.socket:send(self.out)
+  self.out = self.out:sub((count or 0) + 1)
+  return count ~= nil
 end
 
 --- Returns the bytes that have arrived.
 ---@return string? bytes may be empty; nil: the connection has ended
 function Wire:receive()
-  local bytes, message, partial = self.tcp:receive(CHUNK)
-  bytes = bytes or partial or ""
-  if bytes == "" and message ~= "timeout" then
-    return nil
-  end
-  return bytes
+  return self.socket:receive()
 end
 
 --- Returns the ports of both ends.
 ---@return integer? own
 ---@return integer? other
 function Wire:ports()
-  local _, own = self.tcp:getsockname()
-  local _, other = self.tcp:getpeername()
-  return tonumber(own), tonumber(other)
+  return self.socket:ports()
 end
 
 function Wire:close()
-  self.tcp:close()
+  self.socket:close()
 end
 
 ---@class Listener
@@ -94,16 +97,14 @@ end
 ---@param host string
 ---@return Listener
 function service_wire.listen(host)
-  local tcp = assert(library().bind(host, 0))
-  tcp:settimeout(0)
-  local _, port = tcp:getsockname()
-  return { tcp = tcp, fd = tcp:getfd(), port = tonumber(port),
+  local socket = assert(core.socket_listen(host))
+  return { fd = socket:fd(), port = socket:ports(),
     accept = function()
-      local made = tcp:accept()
+      local made = socket:accept()
       return made and new(made)
     end,
     close = function()
-      tcp:close()
+      socket:close()
     end }
 end
 

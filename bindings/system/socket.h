@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT
+**
+** socket.h - TCP sockets that never block, for tests of other services. */
+
+#ifndef RAFT_BINDINGS_SYSTEM_SOCKET_H
+#define RAFT_BINDINGS_SYSTEM_SOCKET_H
+
+#include "bindings/compat.h"
+
+#include "base/types.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Adds socket_connect and socket_listen to the table on top of the stack. */
+void binding_socket_open (lua_State *L);
+
+RAFT_HIDDEN_END
+
+#endif

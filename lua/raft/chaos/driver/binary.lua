@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+--
+-- binary.lua - big-endian integers for drivers. Lua 5.1 has no string.pack.
+
+local binary = {}
+
+--- Returns the bytes of an integer; a negative one in two's complement.
+---@param value integer
+---@param size integer
+---@return string
+function binary.pack(value, size)
+  local text = ""
+  for _ = 1, size do
+    text = string.char(value % 256) .. text
+    value = math.floor(value / 256)
+  end
+  return text
+end
+
+--- Reads a signed integer. It is exact up to 2^53.
+---@param text string
+---@param at integer? the position of its first byte; default: 1
+---@param size integer? default: all bytes from there
+---@return integer
+function binary.unpack(text, at, size)
+  at = at or 1
+  local value = text:byte(at) < 128 and 0 or -1
+  for i = at, size and at + size - 1 or #text do
+    value = value * 256 + text:byte(i)
+  end
+  return value
+end
+
+return binary

@@ -1,0 +1,217 @@
+-- SPDX-License-Identifier: MIT
+--
+-- fields.lua - checks the fields of a driver, and what its functions return.
+
+local messages = require "raft.support.messages"
+local number = require "raft.support.number"
+local options = require "raft.support.options"
+local user_line = require "raft.support.user_line"
+
+local fields = {}
+
+local function complain(called, where, what, value)
+  error(("driver %s: %s: %s"):format(called, where,
+    select(2, messages.expected(what, value))), 0)
+end
+
+-- ---- results of functions --------------------------------------------------
+
+local function is_words(words)
+  return type(words) == "table" and words[1] ~= nil
+end
+
+local function is_term(term)
+  return term == nil or type(term) == "boolean" or type(term) == "number"
+end
+
+local function is_table(value)
+  return type(value) == "table"
+end
+
+local ANSWERS = { more = true, ok = true, refused = true, failed = true }
+
+-- For each function, a description of its result and a check of it.
+local RETURNS = {
+  start = { "a table of words", is_words },
+  setup = { "a table of words, or nil", function(words)
+    return not words or is_words(words)
+  end },
+  files = { "a table of texts by file name", is_table },
+  environment = { "a table of texts by name", is_table },
+  leads = { "false, true or a term", is_term },
+  encode = { "a string", function(bytes)
+    return type(bytes) == "string"
+  end },
+  decode = { '"more", "ok" with a result and the rest of the bytes, "refused"'
+    .. ' or "failed"', function(what, _, rest)
+    return ANSWERS[what] and (what ~= "ok" or type(rest) == "string")
+  end },
+  decode_role = { "nil, false, true or a term", is_term },
+  promote = { "a table of { id = …, bytes = … }", function(requests)
+    for _, request in ipairs(is_table(requests) and requests or { 0 }) do
+      if not is_table(request) or type(request.id) ~= "number"
+         or type(request.bytes) ~= "string" then
+        return false
+      end
+    end
+    return true
+  end },
+}
+
+local function checked(fn, method, name)
+  local what, is_right = RETURNS[method][1], RETURNS[method][2]
+  return function(...)
+    local first, second, third = fn(...)
+    if not is_right(first, second, third) then
+      error(("%sdriver %s: %s: expected %s, got %s"):format(
+        user_line.function_place(fn), name, method, what,
+        messages.describe(first) .. (first == "ok" and " alone" or "")), 0)
+    end
+    return first, second, third
+  end
+end
+
+-- ---- fields ----------------------------------------------------------------
+
+-- The fields of all drivers, and of those with encode and decode.
+local COMMON = { "binaries", "cuts", "has_leader", "peer_port", "start" }
+local OF_BYTES = { "connect", "decode", "decode_role", "encode", "promote",
+                   "role_request" }
+
+-- The other fields, with their types. A driver with encode and decode may use
+-- these names for its own purposes, unless it sets 'hooks'.
+local HOOKS = { appoint = "function", bootstrap = "function", call = "function",
+  choices = "table", environment = "table or function", files = "function",
+  handshake = "function", lacks = "function", leads = "function",
+  options = "table", ports = "table", ready = "function",
+  restarts_followers = "boolean", settings = "table", setup = "function",
+  user = "string" }
+
+local PORTS_MAX = 16
+
+local FAULTS = { clock = { "boolean" }, damage = { "boolean" },
+                 disk = { "boolean" }, network = { "boolean" } }
+
+-- A driver may have a field 'faults' for its own use, so a value that does not
+-- fit is no error.
+local function faults_of(made, called)
+  local ok, faults = pcall(options.check, "faults", made.faults, FAULTS)
+  if not ok then
+    io.stderr:write(("warning: driver %s: %s; the field is ignored\n"):format(
+      called, tostring(faults):match "faults: .*" or faults))
+  end
+  return ok and faults or {}
+end
+
+--- Returns the text of a string, a number or a boolean; else nil.
+---@param value any
+---@return string?
+function fields.text(value)
+  if type(value) == "number" then
+    return value % 1 == 0 and ("%.0f"):format(value) or number.text(value)
+  end
+  return (type(value) == "string" or type(value) == "boolean")
+    and tostring(value) or nil
+end
+
+local function settings_of(given, called)
+  local settings = {}
+  for name, value in pairs(given or {}) do
+    settings[name] = type(name) == "string" and fields.text(value)
+      or complain(called, "settings", "strings, numbers and booleans by name",
+        type(name) == "string" and value or name)
+  end
+  return settings
+end
+
+local function options_of(loaded, called)
+  local schema = {}
+  for name, words in pairs(loaded.choices or {}) do
+    schema[name] = { "one_of", words = words, default = words[1] }
+  end
+  local ok, chosen = pcall(options.check, "options", loaded.options, schema)
+  return ok and chosen or error(("driver %s: %s"):format(called,
+    tostring(chosen):match "options: .*" or chosen), 0)
+end
+
+local function read_hooks(loaded, made, called)
+  for name, kind in pairs(HOOKS) do
+    local value = made[name]
+    if value and not kind:find(type(value), 1, true) then
+      complain(called, name, "a " .. kind, value)
+    end
+    loaded[name] = value or nil
+  end
+  for at, name in pairs(loaded.ports or {}) do
+    if type(at) ~= "number" or at > PORTS_MAX or type(name) ~= "string" then
+      complain(called, "ports", "a list of up to 16 names", name)
+    end
+  end
+  local environment = loaded.environment
+  if is_table(environment) then
+    loaded.environment = function()
+      return environment
+    end
+  end
+end
+
+--- Returns a checked copy of the fields of a driver.
+---@param made table
+---@param called string names the driver in messages
+---@param speaks_bytes boolean it has encode and decode in place of call
+---@return table
+function fields.read(made, called, speaks_bytes)
+  ---@type table<string, any>
+  local loaded = { name = made.name or "this service",
+                   faults = faults_of(made, called) }
+  for _, names in ipairs { COMMON, speaks_bytes and OF_BYTES or {} } do
+    for _, name in ipairs(names) do
+      loaded[name] = made[name]
+    end
+  end
+  if not speaks_bytes or made.hooks == true then
+    read_hooks(loaded, made, called)
+  end
+  loaded.settings = settings_of(loaded.settings, called)
+  loaded.options = options_of(loaded, called)
+  for method in pairs(RETURNS) do
+    loaded[method] = loaded[method]
+      and checked(loaded[method], method, made.name or "") or nil
+  end
+  return loaded
+end
+
+--- Returns a driver that has the fields of 'changes', and else those of 'base'.
+---@param base any
+---@param changes table
+---@return any
+function fields.extend(base, changes)
+  if not is_table(base) then
+    return base
+  end
+  local known = { "faults", "hooks", "name" }
+  for name in pairs(HOOKS) do
+    known[#known + 1] = name
+  end
+  for _, name in ipairs(COMMON) do
+    known[#known + 1] = name
+  end
+  local schema, given = {}, {}
+  for _, name in ipairs(known) do
+    schema[name] = { "any" }
+  end
+  for name, value in pairs(changes) do
+    given[name] = value
+  end
+  given[1] = nil
+  local ok, message = pcall(options.check, "driver", given, schema)
+  if ok then
+    ok, message = pcall(options.check, "driver: faults", given.faults, FAULTS)
+  end
+  if not ok then
+    error(tostring(message):match "driver: .*" or message, 0)
+  end
+  return setmetatable(given, { __index = base })
+end
+
+return fields

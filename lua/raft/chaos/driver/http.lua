@@ -1,0 +1,75 @@
+-- SPDX-License-Identifier: MIT
+--
+-- http.lua - HTTP/1.1 requests for drivers.
+
+local ordered = require "raft.ordered"
+
+local http = {}
+
+local function size_of(conn, digits, base)
+  local size = digits and #digits <= 12 and tonumber(digits, base)
+  return size or conn:fail "expected the size of an HTTP body"
+end
+
+local function read_headers(conn)
+  local headers, line = {}, conn:line()
+  while line ~= "" do
+    local name, value = line:match "^([^:]*):?%s*(.-)%s*$"
+    headers[name:lower()], line = value, conn:line()
+  end
+  return headers
+end
+
+local function read_chunks(conn)
+  local parts = {}
+  while true do
+    local size = size_of(conn, conn:line():match "^%x+", 16)
+    if size == 0 then
+      read_headers(conn)
+      return table.concat(parts)
+    end
+    parts[#parts + 1] = conn:read(size)
+    conn:line()
+  end
+end
+
+--- Sends a request and reads the response.
+---@param conn DriverConnection
+---@param method string
+---@param path string
+---@param body string?
+---@param headers table<string, string>?
+---@return integer status
+---@return string body
+---@return table<string, string> headers with names in lower case
+function http.request(conn, method, path, body, headers)
+  local lines = { ("%s %s HTTP/1.1"):format(method, path),
+    "Host: " .. (headers and headers.Host or conn.place.host) }
+  for name, value in ordered.pairs(headers or {}) do
+    lines[#lines + 1] = name ~= "Host" and name .. ": " .. value or nil
+  end
+  lines[#lines + 1] = body and "Content-Length: " .. #body
+  if table.concat(lines):find "[\r\n]" or path:find " " then
+    error("http.request: expected no line break in the path and the headers,"
+      .. " and no space in the path", 2)
+  end
+  conn:send(table.concat(lines, "\r\n") .. "\r\n\r\n" .. (body or ""))
+  local status, got
+  repeat
+    local line = conn:line()
+    status = tonumber(line:match "^HTTP/1%.%d (%d%d%d)" or "")
+      or conn:fail("expected an HTTP response, got " .. line)
+    got = read_headers(conn)
+  until status >= 200
+  if method == "HEAD" or status == 204 or status == 304 then
+    return status, "", got
+  elseif (got["transfer-encoding"] or ""):lower():find "chunked" then
+    return status, read_chunks(conn), got
+  elseif got["content-length"] then
+    return status,
+      conn:read(size_of(conn, got["content-length"]:match "^%d+$", 10)), got
+  end
+  return status, conn:read_all(), got
+end
+
+return http

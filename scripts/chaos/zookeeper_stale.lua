@@ -1,0 +1,18 @@
+-- SPDX-License-Identifier: MIT
+--
+-- ZooKeeper answers a plain read from one member's own state, so this scenario
+-- must fail: a member that is cut off returns old values until it notices.
+-- Needs ZooKeeper, and runs only with luaraft chaos.
+
+local raft = require "raft"
+
+return raft.scenario {
+  name = "plain reads in ZooKeeper", members = 3,
+  driver = { "zookeeper", options = { reads = "local" },
+             faults = { network = true } },
+  duration = "6s", concurrency = 6,
+  workload = raft.workload.register { keys = 1, pause = "10ms",
+    mix = { read = 8, write = 1 } },
+  nemesis = raft.nemesis.partition { kind = "isolate", target = "follower",
+    every = "1s", lasts = "600ms" },
+}

@@ -1,0 +1,181 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the connections of drivers, with this process as the server.
+
+local binary = require "raft.chaos.driver.binary"
+local connection = require "raft.chaos.driver.connection"
+local core = require "raft.core"
+local http = require "raft.chaos.driver.http"
+local wire = require "raft.chaos.service.wire"
+
+describe("the connection of a driver", function()
+  local listener, server, conn, heard
+
+  local function new(handshake)
+    conn = connection.new({ host = "127.0.0.1", port = listener.port,
+      ports = { admin = listener.port }, wrap = function(words)
+        return words
+      end }, handshake)
+  end
+
+  before_each(function()
+    listener, server, heard = wire.listen "127.0.0.1", nil, ""
+    new()
+  end)
+
+  after_each(function()
+    connection.close(conn)
+    listener.close()
+    if server then
+      server:close()
+    end
+  end)
+
+  -- Runs a task. Once the server has heard something, it sends the next piece
+  -- in each turn; false closes the connection.
+  local function run(task, pieces)
+    local ends, before = core.now() + 30e6, #heard
+    connection.begin(conn, task)
+    repeat
+      local outcome, result = connection.step(conn)
+      if outcome then
+        return outcome, result
+      end
+      server = listener.accept() or server
+      heard = heard .. (server and server:receive() or "")
+      local piece = nil
+      if #heard > before then
+        piece = table.remove(pieces or {}, 1)
+      end
+      if piece then
+        server:send(piece)
+      elseif piece == false then
+        server:close()
+      end
+    until core.now() > ends
+  end
+
+  local function echo(own)
+    own:send "?"
+    return own:line()
+  end
+
+  it("reads what arrives in any pieces", function()
+    local pieces = {}
+    for char in ("one\r\ntwo\n\0\255rest"):gmatch "." do
+      pieces[#pieces + 1] = char
+    end
+    pieces[#pieces + 1] = false
+    assert.same({ "ok", { "one", "two", "", "\0\255", "rest" } },
+      { run(function(own)
+        return { echo(own), own:line(), own:read(0), own:read(2),
+                 own:read_all() }
+      end, pieces) })
+  end)
+
+  it("sends more than a socket holds", function()
+    local big, count = ("x"):rep(8e6), 0
+    connection.begin(conn, function(own)
+      own:send(big)
+      own:line()
+    end)
+    local ends = core.now() + 30e6
+    while count < #big and core.now() < ends do
+      connection.step(conn)
+      server = server or listener.accept()
+      count = count + #(server and server:receive() or "")
+    end
+    assert.equal(#big, count)
+  end)
+
+  it("has one handshake and one state until it ends", function()
+    new(function(own)
+      assert.same({}, own.state)
+      own.state.token = echo(own)
+    end)
+    local function token(own)
+      return own.state.token
+    end
+    assert.same({ "ok", "a" }, { run(token, { "a\n" }) })
+    assert.same({ "ok", "a" }, { run(token) })
+    server:close()
+    core.poll({ conn.wire.fd }, {}, 10e6)
+    assert.same({ "ok", "b" }, { run(token, { "b\n" }) })
+  end)
+
+  it("knows whether a request may have had an effect", function()
+    assert.equal("ended", (run(echo, { false })))
+    new(echo)
+    assert.equal("unreachable", (run(echo, { false })))
+    new(function(own) own:fail "no login" end)
+    assert.same({ "refused", "no login" }, { run(echo) })
+    new()
+    assert.same({ "failed", "why" }, { run(function(own)
+      own:fail "why"
+      error "goes on"
+    end) })
+    listener.close()
+    assert.equal("unreachable", (run(echo)))
+  end)
+
+  it("opens a named port without a handshake, for one task", function()
+    new(function() end)
+    local admin
+    assert.same({ "ok", "a" }, { run(function(own)
+      admin = own:open "admin"
+      return echo(admin)
+    end, { "a\n" }) })
+    assert.equal(-1, admin.wire.socket:fd())
+    assert.is_nil(conn.wire)
+  end)
+
+  it("runs programs", function()
+    assert.same({ "ok", { 3, ("x"):rep(200000), "e\n" } }, { run(function(own)
+      return { own:run { "sh", "-c",
+        "head -c 200000 /dev/zero | tr '\\0' x; echo e >&2; exit 3" } }
+    end) })
+  end)
+
+  it("raises misuse at the driver's line", function()
+    for text, task in pairs {
+      ["conn:send: expected a string"] = function(own) own:send(7) end,
+      ["conn:read: expected a number"] = function(own) own:read(-1) end,
+      ["conn:open: expected a name"] = function(own) own:open "x" end,
+    } do
+      assert.matches("connection_spec.lua:%d+: " .. text,
+        select(2, pcall(run, task)))
+    end
+  end)
+
+  it("speaks HTTP", function()
+    local function get(own)
+      local status, body = http.request(own, "GET", "/a", nil, { A = "b" })
+      return status .. " " .. body
+    end
+    for _, row in ipairs {
+      { "200 hi", "HTTP/1.1 200 OK\r\ncontent-LENGTH:2\r\n\r\nh", "i" },
+      { "204 ", "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 204 None\r\n\r\n" },
+      { "404 abc", "HTTP/1.1 404 No\r\nTransfer-Encoding: chunked\r\n\r\n",
+        "2;x\r\nab\r\n1\r\nc\r\n0\r\nTrailer: 1\r\n\r\n" },
+      { "200 all", "HTTP/1.0 200 OK\r\n\r\nall", false },
+      { "expected an HTTP response, got +OK", "+OK\r\n" },
+    } do
+      assert.equal(table.remove(row, 1), (select(2, run(get, row))))
+    end
+    assert.matches("^GET /a HTTP/1.1\r\nHost: 127.0.0.1\r\nA: b\r\n\r\nGET",
+      heard)
+    assert.matches("expected no line break", select(2, pcall(http.request, conn,
+      "GET", "/", nil, { A = "b\r\nC: d" })))
+  end)
+end)
+
+describe("the integers of drivers", function()
+  it("are big-endian and signed", function()
+    for _, row in ipairs { { 258, "\0\0\1\2" }, { -101, "\255\255\255\155" },
+                           { 2 ^ 40 + 1, "\0\0\1\0\0\0\0\1" } } do
+      assert.equal(row[2], binary.pack(row[1], #row[2]))
+      assert.equal(row[1], binary.unpack(row[2]))
+      assert.equal(row[1], binary.unpack("x" .. row[2] .. "y", 2, #row[2]))
+    end
+  end)
+end)

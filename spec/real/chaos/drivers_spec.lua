@@ -1,0 +1,220 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests how luaraft chaos starts a service and waits for it, and the scenarios
+-- of the built-in drivers.
+
+local Cluster = require "spec.real.cluster"
+local Runs = require "spec.real.chaos_runs"
+local chaos = require "raft.chaos"
+local driver = require "raft.chaos.driver"
+local raft = require "raft"
+local service_cluster = require "raft.chaos.service.cluster"
+local user = require "spec.real.supervisor.user"
+
+local function it_with(name)
+  return pcall(driver.load, name) and it or pending
+end
+
+describe("a driver #once", function()
+  local runs, settle
+
+  before_each(function()
+    runs, settle = Runs.new(), service_cluster.SETTLE_US
+  end)
+
+  after_each(function()
+    service_cluster.SETTLE_US = settle
+    runs:close()
+  end)
+
+  -- A service that is ready once it has run the shell command 'first'.
+  local function service(first, changes)
+    changes[1] = { name = "mine", call = function() end,
+      start = function(place)
+        return { "sh", "-c", 'cd "$0"; ' .. first .. "; touch up; exec sleep"
+          .. " 1000", place.dir }
+      end,
+      ready = function(_, place)
+        return runs:read(place.id .. "/up")
+      end }
+    return changes
+  end
+
+  local function run(made, members, script)
+    local result = chaos.run(raft.scenario { driver = made, members = members,
+      run = script or function() end }, { dir = runs.dir })
+    assert.is_true(result.ok, result.violation and result.violation.text
+      or result.not_applicable)
+    return result
+  end
+
+  it("gives its service ports, files, an environment and a user", function()
+    local ports = {}
+    run(service('echo "$TEXT $(id -u)" > seen; echo more >> conf/a', {
+      user = "nobody", ports = { "peer", "admin" },
+      environment = { TEXT = "it's $HOME" }, settings = { size = 2 ^ 40 },
+      files = function(place)
+        for _, port in ipairs { place.port, place.ports.peer,
+                                place.of(place.id).ports.admin } do
+          ports[port] = true
+        end
+        return { id = place.id, ["conf/a"] = { "a", place.settings.size } }
+      end }), 2)
+    local own = select(2, Cluster.sh "id -u"):match "%d+"
+    assert.same({ "2", "a\n1099511627776\nmore\n",
+      "it's $HOME " .. (own == "0" and 65534 or own) .. "\n" },
+      { runs:read "2/id", runs:read "2/conf/a", runs:read "2/seen" })
+    assert.equal(6, require("raft.support.messages").count(ports))
+  end)
+
+  it("sets up all members once, and durably, before any starts", function()
+    local bootstraps = 0
+    run(service("cat ../2/made >> seen", { faults = { disk = true },
+      setup = function(place)
+        return { "sh", "-c", 'echo once >> "$0/made"', place.dir }
+      end,
+      bootstrap = function(conn)
+        bootstraps = bootstraps + 1
+        return bootstraps == 1 and conn:refuse "not yet"
+      end }), 2, function(cluster)
+      cluster:crash(2)
+      os.remove(runs.dir .. "/2/up")
+    end)
+    assert.same({ "once\n", "once\n", 2 },
+      { runs:read "1/seen", runs:read "2/made", bootstraps })
+  end)
+
+  it("gets an error for a failed set-up or a stray file", function()
+    for text, changes in pairs {
+      ["member 1: its set-up has ended with exit 3; its log ends with: why"]
+        = { setup = function()
+          return { "sh", "-c", "echo why; exit 3" }
+        end },
+      ["files: expected a path below the member's directory"]
+        = { files = function() return { ["a/../../x"] = "" } end },
+    } do
+      assert.matches(text, select(2, pcall(run, service(":", changes), 1)), 1,
+        true)
+    end
+  end)
+
+  it("is asked whether its service is ready, in place of a wait", function()
+    service_cluster.SETTLE_US = 60e6
+    local result = run(service("sleep 0.2", {}), 1, function(cluster)
+      assert(runs:read "1/up", "the run began too early")
+      cluster:kill(1)
+      os.remove(runs.dir .. "/1/up")
+      cluster:settle()
+      assert(runs:read "1/up", "the run went on too early")
+    end)
+    assert.is_true(result.now < service_cluster.SETTLE_US)
+  end)
+
+  it("that cannot tell is not blamed for the wait", function()
+    service_cluster.SETTLE_US = 0.3e6
+    local times = {}
+    local result = run(require "raft.chaos.driver.command" {
+      start = "exec sleep 1000", set = "true" }, 1, function(cluster)
+      local client = cluster:client { timeout = "60s" }
+      times.first = cluster:now()
+      client:propose { "set", "x", 1 }
+      cluster:settle()
+      client:propose { "set", "x", 2 }
+      times.last = cluster:now()
+    end)
+    assert.is_true(result.longest_us <= times.last - times.first - 0.3e6)
+  end)
+
+  it("names the leader, also during an election", function()
+    local leader, elected = 1, 0
+    run(service(":", { leads = function(_, place)
+      return place.id == leader and raft.core.now() > elected
+    end }), 3, function(cluster)
+      assert(cluster:leader() == 1, "no first leader")
+      cluster:kill(1)
+      leader, elected = 3, raft.core.now() + 0.2e6
+      assert(cluster:leader() == 3, "no second leader")
+      cluster:kill(3)
+      assert(cluster:leader() == nil, "a leader without a majority")
+    end)
+  end)
+
+  it("can have its followers restarted for a new primary", function()
+    local terms = {}
+    run(service(":", { has_leader = true, restarts_followers = true,
+      appoint = function() end,
+      files = function(place)
+        terms[place.id] = place.term
+        return {}
+      end }), 3, function(cluster)
+      cluster:kill(3)
+      cluster:transfer(2)
+      cluster:transfer(3)
+      assert(cluster:leader() == 2, "a member that missed a term leads")
+    end)
+    assert.same({ 2, 1, 2 }, terms)
+  end)
+
+  it_with { binaries = { "memcached" }, start = print, call = print } (
+  "#full of the manual finds that memcached forgets", function()
+    local file = assert(io.open("docs/drivers.md", "rb"))
+    local source = file:read "*a":match "```\n(%-%- memcached.lua.-)```"
+    file:close()
+    local code, said = runs:run(runs:write("memcached", source))
+    assert.equal(1, code, said)
+    assert.matches("not linearizable", said)
+    code, said = runs:run(runs:write("calm", (source:gsub("%.kill", ".pause"))))
+    assert.equal(0, code, said)
+  end)
+
+  for _, row in ipairs { { "etcd_stale", 1 }, { "redis_power", 0 },
+      { "zookeeper_register", 0 }, { "zookeeper_stale", 1 },
+      { "postgres_register", 0 }, { "postgres_failover", 1 } } do
+    local name, expected = row[1], row[2]
+    it_with(name:match "%l+") (("#full of luaraft gives %s its verdict"):format(
+      name), function()
+      local code, said = user.run(runs, ("%s/scripts/chaos/%s.lua"):format(
+        user.ROOT, name))
+      assert.equal(expected, code, said)
+      assert.equal(expected == 1, said:find "not linearizable" ~= nil, said)
+    end)
+  end
+
+  local COMMANDS = [[
+return raft.scenario { driver = %q, members = 1, run = function(cluster)
+  local client, key = cluster:client { timeout = "60s" }, "it's a/\0key"
+  local function expect(result, ...)
+    local got = client:propose { ... }
+    assert(got == result, ("%%s gives %%s"):format(..., tostring(got)))
+  end
+  expect(nil, "get", key)
+  expect(nil, "set", key, "'\\\0\255")
+  expect("'\\\0\255", "set", key, false)
+  expect(false, "get", key)
+  expect(false, "cas", key, 1, 2)
+  expect(true, "cas", key, false, 2)
+  expect(7, "add", key, 5)
+  expect(1, "append", "list", "1")
+  expect("1", "get", "list")
+end }
+]]
+
+  for _, name in ipairs { "postgres", "zookeeper" } do
+    it_with(name) ("#full of luaraft gives " .. name .. " the commands of"
+      .. " raft.kv", function()
+      local code, said = runs:run(runs:scenario("kv", COMMANDS:format(name)))
+      assert.equal(0, code, said)
+    end)
+  end
+
+  for _, name in ipairs { "postgres", "redis" } do
+    it_with(name) ((name == "redis" and "" or "#full ") .. "of luaraft gives "
+      .. name .. " transactions", function()
+      run(name, 1, function(cluster)
+        assert.same({ {}, { 1, 2 } }, cluster:client { timeout = "60s" }
+          :propose { "txn", { { "r", "a" }, { "append", "a", 1 },
+            { "append", "a", 2 }, { "r", "a" } } })
+      end)
+    end)
+  end
+end)
