@@ -130,6 +130,46 @@ return raft.scenario { driver = driver, members = 2, settle = false,
     assert.matches("network needs namespaces.*disk needs a supervisor", said)
   end)
 
+  it_here("are part of a mix only if the driver opts in", function()
+    local text = [[
+driver.faults = { network = %s }
+local n = raft.nemesis
+return raft.scenario { driver = driver, members = 1, settle = false,
+  run = function(cluster)
+    n.mix { n.network { lasts = "1ms" }, n.pause { lasts = "1ms" },
+      weights = { 1000, 1 } }:once(cluster)
+  end }
+]]
+    local FAULT_OF = { ["true"] = "network loss", ["nil"] = "pause" }
+    for opted, fault in pairs(FAULT_OF) do
+      local _, said = user.run(runs, scenario(text:format(opted))
+        .. " --namespaces")
+      assert.matches("nemeses: " .. fault .. " 1", said)
+    end
+  end)
+
+  it_here("#full do not count partitions that members bypass", function()
+    local code, said = user.run(runs, scenario [[
+return raft.scenario { driver = driver, members = 2,
+  run = function(cluster) cluster:partition(1, 2) end }
+]])
+    assert.equal(3, code, said)
+    assert.matches("the partitions cut nothing", said)
+  end)
+
+  it_here("#full do what docs/networks.md says", function()
+    if Cluster.sh "command -v etcd" ~= 0 then
+      pending "etcd is not installed"
+      return
+    end
+    local file = assert(io.open("docs/networks.md", "rb"))
+    local path = runs:write("bad", (file:read "*a":match "```\n(.-)```"))
+    file:close()
+    local code, said = user.run(runs, path)
+    assert.equal(0, code, said)
+    assert.matches("network loss %d", said)
+  end)
+
   -- The limit holds only within the new user namespace.
   local FORBIDDEN = "unshare -Ur sh -c 'echo 0 >"
     .. " /proc/sys/user/max_net_namespaces; exec \"$@\"' sh"
@@ -161,7 +201,7 @@ return raft.scenario { driver = driver, members = 1, settle = false,
       :format(runs.dir)))
   end
 
-  for _, signal in ipairs { "INT", "KILL" } do
+  for _, signal in ipairs { "INT #full", "KILL" } do
     it_here("leave nothing behind after SIG" .. signal, function()
       local path = scenario [[
 driver.faults = { network = true, disk = true }
@@ -182,7 +222,7 @@ end }
           + (process.read(other, "cmdline"):find "relay.main" and 1 or 0)
       end
       assert.equal(1, relays)
-      Cluster.sh(("kill -%s %s"):format(signal, pid))
+      Cluster.sh(("kill -%s %s"):format(signal:match "%u+", pid))
       Runs.wait("the end of all", function()
         return processes() == "" and runs:left() == ""
       end)
