@@ -129,6 +129,11 @@
 --- A simulation; see sim/sim.c.
 ---@class raft.core.Sim: raft.core.SimActions
 ---@field advance fun(self, time: integer, is_whole: boolean?): boolean
+---@field add_to_step fun(self, json: string)
+---@field counts fun(self): integer, integer
+---@field forget_schedule fun(self)
+---@field keep_steps fun(self, capacity: integer)
+---@field take_steps fun(self): string[]?
 ---@field begin fun(self)
 ---@field client fun(self, has_session: boolean, ...): integer
 ---@field close fun(self)
@@ -179,6 +184,8 @@
 ---@field partition fun(self, one: Side, other: Side)
 ---@field join fun(self, one: Side, other: Side)
 ---@field heal fun(self)
+---@field drop_message fun(self, number: integer)
+---@field delay_message fun(self, number: integer, us: integer)
 ---@field reset fun(self, from: Side, to: Side)
 ---@field fail fun(self, id: integer, part: string, nth: integer?)
 ---@field fail_memory fun(self, id: integer, nth: integer, count: integer?)

@@ -34,6 +34,7 @@
 #include "bindings/system/file.h"
 #include "bindings/system/process.h"
 #include "bindings/system/time_limit.h"
+#include "bindings/system/web.h"
 #include "bindings/value/value.h"
 
 #define RAFT_VERSION "0.1.0"
@@ -144,6 +145,7 @@ LUALIB_API int luaopen_raft_core (lua_State *L) {
   binding_node_open (L);
   binding_time_limit_open (L);
   binding_process_open (L);
+  binding_web_open (L);
   binding_bell_open (L);
   binding_relay_open (L);
   binding_supervisor_open (L);

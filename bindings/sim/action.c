@@ -78,6 +78,8 @@ static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_SET_BACK] = { "set_back", "mv", NULL, 2 },
   [SIM_ACTION_UPGRADE] = { "upgrade", "mthv", WAYS, 2 },
   [SIM_ACTION_SHORT_MEMORY] = { "short_memory", "mh", SHORTAGES, 1 },
+  [SIM_ACTION_DROP_MESSAGE] = { "drop_message", "v", NULL, 1 },
+  [SIM_ACTION_DELAY_MESSAGE] = { "delay_message", "vw", NULL, 2 },
 };
 
 /* ---- reading actions --------------------------------------------------- */

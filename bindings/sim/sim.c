@@ -415,6 +415,7 @@ void binding_sim_open (lua_State *L) {
     binding_sim_fault_open (L);
     binding_sim_open_actions (L);
     binding_sim_open_program (L);
+    binding_sim_open_steps (L);
     lua_setfield (L, -2, "__index");
     lua_pushcfunction (L, method_close);
     lua_setfield (L, -2, "__gc");

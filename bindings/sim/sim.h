@@ -90,6 +90,11 @@ void binding_sim_fault_open (lua_State *L);
 /* Adds the methods program_* to the table on top of the stack. */
 void binding_sim_open_program (lua_State *L);
 
+/* ---- steps.c: a run step by step --------------------------------------- */
+
+/* Adds keep_steps and related methods to the table on top of the stack. */
+void binding_sim_open_steps (lua_State *L);
+
 /* ---- interrupt.c: Ctrl-C while the command simulates ------------------- */
 
 /* After sim_interrupt (true [, others]), SIGINT only sets a flag. If 'others'

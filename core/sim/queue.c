@@ -272,3 +272,26 @@ struct sim_event *sim_queue_pop (struct sim_queue *queue, raft_time end) {
   queue->first_tick = event->time / TICK_US / 64 * 64;
   return event;
 }
+
+static struct sim_event *earlier_arrival (struct sim_event *found,
+                                          struct sim_event *event,
+                                          uint64_t message) {
+  return event->kind == SIM_EVENT_MESSAGE && event->message == message
+             && (found == NULL || comes_before (event, found))
+           ? event
+           : found;
+}
+
+struct sim_event *sim_queue_find (const struct sim_queue *queue,
+                                  uint64_t message) {
+  struct sim_event *found = NULL;
+  for (size_t i = 0; i < queue->count; i++) {
+    found = earlier_arrival (found, queue->heap[i], message);
+  }
+  for (size_t i = 0; i < SIM_WHEEL_WORDS * 64; i++) {
+    for (struct sim_event *at = queue->slots[i]; at != NULL; at = at->next) {
+      found = earlier_arrival (found, at, message);
+    }
+  }
+  return found;
+}

@@ -115,6 +115,10 @@ void sim_queue_push (struct sim_queue *queue, struct sim_event *event,
 void sim_queue_move (struct sim_queue *queue, struct sim_event *event,
                      raft_time time);
 void sim_queue_remove (struct sim_queue *queue, struct sim_event *event);
+/* Returns the next arrival of the message with that number, or NULL. Looks at
+** every event. */
+struct sim_event *sim_queue_find (const struct sim_queue *queue,
+                                  uint64_t message);
 /* The next event; NULL when the queue is empty. */
 struct sim_event *sim_queue_first (const struct sim_queue *queue);
 /* Removes and returns the next event if its time is 'end' or earlier. Otherwise

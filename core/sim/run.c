@@ -13,6 +13,7 @@
 #include "sim/member/member.h"
 #include "sim/net/net.h"
 #include "sim/schedule/action.h"
+#include "sim/trace/steps.h"
 
 static struct sim_subject next_client (const struct simulation *sim) {
   return sim_subject_of (
@@ -48,6 +49,7 @@ static void start_all (struct simulation *sim, void *argument) {
   (void)argument;
   for (unsigned id = 1; id <= sim->member_count; id++) {
     if (sim->options.starts > 0) {
+      sim_step_begins (sim); /* the recorded run may have had an action here */
       sim_member_start (sim->members[id]);
     }
   }

@@ -16,6 +16,7 @@
 #include "sim/member/member.h"
 #include "sim/net/net.h"
 #include "sim/schedule/action.h"
+#include "sim/trace/steps.h"
 #include "sim/trace/trace.h"
 
 void sim_violate (struct simulation *sim, const char *name,
@@ -143,6 +144,7 @@ void simulation_free (struct simulation *sim) {
   sim_schedule_free (sim->record);
   sim_schedule_free (sim->options.replay);
   free (sim->traces);
+  sim_steps_free (sim->steps);
   sim_trace_free_operations (sim);
   free (sim);
 }
@@ -197,6 +199,7 @@ static void count_event (struct simulation *sim,
     sim->events_now = simulation_events_at (sim, event->time) + 1;
     sim->event_time = event->time;
     hash_event (sim, event);
+    sim_step_begins (sim);
   }
 }
 

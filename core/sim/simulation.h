@@ -41,6 +41,7 @@ struct sim_client;
 struct sim_net;
 struct sim_checks;
 struct sim_nemesis;
+struct sim_steps;
 struct machine;
 
 /* Makes the state machine of a member each time its process starts. Returns
@@ -86,6 +87,8 @@ struct simulation {
   struct sim_kept_operation *kept;
   size_t kept_count;
   size_t kept_capacity;
+  uint64_t step_count;     /* events and actions that a replay repeats */
+  struct sim_steps *steps; /* trace/steps.h; NULL: steps are not described */
   struct sim_event *inputs;  /* for programs, oldest first */
   uint64_t program_sessions; /* how many the clients of a program have opened */
 };

@@ -216,6 +216,10 @@ function commands.lab(_, console, given)
   return require("raft.cli.lab").run(console, given)
 end
 
+function commands.play(_, console, given)
+  return require("raft.cli.play").run(console, given)
+end
+
 function commands.lint(_, console, given)
   if given.replay or given.machine_options or given.memory then
     return require("raft.cli.upgrade").replay(console, given, failed)
@@ -308,7 +312,8 @@ local STANDARD = {
 
 -- These subcommands run the user's Lua code in this process, under a time
 -- limit.
-local RUNS_USER_CODE = { chaos = true, check = true, lab = true, sim = true }
+local RUNS_USER_CODE = { chaos = true, check = true, lab = true, play = true,
+                         sim = true }
 
 -- A sentinel that replaces the error which Lua raises for Ctrl-C.
 local INTERRUPT = {}

@@ -66,6 +66,7 @@ Scenario.__index = Scenario
 ---@field duration string? duration of a workload, instead of the scenario's
 ---@field record boolean? true: the result has the schedule of the run
 ---@field keep_traces integer? how many trace records are kept; default: 20000
+---@field keep_steps integer? how many steps are kept for a film; default: none
 ---@field bug string? a known bug to switch on
 ---@field watch function? lets the caller inspect the finished run, for example
 --- to read its trace. It is called as watch(handle, result, cluster) before the
@@ -79,6 +80,7 @@ local RUN = {
   members = { "whole", min = 1, max = 15 },
   nodes = { alias = "members" },
   keep_traces = { "whole", default = 20000 },
+  keep_steps = { "whole", min = 1, max = 10000000 },
   record = { "boolean" },
   bug = { "string" },
   duration = { "duration", min = 1 },
@@ -156,6 +158,13 @@ end
 
 -- ---- runs -----------------------------------------------------------------
 
+local function play(self, read, runtime, steps)
+  if steps and runtime.handle.keep_steps then
+    runtime.handle:keep_steps(steps)
+  end
+  return pcall(limits.interpreted, run.play, self, read, runtime)
+end
+
 --- Runs the scenario once.
 ---@param given RunOptions?
 ---@return SimResult result if 'ok' is false, one of the fields violation,
@@ -183,8 +192,7 @@ function Scenario:run(given)
   end
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
     new_runtime, watch ~= nil)
-  local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
-    runtime)
+  local ran, result, cluster = play(self, read, runtime, asked.keep_steps)
   -- Machine upgrades need stored format 2 (docs/formats.md), but simulations
   -- default to format 1 so that existing seeds still produce the same runs. If
   -- the scenario attempted an upgrade, it is therefore run again with format 2.
@@ -192,8 +200,7 @@ function Scenario:run(given)
     runtime.handle:close()
     runtime.flat.format = 2
     runtime = run.new_runtime(source, read, runtime.flat)
-    ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
-      runtime)
+    ran, result, cluster = play(self, read, runtime, asked.keep_steps)
   end
   if ran then
     result.nodes = run.count_of(runtime.flat)
@@ -210,6 +217,23 @@ function Scenario:run(given)
   end
   run.find_first_difference(self, source, read, runtime.flat, result)
   return result
+end
+
+--- Creates the simulated cluster of a run, for a caller that runs it step by
+--- step.
+---@param given RunOptions
+---@return raft.core.Sim handle
+---@return table flat the options of the simulator
+function Scenario:open(given)
+  local read, source = resolve(self)
+  local flat = run.flat_of(self, read, given)
+  return run.new_runtime(source, read, flat, nil, true).handle, flat
+end
+
+--- Returns the validated options, with those that the option 'of' inherits.
+---@return table
+function Scenario:resolved()
+  return (resolve(self))
 end
 
 local scenario = { Scenario = Scenario, resolve = resolve }

@@ -59,6 +59,8 @@
 --   heal                                  unblocks everything
 --   reset FROM, TO                        closes the connection
 --   slow_link FROM, TO, US                delays each message; 0 ends the delay
+--   drop_message N, delay_message N, US   loses or delays the Nth message of
+--                                         the run, if it is in flight
 --   rot M, "flip" | "short" | "gone", file = 1, place = 77  corrupts, truncates
 --                                         or removes a file, respectively
 --   fail M, "disk" | "machine", N         the Nth request fails; 0: none
@@ -270,8 +272,9 @@ end
 --- Returns the schedule of a run.
 ---@param handle raft.core.Sim a simulation created with the option record = 1
 ---@param read table the options that it was created with
+---@param has_run_on boolean? whether the run went on after it had settled
 ---@return Schedule
-function schedule.of(handle, read)
+function schedule.of(handle, read, has_run_on)
   local rows, has_begun = handle:recorded()
   local nodes, options = read.members or 3, {}
   for name, value in pairs(read) do
@@ -285,7 +288,9 @@ function schedule.of(handle, read)
   end
   options.clients = has_begun and read.operation_us ~= 0
     and (read.clients or 3) or 0
-  set_end(options, rows, handle:result(), read.start_us or 1000000)
+  local result = handle:result()
+  result.has_run_on = result.has_run_on or has_run_on
+  set_end(options, rows, result, read.start_us or 1000000)
   return chances.set_rates({ nodes = nodes, seed = read.seed or 1,
     options = options, starts = starts, schedule = schedule.show(rows) },
     chances.of(read))

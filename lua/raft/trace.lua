@@ -39,6 +39,8 @@ local trace_fault = require "raft.trace.fault"
 ---@field notes table[]?
 ---@field violation table?
 ---@field dropped integer?
+---@field steps string[]? for report/film.lua, if the simulation has kept them
+---@field is_program boolean?
 ---@field service { leaders: { time: integer, member: integer }[] }?
 ---@field window { from: integer, to: integer }? the time range covered, if only
 --- a part of the run was collected
@@ -125,7 +127,7 @@ end
 function trace.of(simulation, given)
   given = given or {}
   local result, first = simulation:result(), simulation.handle:trace_span()
-  local records = simulation:records()
+  local records, handle = simulation:records(), simulation.handle
   local run = {
     title = given.title or ("seed %d"):format(result.seed),
     seed = result.seed, now = result.now,
@@ -134,7 +136,8 @@ function trace.of(simulation, given)
       simulation.handle),
     dropped = first - 1,
     operations = given.operations, faults = given.faults,
-    notes = given.notes,
+    notes = given.notes, is_program = handle.runs_program,
+    steps = handle.take_steps and handle:take_steps(),
   }
   if not run.operations then
     run.operations = {}

@@ -11,6 +11,7 @@
 #include "sim/check/check.h"
 #include "sim/member/member.h"
 #include "sim/schedule/action.h"
+#include "sim/trace/steps.h"
 #include "sim/trace/trace.h"
 
 /* ---- clock and connections --------------------------------------------- */
@@ -389,6 +390,9 @@ uint64_t sim_client_invoke (struct sim_client *client,
   operation->payload = raft_checksum (bytes.data, bytes.size, 0);
   sim_trace_invoked (sim, operation, client->number, bytes);
   record (client, operation, bytes, terms.max_age_us);
+  if (sim->steps != NULL) {
+    sim_steps_call (sim, client, operation, bytes);
+  }
   sim_check_invoked (sim, client, operation, bytes);
   client->random_outstanding += is_random;
   *status = start (client, operation, bytes);

@@ -14,6 +14,7 @@
 #include "sim/member/admin_request.h"
 #include "sim/member/member.h"
 #include "sim/net/link.h"
+#include "sim/trace/steps.h"
 #include "sim/trace/trace.h"
 #include "wire/scan.h"
 
@@ -206,6 +207,9 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
                           is_probe ? &unchanged : arrived);
   sim_queue_push (&sim->queue, event, time);
+  if (sim->steps != NULL && !is_probe) {
+    sim_steps_due (sim, event);
+  }
   copy = sim_net_copy (net, subject);
   if (copy > 0) {
     event = message_new (net, from, to, message->data, message->size);
@@ -225,6 +229,9 @@ static void transmit (struct sim_net *net, struct sim_member *from, raft_id to,
   if (kind != SIM_SUBJECT_PROBE) { /* latency probes would clutter the trace */
     trace_sent (net, from->id, to);
     net->sending = net->messages;
+    if (sim->steps != NULL) {
+      sim_steps_message (sim);
+    }
   }
   if (net->links[from->id][to].state != SIM_LINK_UP
       && !simulation_runs_program (sim)) {
@@ -299,6 +306,33 @@ void sim_net_port (struct port_net *port) {
   port->reply = net_reply;
   port->hang_up = net_hang_up;
   port->set_address = net_know;
+}
+
+/* ---- messages in flight ------------------------------------------------ */
+
+void sim_net_drop_message (struct sim_net *net, uint64_t number) {
+  struct simulation *sim = net->sim;
+  struct sim_event *event = sim_queue_find (&sim->queue, number);
+  if (event != NULL) {
+    sim->counters.lost++;
+    net->links[event->source][event->target].under_way--;
+    sim_trace_lost_message (sim, event, RAFT_REASON_LOST);
+    sim_queue_remove (&sim->queue, event);
+    sim_event_recycle (&sim->queue, event);
+  }
+}
+
+void sim_net_delay_message (struct sim_net *net, uint64_t number,
+                            raft_time by) {
+  struct simulation *sim = net->sim;
+  struct sim_event *event = sim_queue_find (&sim->queue, number);
+  if (event != NULL) {
+    sim->counters.reordered++;
+    sim_queue_move (&sim->queue, event, event->time + by);
+    if (sim->steps != NULL) {
+      sim_steps_due (sim, event);
+    }
+  }
 }
 
 /* ---- delivering messages ----------------------------------------------- */

@@ -163,6 +163,11 @@ raft_time sim_net_arrival (struct sim_net *net, struct sim_subject subject,
 ** the copy arrives, or 0 if there is no copy. */
 raft_time sim_net_copy (struct sim_net *net, struct sim_subject subject);
 
+/* These lose or delay the message that has this number in trace records. They
+** do nothing unless it is in flight. Later messages may overtake it. */
+void sim_net_drop_message (struct sim_net *net, uint64_t number);
+void sim_net_delay_message (struct sim_net *net, uint64_t number, raft_time by);
+
 RAFT_HIDDEN_END
 
 #endif

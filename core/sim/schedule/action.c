@@ -13,6 +13,7 @@
 #include "sim/member/clock_drift.h"
 #include "sim/member/member.h"
 #include "sim/run.h"
+#include "sim/trace/steps.h"
 #include "sim/trace/trace.h"
 
 /* ---- actions on links -------------------------------------------------- */
@@ -251,6 +252,12 @@ static void perform (struct simulation *sim,
     case SIM_ACTION_HEAL:
       sim_net_heal (sim->net);
       break;
+    case SIM_ACTION_DROP_MESSAGE:
+      sim_net_drop_message (sim->net, action->value);
+      break;
+    case SIM_ACTION_DELAY_MESSAGE:
+      sim_net_delay_message (sim->net, action->value, action->more);
+      break;
     case SIM_ACTION_SET:
       set (sim, action);
       break;
@@ -276,6 +283,10 @@ void sim_act_rot (struct simulation *sim, raft_id member) {
 void sim_act_record (struct simulation *sim,
                      const struct sim_action *action) {
   struct sim_action timed = *action;
+  sim_step_begins (sim);
+  if (sim->steps != NULL) {
+    sim_steps_action (sim, action);
+  }
   if (sim->record != NULL) {
     timed.time = sim->now - sim->options.start_us;
     timed.after = simulation_events_at (sim, sim->now);

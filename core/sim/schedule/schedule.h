@@ -24,7 +24,8 @@
   X(LIE, "lie") X(MEMBERS, "set_members") X(TRANSFER, "transfer")         \
   X(SNAPSHOT, "snapshot") X(INVOKE, "invoke") X(SET, "set")               \
   X(SETTLE, "settle") X(SET_BACK, "set_back") X(UPGRADE, "upgrade")       \
-  X(SHORT_MEMORY, "short_memory")
+  X(SHORT_MEMORY, "short_memory") X(DROP_MESSAGE, "drop_message")         \
+  X(DELAY_MESSAGE, "delay_message")
 
 enum sim_action_kind {
   SIM_ACTION_NONE = 0,
@@ -57,11 +58,11 @@ struct sim_action {
   unsigned how;
   /* depends on 'kind'; for example a delay in microseconds (SLOW), the free
   ** bytes left (FILL), N if the Nth request from now is to fail (FAIL), the
-  ** number of a file (ROT), or the value of an option (SET) */
+  ** number of a file (ROT) or of a message, or the value of an option (SET) */
   uint64_t value;
   raft_time wait_us;   /* INVOKE: how long the read may wait */
   /* the number of failing allocations (FAIL_MEMORY), a position in the file
-  ** (ROT), or the operation's deadline (INVOKE) */
+  ** (ROT), the operation's deadline (INVOKE), or a delay (DELAY_MESSAGE) */
   uint64_t more;
   /* a command or query (INVOKE), a machine's code (UPGRADE), or the name of an
   ** option (SET); owned by the schedule */

@@ -9,6 +9,7 @@
 
 #include "base/checksum.h"
 #include "sim/check/internal.h"
+#include "sim/trace/steps.h"
 
 /* ---- records ----------------------------------------------------------- */
 
@@ -129,6 +130,9 @@ void sim_trace_done (struct simulation *sim,
                      const struct sim_operation *operation) {
   struct sim_kept_operation *kept = find (sim, operation->number);
   uint8_t *bytes;
+  if (sim->steps != NULL) {
+    sim_steps_answer (sim, operation);
+  }
   if (kept == NULL) {
     return;
   }

@@ -116,6 +116,7 @@ local function print_failure(console, dir, number, name, failure)
   local words = save(dir, name, failure)
   console.out(("  %s fails with seed %d\n\n%s"):format(name, failure.seed,
     require("raft.lab.lesson").text(failure))
+    .. ("Step through it in the browser:\n  luaraft play %s\n"):format(words)
     .. ("Every message, as a picture or as text:\n"
     .. "  luaraft sim %s --no-shrink --view\n"
     .. "  luaraft sim %s --no-shrink --trace text\n"

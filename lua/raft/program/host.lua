@@ -273,6 +273,13 @@ function Host:status(id)
   return status
 end
 
+--- Keeps the descriptions of steps, with the states of the program.
+---@param capacity integer
+function Host:keep_steps(capacity)
+  self.handle:keep_steps(capacity)
+  self.turns.shown = require("raft.program.shown").new(self.handle)
+end
+
 ---@param most integer
 ---@return table[]? logs see trace.logs
 function Host:logs(most)

@@ -42,6 +42,7 @@ local decode, whole = core.decode, log.whole
 ---@field blamed string the name of the violation if an error is raised now
 ---@field member integer? whose turn it is
 ---@field observe fun(event: ProgramEvent)?
+---@field shown ProgramShown? if steps are described
 local Turns = {}
 Turns.__index = Turns
 
@@ -95,8 +96,11 @@ local function record(self, one)
   end
 end
 
-local function flush_and_check(self, one)
+local function flush_and_check(self, one, input)
   one:flush()
+  if self.shown then
+    self.shown:add(one, input)
+  end
   local id, state, states = one.id, one.state, self.states
   states[id] = not one.is_syncing and state or nil
   if states[id] then
@@ -137,7 +141,7 @@ function Turns:finish(one, input)
     end
     self.observe(input)
   end
-  flush_and_check(self, one)
+  flush_and_check(self, one, input)
   check_storm(self, one, input)
 end
 

@@ -95,7 +95,8 @@ function Cluster:note(text)
       .. select(2, messages.expected("a string", text)))
   end
   self.notes[#self.notes + 1] = { time = self:now(), text = text,
-    logs = trace.logs(self.handle) }
+    logs = trace.logs(self.handle),
+    step = self.handle.counts and self.handle:counts() or nil }
 end
 
 return Cluster

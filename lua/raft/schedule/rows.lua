@@ -150,6 +150,7 @@ local ACTIONS, ACTION_NAMES = shapes {
   invoke = "client call ?command deadline=?number max_age=?number"
     .. " wait=?number",
   set = "option number",
+  drop_message = "number", delay_message = "number number",
 }
 
 local DECISIONS, DECISION_NAMES = shapes {

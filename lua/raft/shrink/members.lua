@@ -16,7 +16,8 @@ local members = {}
 
 local PAIRS = { cut = true, mend = true, partition = true, join = true,
                 reset = true, slow_link = true }
-local NO_MEMBER = { invoke = true, set = true, heal = true, settle = true }
+local NO_MEMBER = { invoke = true, set = true, heal = true, settle = true,
+                    drop_message = true, delay_message = true }
 
 local function without_member(id, gone)
   if id == gone then

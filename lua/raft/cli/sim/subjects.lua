@@ -26,6 +26,7 @@ local messages = require "raft.support.messages"
 local subjects = {}
 
 local TRACES = 200000 -- trace records to keep when a run is displayed
+local STEPS = 20000 -- steps that the stage of --view shows
 local START_US = 1000000 -- default clock value at the start of a run
 
 --- Returns the command-line options that affect a run, as a list of arguments.
@@ -54,6 +55,7 @@ local function of_scenario(path, loaded, given)
     run = function(seed, watch, record)
       return loaded:run { seed = seed, nodes = given.nodes, bug = given.bug,
                           keep_traces = watch and TRACES or nil,
+                          keep_steps = watch and given.view and STEPS or nil,
                           watch = watch, record = record }
     end,
     replay = function(given_schedule)
@@ -73,6 +75,9 @@ local function of_options(label, words, options, given)
       return sim.run(mixed)
     end
     local simulation = sim.new(mixed)
+    if given.view then
+      simulation.handle:keep_steps(STEPS)
+    end
     simulation:run()
     local result = simulation:result()
     result.nodes = simulation.members

@@ -1,0 +1,131 @@
+-- SPDX-License-Identifier: MIT
+--
+-- play.lua - the subcommand luaraft play: a simulated cluster in the browser.
+--
+-- Exit codes: 0: ended by Ctrl-C; 1: it cannot listen; 2: wrong usage, or the
+--             file does not load.
+
+local core = require "raft.core"
+local parsers = require "raft.cli.parsers"
+local shell = require "raft.support.shell"
+
+local cli_play = {}
+
+local OK, FAILED, USAGE = 0, 1, 2
+local WAIT_MS = 200 -- between two looks for Ctrl-C
+
+-- Unlike the address of a member, this one may have the port 0: any free port.
+local function parse_listen(text)
+  local host, port = text:match "^(.*):(%d+)$"
+  local ok, message = parsers.address(port == "0" and host .. ":1" or text)
+  return ok and { host = host, port = port }, message
+end
+
+--- Adds the subcommand to the parser of luaraft.
+---@param parser table from argparse
+---@param read table argument parsers, see raft/cli/arguments.lua
+function cli_play.add(parser, read)
+  local command = parser:command("play",
+    "Open a simulated cluster in the browser.")
+  command:argument("file", "A scenario, a shrunk run, a machine, a program, or"
+    .. " the name of a story such as figure_8. Default: five members with"
+    .. " raft.kv."):args("?"):argname("FILE")
+  command:option("--machine", "The members' machine: a module or a file.")
+    :argname("NAME")
+  command:option("--challenge", "Begin with this challenge."):argname("NAME")
+  command:option("--members", "How many members vote at the start.")
+    :argname("N"):convert(read.named("--members", parsers.number(15)))
+  command:option("--seed", "The seed of the run."):argname("N")
+    :convert(read.named("--seed", parsers.seed))
+  command:option("--bug", "Switch on a known bug; see luaraft bugs.")
+    :argname("NAME")
+  command:option("--listen", "Default: a free port of 127.0.0.1.")
+    :argname("HOST:PORT"):convert(read.named("--listen", parse_listen))
+  command:flag("--no-open", "Only print the URL; do not open a browser.")
+end
+
+local function choice_of(given)
+  local challenge = require("raft.play.requests").challenge(given.challenge)
+  local is_story = require("raft.play.stories").has(given.file)
+  if (given.file and 1 or 0) + (given.machine and 1 or 0)
+     + (given.challenge and 1 or 0) > 1 then
+    return nil, "expected one of FILE, --machine and --challenge, got more"
+  elseif given.challenge and not challenge then
+    local names = {}
+    for i, one in ipairs(require "raft.play.challenges") do
+      names[i] = one.name
+    end
+    return nil, "--challenge: " .. select(2,
+      parsers.one_of(names)(given.challenge))
+  elseif challenge and (given.bug or given.members) then
+    return nil, "a challenge has its own cluster: expected neither --bug nor"
+      .. " --members"
+  elseif given.bug then
+    local ok, message = require("raft.support.bug").check(given.bug)
+    if not ok then
+      return nil, "--bug: " .. message
+    end
+  end
+  return { file = not is_story and given.file or nil, challenge = challenge,
+    story = is_story and given.file or nil, machine = given.machine,
+    members = given.members, seed = given.seed and given.seed.first,
+    bug = given.bug }
+end
+
+-- Without a display, xdg-open would start a text browser in this terminal.
+local function open_browser(url)
+  shell.run([[(if [ -n "$BROWSER" ]; then "$BROWSER" %s
+    elif [ "$(uname)" = Darwin ]; then open %s
+    elif [ -n "$DISPLAY$WAYLAND_DISPLAY" ]; then xdg-open %s
+    fi) < /dev/null > /dev/null 2>&1 &]], url, url, url)
+end
+
+local function serve(console, play, given)
+  local routes = require "raft.play.server"
+  local at = given.listen or { host = "127.0.0.1", port = "0" }
+  local server, port = core.web_listen(at.host:gsub("[%[%]]", ""), at.port)
+  if not server then
+    console.err(("luaraft play: cannot listen on %s:%s: %s\n"):format(at.host,
+      at.port, port))
+    return FAILED
+  end
+  local token = routes.new_token()
+  local handler = routes.handler(play, token, at.host)
+  local url = ("http://%s:%d/?token=%s"):format(at.host == "0.0.0.0"
+    and "127.0.0.1" or at.host == "[::]" and "[::1]" or at.host, port, token)
+  if not given.no_open then
+    open_browser(url)
+  end
+  core.sim_interrupt(true, true)
+  console.out(url .. "\n")
+  console.err "Open this URL in a browser. Ctrl-C ends the play.\n"
+  local ok, problem = true, nil
+  while ok and not core.sim_interrupted() do
+    ok, problem = pcall(server.serve, server, handler, WAIT_MS)
+  end
+  ok = ok or core.sim_interrupted()
+  core.sim_interrupt(false)
+  server:close()
+  return ok and OK or error(problem, 0)
+end
+
+--- Runs luaraft play.
+---@param console raft.cli.Console
+---@param given table the parsed command line
+---@return integer exit_code
+function cli_play.run(console, given)
+  local choice, message = choice_of(given)
+  local play
+  if choice then
+    play, message = require("raft.play.requests").new(choice)
+  end
+  if not play then
+    console.err(("luaraft play: %s\n"):format(message))
+    return USAGE
+  end
+  local code = serve(console, play, given)
+  play:close()
+  return code
+end
+
+return cli_play

@@ -1,0 +1,248 @@
+-- SPDX-License-Identifier: MIT
+--
+-- subjects.lua - what can be played: the engine, a machine, a program, a story,
+-- a scenario or a challenge. Each becomes a scenario and a schedule.
+
+local program = require "raft.program"
+local scenario = require "raft.scenario"
+local scenario_file = require "raft.scenario.file"
+local scenario_machine = require "raft.scenario.machine"
+local shell = require "raft.support.shell"
+local sim = require "raft.sim"
+local source = require "raft.support.source"
+local stories = require "raft.play.stories"
+
+---@class PlayChoice what the user has asked for; all fields are optional
+---@field file string?
+---@field story string?
+---@field challenge PlayChallenge?
+---@field machine string? a module or a file
+---@field members integer?
+---@field seed integer?
+---@field bug string?
+
+---@class PlaySubject
+---@field title string
+---@field about string?
+---@field scenario Scenario
+---@field schedule Schedule the recording; it may have no rows
+---@field recorded Schedule? the same as luaraft sim would record it
+---@field notes table[]?
+---@field violation table? how the recording ends
+---@field ends integer? the end of a story or of a failed run
+---@field skipped_us integer? how much of a long failed run is not shown
+---@field bug string?
+---@field challenge PlayChallenge?
+---@field delay_us integer of a message
+---@field reads string[] the kinds of reads that a client may use
+---@field has_operator boolean whether members and leader change on request
+---@field head table<string, string> how a saved file names what members run, as
+--- Lua source for options of raft.scenario
+
+local subjects = {}
+
+local START_US = 1000000
+local SPARES = 2
+local EVENTS_SHOWN = 30000 -- of a long failed run
+
+-- Slow enough to see each message and sync, and steady.
+local TIMINGS = { delay_min_us = 10000, delay_max_us = 10000,
+  sync_min_us = 3000, sync_max_us = 3000, heartbeat_us = 80000,
+  election_us = 250000, election_spread_us = 250000 }
+
+-- A saved file lands in any directory.
+local function absolute(path)
+  if path:sub(1, 1) == "/" then
+    return path
+  end
+  local pipe = shell.open "pwd"
+  local folder = pipe:read "*l"
+  pipe:close()
+  return folder .. "/" .. path:gsub("^%./", "")
+end
+
+local function quoted(text)
+  return (("%q"):format(text):gsub("\\\n", "\\n"))
+end
+
+local function complete(subject, choice)
+  local options = subject.schedule.options
+  local is_program = subject.scenario:resolved().program ~= nil
+  subject.bug = choice.bug or subject.bug
+  subject.delay_us = math.max(options.delay_min_us or 200, 200)
+  subject.has_operator = not is_program
+    and (not subject.challenge or subject.challenge.has_operator or false)
+  subject.reads = is_program and { "read" } or { "read", "stale", "follower",
+    (options.lease_us or 0) > 0 and "lease" or nil }
+  return subject
+end
+
+-- ---- new clusters -----------------------------------------------------------
+
+-- Returns a subject in which nothing happens unless the user acts.
+local function fresh(choice, title, given, head)
+  local challenge, count = choice.challenge, choice.members or 5
+  local options = sim.mix(TIMINGS, { clients = 0, settle_us = 0 },
+    challenge and challenge.options)
+  local rows = {}
+  for id = 1, count do
+    rows[id] = { at = 0, "start", id }
+  end
+  options.spares = not (given.program or challenge)
+    and math.min(SPARES, 15 - count) or nil
+  given.name, given.members, given.schedule = title, count, {}
+  local made = scenario.new(given)
+  made.place = ""
+  made:check()
+  return complete({ title = title, scenario = made, challenge = challenge,
+    head = head, schedule = { nodes = count, seed = choice.seed or 1,
+      options = options, starts = false, schedule = rows } }, choice)
+end
+
+local function of_machine(choice, name)
+  local found, message = scenario_machine.find(name)
+  if not found then
+    error(message, 0)
+  end
+  found = found:find "%.lua$" and absolute(found) or found
+  return fresh(choice, name == "raft.kv" and "luaraft" or name,
+    { machine = found }, { machine = quoted(found) })
+end
+
+-- A program that stores no term is taken for another protocol than Raft.
+local function of_program(choice, path, text)
+  local file, is_python = absolute(path), path:find "%.py$"
+  local is_raft = text:find "term" and text:find "leader" and true
+  return fresh(choice, path, { program = is_python and { "python3", file }
+    or file, exactly_once = is_raft, invariants = is_raft and program.raft },
+    { program = (is_python and '{ "python3", %s }' or "%s"):format(
+      quoted(file)), exactly_once = is_raft and "true",
+      invariants = is_raft and 'require("raft.program").raft' })
+end
+
+-- ---- recordings -------------------------------------------------------------
+
+local function copy_of(given)
+  local copy = {}
+  for name, value in pairs(given) do
+    copy[name] = value
+  end
+  return copy
+end
+
+-- Returns a schedule whose final settling, if it has one, is an action, since
+-- a play goes on after it.
+local function with_settle(recorded)
+  local made, options = copy_of(recorded), recorded.options
+  for _, row in ipairs(recorded.schedule) do
+    if row[1] == "settle" then
+      return made
+    end
+  end
+  made.schedule = copy_of(recorded.schedule)
+  made.schedule[#made.schedule + 1] = options.settle_us ~= 0
+    and options.checks ~= 0
+    and { at = options.duration_us, after = 2 ^ 31, "settle" } or nil
+  return made
+end
+
+local function of_result(choice, loaded, result, head)
+  if not result.schedule or result.not_applicable then
+    error(result.not_applicable, 0)
+  end
+  local recorded, notes = result.schedule, result.notes or {}
+  local span = result.now - (recorded.options.start_us or START_US)
+  local subject = { title = loaded.name, scenario = loaded, head = head,
+    recorded = recorded, schedule = recorded, notes = notes,
+    violation = result.violation, bug = loaded:resolved().bug }
+  if result.violation or notes[1] then
+    subject.schedule, subject.ends = with_settle(recorded), result.now
+  end
+  if result.violation and result.events > EVENTS_SHOWN then
+    subject.skipped_us = math.min(recorded.options.duration_us - 1,
+      math.floor(span * (1 - EVENTS_SHOWN / result.events)))
+  end
+  return complete(subject, choice)
+end
+
+local function of_scenario(choice, loaded)
+  loaded:check(choice.members)
+  local read = loaded:resolved()
+  local result = loaded:run { seed = choice.seed, members = choice.members,
+    bug = choice.bug, record = true }
+  local origin = loaded
+  while origin.base do -- a shrunk run is overwritten by the next one
+    origin = origin.base
+  end
+  return of_result(choice, loaded, result,
+    loaded:is_plain() and not read.workload
+      and { machine = quoted(read.machine) }
+      or { of = quoted(absolute(origin.path)) })
+end
+
+-- A file may return options for sim.run, as a profile does.
+local function of_options(choice, path, options)
+  local result = sim.run(sim.mix(options, { seed = choice.seed, record = 1,
+    members = choice.members, bug = choice.bug }))
+  return of_result(choice, scenario.new { name = path, machine = "register",
+    schedule = {}, bug = options.bug }, result, { machine = '"register"' })
+end
+
+local function has_function(value)
+  for _, field in pairs(value) do
+    if type(field) == "function" then
+      return true
+    end
+  end
+  return false
+end
+
+local function of_file(choice, path)
+  local text, message = source.read(path)
+  if not text then
+    error(message, 0)
+  elseif path:find "%.py$" or ("\n" .. text):find "\nlocal +[%w_]+ *= *%.%.%."
+  then
+    return of_program(choice, path, text)
+  end
+  local loaded
+  loaded, message = scenario_file.load(path)
+  if scenario.is(loaded) then
+    return of_scenario(choice, loaded)
+  elseif not loaded then
+    error(message, 0)
+  elseif has_function(loaded) then
+    return of_machine(choice, path)
+  end
+  return of_options(choice, path, loaded)
+end
+
+local function of_choice(choice)
+  if choice.challenge then
+    local subject = of_machine({ challenge = choice.challenge,
+      seed = choice.seed }, "raft.kv")
+    subject.title = choice.challenge.title
+    return subject
+  elseif choice.story then
+    local subject = of_file(choice, stories.path(choice.story))
+    subject.about = stories.about(choice.story)
+    return subject
+  elseif choice.file then
+    return of_file(choice, choice.file)
+  end
+  return of_machine(choice, choice.machine or "raft.kv")
+end
+
+--- Prepares what the user has chosen. A scenario is run once, to record it.
+---@param choice PlayChoice
+---@return PlaySubject?
+---@return string? message
+function subjects.of(choice)
+  local ok, subject = pcall(of_choice, choice)
+  if not ok then
+    return nil, (tostring(subject):gsub("[\r\n]+", " "))
+  end
+  return subject
+end
+
+return subjects

@@ -1,0 +1,169 @@
+-- SPDX-License-Identifier: MIT
+--
+-- sentence.lua - gives a frame its sentence, and decides whether it is routine.
+--
+-- This file describes actions, clients and the network. engine.lua and
+-- program.lua describe what a member did.
+
+local engine = require "raft.report.film.engine"
+local message = require "raft.report.film.message"
+local program = require "raft.report.film.program"
+local words = require "raft.report.film.words"
+
+local sentence = {}
+
+-- ---- actions ----------------------------------------------------------------
+
+local OF_MEMBER = {
+  crash = "%d loses power: only what it has synced is sure to survive",
+  kill = "The process of %d is killed; its disk loses nothing",
+  pause = "%d is paused: its messages wait, and it notices nothing",
+  resume = "%d continues where it was paused",
+  start = "%d starts and reads its disk",
+  snapshot = "%d is asked to take a snapshot",
+  wipe = "The disk of %d is erased",
+  rot = "A file of %d is damaged",
+  set_back = "The disk of %d is replaced by an older copy",
+  jump = "The wall clock of %d jumps",
+  drift = "The clock of %d changes its speed",
+  slow = "The disk of %d changes its speed",
+  fill = "The free space on the disk of %d changes",
+}
+
+local OF_LINKS = {
+  cut = "Messages from %s to %s are lost from now on",
+  mend = "Messages from %s reach %s again",
+  partition = "The network separates %s from %s",
+  join = "The network connects %s with %s again",
+  reset = "The connection from %s to %s is closed",
+  slow_link = "The delay of messages from %s to %s changes",
+}
+
+local function side(bits)
+  local list = words.ids(bits) ---@type (string|integer)[]
+  list[#list + 1] = bits % 2 == 1 and "the clients" or nil
+  return words.list(list)
+end
+
+local ACTIONS = {}
+
+function ACTIONS.heal()
+  return "All links work again"
+end
+
+function ACTIONS.settle()
+  return "All faults end: the links work, and all members run"
+end
+
+function ACTIONS.drop_message(event)
+  return event.lost and ("The %s is dropped"):format(message.name(event.lost))
+end
+
+function ACTIONS.delay_message(event, action)
+  local one = event.messages[action.value]
+  return one and ("The %s is delayed by %g ms"):format(message.name(one),
+    action.more / 1000)
+end
+
+function ACTIONS.set_members(_, action)
+  return ("The leader is asked to make %s the voters%s"):format(
+    side(action.from), action.to > 0
+      and (", and %s learners"):format(side(action.to)) or "")
+end
+
+function ACTIONS.transfer(_, action)
+  return ("The leader is asked to hand over to %s"):format(
+    action.value > 0 and action.value or "another member")
+end
+
+-- A scenario makes a partition as one cut per direction. Returns a sentence
+-- for all cuts of that moment so far, if they amount to one.
+local function of_cuts(cuts)
+  local from, to = 0, 0
+  for _, cut in ipairs(cuts) do
+    from = from + (cut.to == cuts[1].to and cut.from or 0)
+    to = to + (cut.from == cuts[1].from and cut.to or 0)
+  end
+  local count = #words.ids(from) * #words.ids(to)
+  return (#cuts == count or #cuts == 2 * count) and OF_LINKS[#cuts == count
+    and "cut" or "partition"]:format(side(from), side(to)) or nil
+end
+
+local function of_action(event)
+  local action = event.action
+  local kind = action.kind
+  if OF_MEMBER[kind] then
+    return OF_MEMBER[kind]:format(action.target), action.target
+  elseif OF_LINKS[kind] then
+    return event.cuts and event.cuts[2] and of_cuts(event.cuts)
+      or OF_LINKS[kind]:format(side(action.from), side(action.to))
+  elseif ACTIONS[kind] then
+    return ACTIONS[kind](event, action)
+  end
+  return ("The scenario acts: %s"):format(kind)
+end
+
+-- ---- clients and the network ------------------------------------------------
+
+local OUTCOMES = {
+  ok = "The client's “%s” returns %s",
+  fail = "The client's “%s” fails (%s) and has had no effect",
+  unknown = "The client's “%s” ends with %s: it may or may not take effect",
+}
+
+local function of_call(call)
+  if call.outcome == "ok" and call.kind == "write" and call.result == "null"
+  then
+    return ("The client's “%s” succeeds"):format(call.text)
+  elseif call.outcome ~= "open" then
+    return OUTCOMES[call.outcome]:format(call.text, call.result)
+  end
+  return ("A client sends “%s” to %s%s"):format(call.text,
+    call.member > 0 and call.member or "the cluster",
+    call.kind == "write" and "" or call.kind == "read" and " as a linear read"
+      or (" as a %s read"):format(call.kind))
+end
+
+local LOSSES = { ["the link is partitioned"] = "the link is cut",
+  ["no process listens"] = "the process that it was sent to has ended",
+  lost = "the network drops it" }
+
+local function of_loss(event)
+  local why = event.records["sim.lost"].fields.why
+  return ("The %s is lost: %s"):format(message.name(event.lost),
+    LOSSES[why] or why), event.lost.to, event.lost.quiet
+end
+
+-- Returns the sentence, the member that it is about, and whether it is routine.
+local function describe(event, is_program)
+  local frame, start = event.frame, event.records["sim.start"]
+  if frame.calls then
+    return of_call(frame.calls[#frame.calls])
+  elseif event.action then
+    return of_action(event)
+  elseif start then
+    return OF_MEMBER.start:format(start.member), start.member
+  elseif event.lost then
+    return of_loss(event)
+  end
+  local id = event.received and event.received.to
+    or frame.set and frame.set[1].id or frame.sent and frame.sent[1].from
+    or event.turn and event.turn.id
+  if id then
+    local text, is_quiet = (is_program and program or engine).describe(event,
+      event.before[id], event.after[id])
+    return text, id, is_quiet
+  end
+end
+
+--- Sets the fields 'text', 'member' and 'quiet' of an event's frame.
+---@param event FilmEvent
+---@param is_program boolean?
+function sentence.add(event, is_program)
+  local frame = event.frame
+  local text, id, is_quiet = describe(event, is_program)
+  frame.text, frame.member = text, id
+  frame.quiet = (is_quiet or not text) and true or nil
+end
+
+return sentence
