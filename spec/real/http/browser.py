@@ -7,15 +7,19 @@ import os
 import subprocess
 import time
 
-COMMAND = """exec chromium-headless-shell --no-sandbox --disable-dev-shm-usage \
-  --disable-gpu --disable-background-networking --no-proxy-server \
+COMMAND = """exec chromium-headless-shell "$@" --disable-dev-shm-usage \
+  --disable-gpu --disable-quic --no-first-run --disable-background-networking \
+  --disable-component-update --disable-sync --no-proxy-server \
   --ignore-certificate-errors --remote-debugging-pipe --user-data-dir="$0" \
   3<&0 4>&1 < /dev/null > /dev/null 2>&1"""
+
+# Chromium's sandbox does not start for root.
+FLAGS = ["--no-sandbox"] if os.geteuid() == 0 else []
 
 
 class Browser:
     def __init__(self, folder):
-        self.process = subprocess.Popen(["sh", "-c", COMMAND, folder],
+        self.process = subprocess.Popen(["sh", "-c", COMMAND, folder, *FLAGS],
                                         stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE)
         self.unread, self.session, self.events = b"", {}, []

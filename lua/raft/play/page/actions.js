@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: MIT
+//
+// actions.js - the buttons and forms that act on the cluster.
+
+/* global h, keyButton, listOf, textOf */
+/* exported ACTING_KEYS, drawChoiceActions, drawCommandForm, drawMembersForm,
+   drawClusterActions */
+
+const ACTING_KEYS = [["c", "crash or start the member"],
+  ["r", "restart the member"], ["p", "pause or resume the member"],
+  ["i", "isolate or reconnect the member"],
+  ["l 1 … 9", "cut or mend its link to another member"],
+  ["t z", "make the member leader; take a snapshot"],
+  ["x w", "drop the message; make it wait"], ["h", "mend all links"],
+  ["/", "type a command"], ["a", "send the command"],
+  ["v", "change the members"], ["o", "open a story or a challenge"],
+  ["s S", "save a scenario; share a page"]];
+
+const actionButton = (stage, label, key, request, props) =>
+  keyButton(label, key, () => stage.act(request),
+    { "data-do": request.do, ...props });
+
+function memberActions(stage, { id }) {
+  const { film } = stage.player, moment = stage.player.moment();
+  const { state, role } = moment.member(id), isDown = state === "down";
+  const others = film.ids().filter(other => other !== id);
+  const isCut = other => moment.isCut(id, other) || moment.isCut(other, id);
+  const button = (label, key, name, disabled) =>
+    actionButton(stage, label, key, { do: name, member: id }, { disabled });
+  return [h("div.buttons",
+    isDown ? button("Start", "c", "start") : button("Crash", "c", "crash"),
+    button("Restart", "r", "restart", isDown),
+    state === "paused" ? button("Resume", "p", "resume")
+      : button("Pause", "p", "pause", isDown),
+    others.length && others.every(isCut) ? button("Reconnect", "i", "rejoin")
+      : button("Isolate", "i", "isolate"),
+    stage.can().members && [
+      button("Make leader", "t", "transfer", isDown || role === "leader"),
+      button("Snapshot", "z", "snapshot", isDown)]),
+  h("div.links", h("span", "Cut link ", h("kbd", "l")), others.map(to =>
+    h("button", { type: "button", "data-key": "l " + to,
+      "aria-label": "cut the link to " + to, "aria-pressed": String(isCut(to)),
+      onclick: () =>
+        stage.act({ do: isCut(to) ? "mend" : "cut", from: id, to }) }, to)))];
+}
+
+function messageActions(stage, { id }) {
+  const disabled = !stage.player.moment().flying.has(id);
+  return h("div.buttons",
+    actionButton(stage, "Drop", "x", { do: "drop", message: id }, { disabled }),
+    actionButton(stage, "Delay", "w", { do: "delay", message: id },
+      { disabled }));
+}
+
+function linkActions(stage, { from, to }) {
+  const moment = stage.player.moment();
+  const button = (name, key, isCut, request) => actionButton(stage,
+    (isCut ? "Mend " : "Cut ") + name, key,
+    { do: isCut ? "mend" : "cut", ...request });
+  const oneWay = (a, b) => button(`${a} → ${b}`, undefined, moment.isCut(a, b),
+    { from: a, to: b, both: false });
+  return h("div.buttons", oneWay(from, to), oneWay(to, from),
+    button("both", "x", moment.isCut(from, to) && moment.isCut(to, from),
+      { from, to }));
+}
+
+function drawChoiceActions(stage) {
+  const draw = { member: memberActions, message: messageActions,
+    link: linkActions }[stage.chosen.type];
+  return draw && h("div.actions", draw(stage, stage.chosen));
+}
+
+function drawClusterActions(stage) {
+  return h("div.buttons",
+    actionButton(stage, "Mend all", "h", { do: "heal" },
+      { disabled: !stage.player.moment().cuts.length }),
+    stage.can().members
+      && keyButton("Members…", "v", () => stage.openDialog("members")));
+}
+
+/** Sends the command. "set x 1" then becomes "set x 2": entries differ. */
+function sendCommand(stage, form) {
+  const { text, kind, member } = form.elements;
+  stage.act({ do: "command", text: text.value, kind: kind.value,
+    member: Number(member.value) });
+  text.value = text.value.replace(/^(set \S+ )(\d{1,9})$/,
+    (_, start, number) => start + (Number(number) + 1));
+}
+
+/** Turns "set x 1" into "get x" for a read, and back for a write. */
+function matchKind({ text, kind }) {
+  text.value = kind.value === "write"
+    ? text.value.replace(/^get (\S+)$/, "set $1 1")
+    : text.value.replace(/^set (\S+) .*$/, "get $1");
+}
+
+function drawCommandForm(stage) {
+  const { film } = stage.player;
+  const option = (value, label) => h("option", { value }, label);
+  return h("form.command", { key: film.setup,
+    onsubmit: event => {
+      event.preventDefault();
+      sendCommand(stage, event.target);
+    } },
+  h("input", { type: "text", name: "text", "aria-label": "command",
+    value: textOf(film.setup.example), autocomplete: "off", "data-key": "/",
+    spellcheck: "false", onclick: event => event.target.focus() }),
+  keyButton("Send", "a", null, { type: "submit" }),
+  h("select", { name: "kind", "aria-label": "kind of call",
+    onchange: event => matchKind(event.target.form.elements) },
+  ["write", ...listOf(stage.can().reads)].map(kind =>
+    option(kind, /^(write|read)$/.test(kind) ? kind : kind + " read"))),
+  h("select", { name: "member", "aria-label": "receiver" },
+    option(0, "to the leader"), film.ids().map(id => option(id, "to " + id))));
+}
+
+/** Starts the spare members that are added, and asks for the change. */
+function changeMembers(stage, form) {
+  const { film } = stage.player;
+  const having = part => film.allIds()
+    .filter(id => form.elements["member" + id].value === part);
+  const voters = having("voter"), learners = having("learner");
+  stage.act(...[...voters, ...learners].filter(id => !film.used.has(id))
+    .map(member => ({ do: "start", member })),
+  { do: "members", voters, learners });
+}
+
+function drawMembersForm(stage) {
+  const { voters, learners } = stage.player.moment().authority();
+  const partOf = id => listOf(voters).includes(id) ? "voter"
+    : listOf(learners).includes(id) ? "learner" : "not a member";
+  return h("form", { method: "dialog", key: [voters, learners].join("/"),
+    onsubmit: event => changeMembers(stage, event.target) },
+  stage.player.film.allIds().map(id => h("label", "Member " + id,
+    h("select", { name: "member" + id, value: partOf(id) },
+      ["voter", "learner", "not a member"].map(part => h("option", part))))),
+  h("button.primary", { type: "submit" }, "Ask the leader"));
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: MIT
+//
+// menus.js - choosing what to play: stories, challenges and known bugs.
+
+/* global h, keyButton, listOf, textOf */
+/* exported drawLibrary, drawBugMenu, drawBrief */
+
+function drawLibrary(stage) {
+  const { setup } = stage.player.film;
+  const item = (request, isCurrent, title, text) => h("button.item", {
+    type: "button", "data-story": request.story,
+    "data-challenge": request.challenge,
+    "aria-current": isCurrent && "true",
+    onclick: event => {
+      event.target.closest("dialog").close();
+      stage.open({ do: "open", ...request });
+    } }, h("span", textOf(title)), text && h("small", textOf(text)));
+  return h("div.shelves",
+    h("div", h("h2", "Free play"),
+      item({}, !setup.story && !setup.challenge,
+        setup.has_file ? "Your file, from the start" : "A new cluster"),
+      h("h2", "Challenges"),
+      listOf(setup.challenges).map(({ name, title, goal }) =>
+        item({ challenge: name }, name === setup.challenge, title, goal))),
+    h("div", h("h2", "Stories ", h("small", "from the paper, step by step")),
+      h("div.stories", listOf(setup.stories).map(({ name, title }) =>
+        item({ story: name }, name === setup.story, title)))));
+}
+
+/** A dialog, because each choice restarts the run. */
+function drawBugMenu(stage) {
+  const { bugs, bug } = stage.player.film.setup;
+  return [h("p.soft", "The run starts again, with this mistake in the engine."),
+    [{ name: "", text: "the correct engine" }, ...listOf(bugs)]
+      .map(({ name, text }) => h("button.item", { type: "button",
+        "data-bug": name, "aria-current": name === (bug || "") && "true",
+        onclick: event => {
+          event.target.closest("dialog").close();
+          stage.open({ do: "bug", name });
+        } }, h("span", name || "No bug"), h("small", textOf(text))))];
+}
+
+/** The goal of the challenge with its hint, or what the story is about. */
+function drawBrief(stage) {
+  const { film } = stage.player, { setup } = film;
+  const challenges = listOf(setup.challenges);
+  const place = challenges.findIndex(({ name }) => name === setup.challenge);
+  if (place < 0) {
+    return setup.about && h("details.card.about", { key: setup },
+      h("summary", "About this run"), h("p", textOf(setup.about)));
+  }
+  const { name, goal, hint } = challenges[place], next = challenges[place + 1];
+  const begin = challenge => () => stage.open({ do: "open", challenge });
+  return h("section.card.challenge",
+    { key: setup, class: film.solved > 0 && "solved" },
+    h("div.head", h("h2", film.solved ? "✓ Solved"
+      : `Challenge ${place + 1} of ${challenges.length}`),
+    keyButton("start again", undefined, begin(name), { class: "plain" })),
+    h("p", textOf(goal)),
+    film.solved ? next && keyButton("Next challenge", undefined,
+      begin(next.name), { class: "primary" })
+      : h("details", h("summary", "Hint"), h("p", textOf(hint))));
+}

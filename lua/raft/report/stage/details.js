@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: MIT
+//
+// details.js - describes in words what was clicked, and the clients' calls.
+
+/* global entryStatus, facts, h, listOf, messageName, roleName, termAt,
+   termClass, textOf */
+/* exported describeChoice, drawCalls, milliseconds */
+
+const milliseconds = us => (us / 1000).toFixed(1) + " ms";
+
+function describeMember(player, { id }) {
+  const moment = player.moment(), m = moment.member(id);
+  const names = ids => listOf(ids).join(" "), isUp = m.state !== "down";
+  const leader = moment.leader();
+  const peer = leader && listOf(leader.peers).find(p => p.id === id);
+  return { title: `Member ${id}: ${roleName(m, moment) || "running"}`, pairs: [
+    m.term > 0 && ["term", m.term + (m.vote ? ", voted for " + m.vote : "")],
+    isUp && m.leader > 0 && m.leader !== id && ["follows", m.leader],
+    isUp && Array.isArray(m.timer) && ["times out",
+      "in " + milliseconds(Math.max(0, m.timer[1] - player.t))],
+    m.last > 0 && ["log", `last ${m.last}, durable ${m.durable}`],
+    m.last > 0 && isUp && ["commit", `${m.commit}, applied ${m.applied}`],
+    m.base > 0 && ["snapshot", "up to " + m.base],
+    peer && leader.id !== id
+      && ["at leader", `match ${peer.match}, next ${peer.next}`],
+    ["voters", names(m.voters)], ["old voters", names(m.outgoing)],
+    ["learners", names(m.learners)], ...listOf(m.shown)] };
+}
+
+function describeMessage(player, { id }) {
+  const { flying, lost } = player.moment();
+  const m = flying.get(id) || lost.find(other => other.id === id);
+  if (!m) return { title: "Message", pairs: [["state", "not in flight now"]] };
+  const entries = listOf(m.entries).slice(0, 8).map(({ index, term }) => {
+    const entry = player.film.entry(index, term);
+    return ["entry " + index,
+      `term ${term} ${textOf(entry.text || entry.kind)}`];
+  });
+  return { title: `${m.from} → ${m.to}: ${messageName(m)}`, pairs: [
+    ["kind", m.kind], m.term > 0 && ["term", m.term], ...listOf(m.fields),
+    ...entries, m.lost ? ["lost", m.lost] : ["arrives", m.due >= player.t
+      ? "in " + milliseconds(m.due - player.t) : "when the member resumes"]] };
+}
+
+function describeLink(player, { from, to }) {
+  const way = (a, b) =>
+    [`${a} → ${b}`, player.moment().isCut(a, b) ? "cut" : "works"];
+  return { title: `Link between ${from} and ${to}`,
+    pairs: [way(from, to), way(to, from)] };
+}
+
+function describeEntry(player, { id, index }) {
+  const moment = player.moment(), member = moment.member(id);
+  const term = termAt(member, index), title = `Entry ${index} of member ${id}`;
+  if (term === undefined) return { title, pairs: [["state", "not there"]] };
+  const entry = player.film.entry(index, term);
+  const holders = player.film.ids()
+    .filter(other => termAt(moment.member(other), index) === term);
+  const status = index <= member.applied ? "committed and applied"
+    : { committed: "committed", volatile: "in memory only",
+      durable: "durable; not known to be committed" }[
+      entryStatus(member, index)];
+  return { title, pairs: [["term", term], ["kind", entry.kind],
+    ["content", entry.text], ["state", status],
+    ["in the logs of", holders.join(" ")]] };
+}
+
+/** The heading and the facts of a member, message, link or entry. */
+function describeChoice(player, choice) {
+  const { title, pairs } = { member: describeMember, message: describeMessage,
+    link: describeLink, entry: describeEntry }[choice.type](player, choice);
+  const term = choice.type === "member"
+    ? player.moment().member(choice.id).term : 0;
+  return { title: h("h2", { class: termClass(term) }, title),
+    facts: facts(pairs) };
+}
+
+function drawCalls(moment) {
+  const words = new Map([["open", "waiting"], ["fail", "failed"]]);
+  return h("ul.calls", [...moment.calls].reverse().map(call => h("li",
+    h("span", textOf(call.text), h("small",
+      call.kind === "write" ? "" : " " + textOf(call.kind),
+      call.member ? " to " + call.member : "")),
+    h("b", { class: call.outcome },
+      call.outcome === "ok" && call.result ? "→ " + textOf(call.result)
+        : words.get(call.outcome) || call.outcome,
+      call.outcome !== "ok" && call.result && ": " + textOf(call.result)))));
+}

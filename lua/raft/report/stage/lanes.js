@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: MIT
+//
+// lanes.js - in a report, joins the stage with the lanes below it. The lanes
+// show the stage's time as a line, and what is picked there moves the stage.
+
+/* global Stage, playhead, MARKED, linkedTime, movePlayhead */
+
+const stage = window.stage = Stage.ofPage({ origin: 0, onDraw: movePlayhead });
+playhead.seek = t => {
+  stage.player.seekTime(t);
+  stage.draw();
+};
+stage.begin();
+if (linkedTime !== null) playhead.seek(linkedTime);
+else if (MARKED.length) {
+  playhead.seek(Math.max(...MARKED.map(call => call.to || call.from)));
+}
+playhead.follows = true;

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: MIT
+//
+// story.js - tells what happens: the sentence, the latest events, and the steps
+// of a story. A step lasts from one call of cluster:note to the next.
+
+/* global countWhile, drawSmallLogs, h, keyButton, textOf */
+/* exported drawSentence, drawEvents, drawSteps */
+
+const MOST_EVENTS = 14, MOST_STEPS = 24;
+
+function sentenceOf(frame) {
+  return textOf(frame.violation ? frame.violation.text
+    : frame.solved || frame.text || frame.note);
+}
+
+/** The positions of the latest events, newest first. */
+function latestEvents(player) {
+  const stops = player.stops();
+  const end = countWhile(stops, count => count <= player.count);
+  return stops.slice(Math.max(0, end - MOST_EVENTS), end).reverse();
+}
+
+function drawSentence(stage) {
+  const { player } = stage, { film } = player, step = player.storyStep();
+  const frames = latestEvents(player).map(count => film.frames[count - 1]);
+  const frame = player.latest(), { violation, solved } = frame;
+  const isWaiting = player.t === film.from && !player.isPlaying;
+  let above = null, text = isWaiting && !violation ? "" : sentenceOf(frame);
+  if (violation) {
+    above = [h("b", "Violation: ", textOf(violation.name)), " ",
+      textOf(violation.rule)];
+  } else if (solved) {
+    above = h("b", "Solved");
+  } else if (step >= 0) {
+    above = [h("b", `Step ${step + 1} of ${film.notes.length}`), " ",
+      textOf(film.frames[film.notes[step] - 1].note)];
+    text = textOf((frames.find(other => other.text) || {}).text);
+  }
+  return h("div.sentence", { role: "status",
+    "aria-live": player.isPlaying ? "off" : "polite",
+    class: violation ? "violation" : solved && "solved" },
+  above && h("p.above", above),
+  h("p.now", text || !above && "Press Space to play, or → for one event."));
+}
+
+function drawEvents(stage) {
+  const { player } = stage, { film } = player;
+  return h("ol.events", { "aria-label": "latest events" },
+    latestEvents(player).map(count => {
+      const frame = film.frames[count - 1];
+      return h("li", { onclick: () => player.seek(count),
+        class: (frame.violation || frame.action) && "action" },
+      h("time", stage.clock(frame.t)), h("span", sentenceOf(frame)));
+    }));
+}
+
+const smallLogs = new WeakMap(); // by the last frame of a step
+
+function drawStep(player, step) {
+  const { film } = player, end = film.stepEnd(step);
+  const last = film.frames[end - 1];
+  const note = textOf(film.frames[film.notes[step] - 1].note);
+  if (!smallLogs.has(last)) {
+    smallLogs.set(last, drawSmallLogs(film.at(end), film.ids()));
+  }
+  return h("button.step", { type: "button", title: note,
+    "aria-current": step === player.storyStep() && "step",
+    onclick: () => player.seek(end) },
+  film.hasLogs && smallLogs.get(last), h("span", h("b", step + 1), " ", note));
+}
+
+/** A card for each step, with the logs as that step leaves them. */
+function drawSteps(stage) {
+  const { player } = stage, count = player.film.notes.length;
+  if (!count) return null;
+  const first = Math.max(0,
+    Math.min(count - MOST_STEPS, player.storyStep() - MOST_STEPS / 2));
+  return h("div.steps", { role: "group", "aria-label": "steps of the story" },
+    h("div.turn",
+      keyButton("Next step", "n", () => player.forwardInStory(),
+        { class: "primary" }),
+      keyButton("Previous", "b", () => player.backInStory())),
+    h("div.cards", Array.from({ length: Math.min(count, MOST_STEPS) },
+      (_, i) => drawStep(player, first + i))));
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: MIT
+//
+// transport.js - the controls of time: play, step, speed and the time line.
+
+/* global h, keyButton, SPEEDS, termClass */
+/* exported drawTransport */
+
+const SLOTS = 400; // the time line draws at most one mark of a sort per slot
+const ICONS = { play: "M6 3l12 7-12 7z", pause: "M5 3h4v14h-4zM11 3h4v14h-4z",
+  back: "M4 4h2v12h-2zM16 4v12l-9-6z", forward: "M14 4h2v12h-2zM4 4v12l9-6z" };
+
+function iconButton(icon, title, key, onclick) {
+  return h("button.icon", { type: "button", title, "aria-label": title,
+    "data-key": key, class: key === " " && "primary", onclick },
+  h("svg", { viewBox: "0 0 20 20" }, h("path", { d: ICONS[icon] })));
+}
+
+/** Keeps the last item of each slot. */
+function thinned(items, slotOf) {
+  return [...new Map(items.map(item => [Math.round(slotOf(item)), item]))
+    .values()];
+}
+
+function drawMarks(film, span) {
+  const slot = t => (t - film.from) / span * SLOTS;
+  const percent = t => (slot(t) * 100 / SLOTS).toFixed(2) + "%";
+  const marks = (sort, counts) => thinned(counts.filter(Boolean)
+    .map(count => film.timeAt(count)), slot)
+    .map(t => h("i", { class: sort, style: "left:" + percent(t) }));
+  const reigns = thinned(film.reigns, reign => slot(reign.t));
+  return h("div.marks", { "aria-hidden": "true" },
+    h("i.known", { style: "width:" + percent(film.to) }),
+    reigns.map(({ t, id, term }, i) => {
+      const end = i + 1 < reigns.length ? reigns[i + 1].t : film.to;
+      return id && h("i.reign", { class: termClass(term),
+        style: `left:${percent(t)};width:${percent(film.from + end - t)}` },
+      (end - t) / span > 0.07 && id + " leads");
+    }),
+    marks("action", film.actions), marks("note", film.notes),
+    marks("violation", [film.violated]), marks("solved", [film.solved]));
+}
+
+let drawnMarks = {};
+
+function drawTimeLine(stage) {
+  const { player } = stage, { film } = player;
+  const length = Math.max(1, film.to - film.from);
+  // A growing film gets room ahead, so that its marks mostly stand still.
+  let span = stage.canGrow() ? 1e6 : length;
+  while (span < length) span *= 1.5;
+  const version = [film.frames.length, film.to, span].join();
+  if (drawnMarks.frames !== film.frames || drawnMarks.version !== version) {
+    drawnMarks = { frames: film.frames, version, tag: drawMarks(film, span) };
+  }
+  return h("div.timeline", drawnMarks.tag,
+    h("input", { type: "range", "aria-label": "time", min: 0, max: span,
+      step: "any", value: player.t - film.from,
+      "aria-valuetext": stage.clock(player.t),
+      oninput: ({ target }) => {
+        player.seekTime(film.from + Math.round(target.value));
+        target.value = player.t - film.from;
+      } }));
+}
+
+function drawTransport(stage) {
+  const { player } = stage;
+  return h("div.transport",
+    iconButton("back", "One event back (←)", "ArrowLeft", () => player.back()),
+    iconButton(player.isPlaying ? "pause" : "play",
+      player.isPlaying ? "Pause (Space)" : "Play (Space)", " ",
+      () => stage.playOrPause()),
+    iconButton("forward", "One event forward (→)", "ArrowRight",
+      () => stage.forward()),
+    h("time", stage.clock(player.t)), drawTimeLine(stage),
+    h("select.speed", { "aria-label": "speed", title: "Speed (+ and −)",
+      value: player.speed,
+      onchange: event => { player.speed = Number(event.target.value); } },
+    SPEEDS.map(speed => h("option", { value: speed }, speed + "×"))),
+    keyButton("Heartbeats", "q",
+      () => { player.showsRoutine = !player.showsRoutine; },
+      { "aria-pressed": String(player.showsRoutine),
+        title: "Show heartbeats and other routine events" }));
+}
