@@ -96,7 +96,7 @@ function forward.send(ask, method, params, timeout_us)
     local index = code == "unknown" and wanted and not was_sent
       and await_members(ask, wanted)
     if index then
-      wanted.expected, ends, was_sent = index, core.now() + ELECTION_US, true
+      params[1].expected, ends, was_sent = index, core.now() + ELECTION_US, true
     elseif code == "not_leader" and core.now() < ends then
       core.poll({}, {}, PAUSE_US)
     elseif was_sent and not ok then
