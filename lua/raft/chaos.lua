@@ -10,9 +10,11 @@
 local chaos_hosts = require "raft.chaos.hosts"
 local chaos_cluster = require "raft.chaos.cluster"
 local core = require "raft.core"
+local directory = require "raft.chaos.directory"
 local driver = require "raft.chaos.driver"
 local journal = require "raft.nemesis.journal"
 local options = require "raft.support.options"
+local scenario_result = require "raft.scenario.result"
 local service_cluster = require "raft.chaos.service.cluster"
 local streams = require "raft.chaos.streams"
 
@@ -328,12 +330,14 @@ local function must_repeat(own, result)
 end
 
 local function attempt(scenario, asked, own)
+  local collect = function(_) end
   local ok, result = pcall(scenario.run, scenario, {
     seed = asked.seed, members = asked.members, bug = asked.bug,
     duration = asked.duration and ("%.0fus"):format(asked.duration),
     keep_traces = asked.keep_traces,
-    watch = asked.watch and function(handle, so_far, cluster)
-      if not must_repeat(own, so_far) then
+    watch = function(handle, so_far, cluster)
+      collect = directory.collector(handle, so_far, cluster)
+      if asked.watch and not must_repeat(own, so_far) then
         asked.watch(handle, so_far, cluster)
       end
     end,
@@ -345,10 +349,10 @@ local function attempt(scenario, asked, own)
   end
   if ok then
     result.fault_schedule = own.plan
-    return check_answers(result)
+    return scenario_result.new(check_answers(result), scenario.name, collect)
   elseif type(result) == "table" and result.not_applicable then
-    return { not_applicable = result.not_applicable, now = 0, events = 0,
-             seed = asked.seed or 1 }
+    return scenario_result.new({ not_applicable = result.not_applicable,
+      now = 0, events = 0, seed = asked.seed or 1 }, scenario.name, collect)
   end
   error(result, 0)
 end

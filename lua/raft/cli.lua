@@ -341,6 +341,7 @@ function cli.run(words, raft, given_console)
     end
     command = given.command
     local is_piped = given.view == "-" or given.record == "-"
+      or given.junit == "-" or given.tap == "-"
       or given.history == "-" -- then stdout has that file, and nothing else
     console.out = is_piped and console.err or console.out
     if RUNS_USER_CODE[command] then

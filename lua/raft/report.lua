@@ -61,6 +61,8 @@ DESCRIBE["program.log"] = function(fields)
   return fields.text
 end
 
+DESCRIBE["service.log"] = DESCRIBE["program.log"]
+
 -- Formats a record that has no entry in DESCRIBE as its kind and its sorted
 -- fields.
 local function generic(record)

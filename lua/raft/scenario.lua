@@ -22,9 +22,11 @@ local chances = require "raft.schedule.chances"
 local core = require "raft.core"
 local limits = require "raft.support.limits"
 local options = require "raft.support.options"
+local picture = require "raft.scenario.result.picture"
 local run = require "raft.scenario.run"
 local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
+local scenario_result = require "raft.scenario.result"
 local user_line = require "raft.support.user_line"
 
 ---@class Workload an object whose methods act as the clients of a cluster
@@ -128,7 +130,7 @@ end
 -- option 'of'). If the recording omits one of them, the original's value
 -- applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
-              "concurrency", "bug", "nemesis" }
+              "concurrency", "bug", "nemesis", "expect" }
 
 -- Returns the scenario's options, including those inherited from the original
 -- scenario of a recording (the option 'of'). Also returns the scenario whose
@@ -165,11 +167,7 @@ local function play(self, read, runtime, steps)
   return pcall(limits.interpreted, run.play, self, read, runtime)
 end
 
---- Runs the scenario once.
----@param given RunOptions?
----@return SimResult result if 'ok' is false, one of the fields violation,
---- not_applicable and unknown says why
-function Scenario:run(given)
+local function run_once(self, given)
   local watch = given and given.watch
   local new_runtime = given and (given.new_runtime or given.world)
   local resolved, source = resolve(self)
@@ -178,7 +176,7 @@ function Scenario:run(given)
     copy[name] = value or nil
   end
   copy.watch, copy.new_runtime, copy.world = nil, nil, nil
-  local asked = options.check("scenario:run", copy, RUN)
+  local asked = options.check("scenario:run", copy, RUN, 2)
   asked.nodes = asked.members
   local read = run.lasting(resolved, asked.duration)
   if read.driver and not new_runtime then
@@ -236,6 +234,27 @@ function Scenario:resolved()
   return (resolve(self))
 end
 
+--- Runs the scenario once.
+---@param given RunOptions?
+---@return SimResult result if 'ok' is false, one of the fields violation,
+--- not_applicable and unknown says why
+function Scenario:run(given)
+  local result, again = run_once(self, given), {}
+  if given and (given.new_runtime or given.world) then
+    return result -- real processes cannot be repeated
+  end
+  for name, value in pairs(given or {}) do
+    again[name] = value
+  end
+  return scenario_result.new(result, self.name, function(title)
+    return (picture.again(title, function(watch)
+      again.watch, again.keep_traces = watch, picture.TRACES
+      again.keep_steps = again.keep_steps or picture.STEPS
+      return run_once(self, again)
+    end))
+  end)
+end
+
 local scenario = { Scenario = Scenario, resolve = resolve }
 
 --- Makes a scenario that replays a schedule recorded from this one.
@@ -265,13 +284,43 @@ end
 --- Raises a one-line error if a run could not start, for example because the
 --- machine is missing.
 ---@param nodes integer? overrides the scenario's number of members
-function Scenario:check(nodes)
+function Scenario:validate(nodes)
   local read, source = resolve(self)
   local flat = run.flat_of(self, read, { nodes = nodes, is_first = true })
   if read.program then
     run.program_of(source, read, flat)
   end
   scenario_machine.of(read, source.folder, source.place)
+end
+
+--- Runs seeds in the simulator, and raises an error at the first that does not
+--- pass. The error names the seed, the command that repeats it, the shrunk
+--- scenario and the page.
+---@param given ScenarioCheckOptions|integer|nil without a table, this is the
+--- earlier name of Scenario:validate
+---@return integer? runs
+function Scenario:check(given)
+  if given == nil or type(given) == "number" then
+    io.stderr:write((user_line.place() or "") .. "scenario:check() runs nothing"
+      .. ' without a table: write scenario:check { seeds = "1..200" }\n')
+    return self:validate(given)
+  end
+  local runs = require("raft.scenario.result.check").run(self, given)
+  return runs -- a tail call would make errors point to the wrong caller
+end
+
+--- Loads a scenario's file as luaraft sim does. Raises an error if it cannot.
+---@param path string
+---@return Scenario
+function scenario.load(path)
+  options.check("raft.scenario.load", { path = path },
+    { path = { "path", required = true } })
+  local loaded, message = require("raft.scenario.file").load(path)
+  if getmetatable(loaded) ~= Scenario then
+    user_line.raise("raft.scenario.load: " .. (message
+      or path .. ": expected the file to return raft.scenario { … }"))
+  end
+  return loaded --[[@as Scenario]]
 end
 
 --- Returns whether a value is a scenario.

@@ -40,6 +40,10 @@ local user_line = require "raft.support.user_line"
 ---@field nemeses { name: string, count: integer }[]?
 ---@field notes table[]? the notes that the scenario made with cluster:note
 ---@field history History? what the clients recorded
+---@field statistics Statistics? of the clients' calls; on real processes, or
+--- with the option 'expect'
+---@field page (fun(self, path: string?): boolean?, string?)? of a scenario's
+--- result, see scenario/result.lua
 ---@field cost integer? 'events' plus an equivalent for starting child processes
 ---@field calls table<string, integer>? in real time: ended calls, by their code
 ---@field turns integer? how often a program was called

@@ -39,6 +39,9 @@ local trace_fault = require "raft.trace.fault"
 ---@field notes table[]?
 ---@field violation table?
 ---@field dropped integer?
+---@field calls CountedCall[]? of a scenario's clients, in the whole run
+---@field down integer[]? the members that are down before the first record;
+--- nil: the records show it
 ---@field steps string[]? for report/film.lua, if the simulation has kept them
 ---@field is_program boolean?
 ---@field service { leaders: { time: integer, member: integer }[] }?

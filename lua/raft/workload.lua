@@ -75,6 +75,9 @@ local function new(name, given, level)
   if o.max_age and o.read ~= "stale" then
     error(where .. ': option max_age: expected read = "stale" beside it',
       level + 2)
+  elseif kind.unjudged and o.read ~= "linear" then
+    error(where .. ': option read: expected "linear", because transactions are'
+      .. " commands", level + 2)
   end
   local weights, total = read_mix(where, kind, o.mix, level + 1)
   o.per_key = kind.per_key
@@ -116,6 +119,14 @@ end
 ---@return Workload
 function workload.append(given)
   return (new("append", given, 1))
+end
+
+--- Clients run transactions that append to lists and read them. The history is
+--- not judged: it is meant for Elle.
+---@param given WorkloadOptions?
+---@return Workload
+function workload.list_append(given)
+  return (new("list_append", given, 1))
 end
 
 --- Clients add elements to sets and read them.
@@ -201,7 +212,8 @@ function workload.all(given)
   end
   for i = 1, count do
     local one = given[i]
-    if getmetatable(one) == services.Workload then
+    if getmetatable(one) == services.Workload
+       or getmetatable(one) == Workload and not one.kind.sub_machine then
       error(("workload.all: the workload %s cannot share a cluster")
         :format(one.name), 2)
     elseif getmetatable(one) ~= Workload then

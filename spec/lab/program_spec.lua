@@ -288,7 +288,8 @@ describe("shrinking a program's run", function()
         client:propose(1)
         client:propose(2)
       end }
-    local small = require "raft.cli.sim.shrink".smallest({ replay = function(it)
+    local shrink = require "raft.scenario.result.shrink"
+    local small = shrink.smallest({ replay = function(it)
       return scenario:of_schedule(it):run { record = true }
     end }, scenario:run { record = true }, function() end)
     assert.is_true(small.schedule[2].at - small.schedule[1].at >= 50000)

@@ -10,9 +10,9 @@
 
 local check_report = require "raft.check.report"
 local core = require "raft.core"
-local views = require "raft.cli.sim.views"
 local nemesis = require "raft.nemesis"
 local output = require "raft.support.output"
+local picture = require "raft.scenario.result.picture"
 local report = require "raft.report"
 local shell = require "raft.support.shell"
 local sim = require "raft.sim"
@@ -33,7 +33,7 @@ local LONGEST_US = 30 * 1000 * 1000
 -- violation was found.
 local function moment_of(result)
   local first, last
-  local found = views.of(result)
+  local found = picture.counterexample(result)
   for _, operation in ipairs(found and found.operations or {}) do
     local from, to = operation.call_time, operation.end_time
     first = math.min(first or math.huge, from or to or math.huge)
@@ -68,10 +68,42 @@ local function within(window, operations)
   return list
 end
 
-local function marked(run, result)
-  local found = views.of(result)
+local DOWN = { ["sim.crash"] = true, ["sim.kill"] = true, ["sim.stop"] = true,
+               ["sim.start"] = false }
+
+-- Lists the members that were down just before a time.
+local function down_before(handle, time)
+  local is_up, list = {}, {}
+  for _, note in ipairs(handle.records.notes) do
+    if note.time < time and DOWN[note.kind] ~= nil then
+      is_up[note.member] = not DOWN[note.kind]
+    end
+  end
+  for id = 1, handle.nodes do
+    list[#list + 1] = not is_up[id] and id or nil
+  end
+  return list
+end
+
+-- Returns the records that a report shows, and its time window, if any.
+local function records_of(handle, result)
+  local records, since = handle:merged()
+  local window = window_of(result, since)
+  records = window and handle:around(window.from, window.to) or records
+  if handle.output then
+    local _, failed = moment_of(result)
+    records = handle.output:merge(records, { now = handle:now(),
+      from = window and window.from or since,
+      to = failed and failed + AFTER_US or math.huge })
+  end
+  return records, window
+end
+
+local function completed(run, result, cluster)
+  run.calls = cluster and cluster.counted or nil
+  local found = picture.counterexample(result)
   if found then
-    views.mark(run, found)
+    picture.mark(run, found)
   end
   return run
 end
@@ -80,25 +112,24 @@ end
 ---@param handle RealCluster|ServiceCluster|ProgramHost
 ---@param result SimResult
 ---@param cluster Cluster
----@param given { title: string }
+---@param given { title: string, bands: table[]? }
 ---@return Run run if it covers only the time around the failure, run.window
 --- holds that time span
 function directory.collect(handle, result, cluster, given)
-  local bands = cluster and nemesis.bands(cluster) or {}
+  local bands = given.bands or cluster and nemesis.bands(cluster) or {}
   if handle.runs_program then
     local simulation = sim.of(handle --[[@as any]], result.nodes)
-    return marked(trace.of(simulation, { title = given.title,
+    return completed(trace.of(simulation, { title = given.title,
       notes = result.notes, faults = bands[1] and bands or nil,
-      violation = result.violation }), result)
+      violation = result.violation }), result, cluster)
   end
-  local records, since = handle:merged()
-  local window = window_of(result, since)
+  local records, window = records_of(handle, result)
   local recorded = { members = handle.nodes, handle = handle,
     result = function()
       return result
     end,
     records = function()
-      return window and handle:around(window.from, window.to) or records
+      return records
     end,
     operations = function()
       return within(window, handle:operations())
@@ -109,7 +140,27 @@ function directory.collect(handle, result, cluster, given)
   run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
   run.service = handle.leaders and { leaders = handle.leaders }
-  return marked(run, result)
+  run.down = down_before(handle, records[1] and records[1].time
+    or window and window.from or 0)
+  return completed(run, result, cluster)
+end
+
+--- Returns a function that collects the report when the cluster is closed, as
+--- long as the directory of the members exists.
+---@param handle RealCluster|ServiceCluster|ProgramHost not yet closed
+---@param result SimResult
+---@param cluster Cluster
+---@return fun(title: string): Run?, string?
+function directory.collector(handle, result, cluster)
+  local bands = cluster and nemesis.bands(cluster)
+  return function(title)
+    if handle.runs_program then
+      return nil, "the trace of a program ends with its run: use luaraft chaos"
+        .. " --keep"
+    end
+    return directory.collect(handle, result, cluster,
+      { title = title, bands = bands })
+  end
 end
 
 -- ---- the summary ----------------------------------------------------------
@@ -139,7 +190,7 @@ local function important_records(run, moment)
   local last, lines = {}, {}
   for _, record in ipairs(run.records) do
     if record.time <= moment and (IMPORTANT[record.level]
-       or record.kind == "raft.role") then
+       or record.kind == "raft.role" or record.kind == "service.log") then
       last[record.member] = record
     end
   end
@@ -147,14 +198,15 @@ local function important_records(run, moment)
     local record = last[id]
     if record then
       lines[#lines + 1] = ("    member %d, term %.0f, at %s: %s"):format(id,
-        record.term, seconds(record.time), record.kind)
+        record.term, seconds(record.time),
+        record.kind == "service.log" and record.fields.text or record.kind)
     end
   end
   return lines
 end
 
 local FILES = [[
-  page.html      a diagram of all messages around that time
+  page.html      messages and log lines around that time; latency and rate
   trace.txt      the records of all members, sorted by time; also trace.jsonl
   all.log        the same for the whole run, one line per record
   history.edn    what clients did and saw, with the faults; also history.jsonl
@@ -176,7 +228,7 @@ local function summary(run, result, head)
     add(table.concat(near_faults(run, first, moment), "\n"))
     add("  the last important record of each member before it:")
     add(table.concat(important_records(run, moment), "\n"))
-    local _, check = views.of(result)
+    local _, check = picture.counterexample(result)
     if check then
       add("\n" .. check_report.text(check):gsub("[^\n]+", "  %0"))
     end
@@ -188,6 +240,9 @@ local function summary(run, result, head)
   end
   add("")
   add((FILES:gsub("%s+$", "")))
+  if result.fault_schedule then
+    add "  replay.lua     the same faults, for luaraft chaos"
+  end
   return table.concat(lines, "\n") .. "\n"
 end
 
@@ -296,7 +351,9 @@ function directory.write(given)
   local dir = given.to
   local ok, text = shell.finish("mkdir -p -- %s; cp -r -- %s/. %s/members",
     dir, given.from, dir)
-  if ok then
+  if ok and given.run.service then -- see service/output.lua
+    ok, text = shell.finish("mv -- %s/members/all.log %s/", dir, dir)
+  elseif ok then
     ok, text = shell.finish("cd -- %s/members; cat [0-9]*.log 2> /dev/null"
       .. " | grep -E '^[0-9]{14}' | sort -n -s > ../all.log", dir)
   end

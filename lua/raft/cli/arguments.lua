@@ -28,6 +28,14 @@ local function add_tls(command)
     :args(1):argname("DIR"):convert(named("--tls", directory))
 end
 
+---@param command table from argparse
+local function add_reports(command)
+  command:option("--junit", "Write the results as JUnit XML.")
+    :args(1):argname("FILE")
+  command:option("--tap", "Write the results as TAP; - is stdout.")
+    :args(1):argname("FILE")
+end
+
 local function add_init(parser)
   local command = parser:command("init",
     "Make the directory of a new member, before its first start.")
@@ -202,6 +210,7 @@ local function add_sim(parser)
     :args(1):argname("FILE")
   command:option("--history", "Write the clients' operations: .jsonl or .edn.")
     :args(1):argname("FILE")
+  add_reports(command)
   command:flag("--twice", "Run each seed twice and compare the traces.")
   command:flag("--no-shrink", "Do not search a shorter failing schedule.")
   command:flag("--traceback", "Show the traceback of an error in luaraft.")
@@ -232,6 +241,7 @@ local function add_chaos(parser)
   command:option("--port", "Members use the ports after this one.")
     :args(1):argname("N"):convert(named("--port", a_port))
   command:flag("--plain", "Use the client in pure Lua, raft.plain.")
+  add_reports(command)
   command:flag("--tls", "Use TLS, and renew certificates during the run.")
   command:flag("--namespaces", "Give each member its own network namespace, so"
     .. " that real TCP connections break.")

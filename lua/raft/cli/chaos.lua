@@ -20,6 +20,8 @@ local replay = require "raft.cli.chaos.replay"
 local resolve = require("raft.scenario").resolve
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
+local statistics = require "raft.trace.statistics"
+local suite = require "raft.cli.sim.suite"
 local limits = require "raft.support.limits"
 local results = require "raft.cli.sim.result"
 local totals = require "raft.cli.sim.totals"
@@ -94,7 +96,7 @@ local function describe(subject, result, seed)
     .. ("%s: seed %.0f, %.1f s, %d operations (not ok: %s)%s\n"
     .. "  faults: %s\n  nemeses: %s\n"):format(subject.label, seed,
     result.now / 1e6, total, failures, service, listed(result, FAULTS),
-    listed(nemeses, names))
+    listed(nemeses, names)) .. statistics.text(result.statistics)
 end
 
 -- Returns the line that --json prints.
@@ -114,7 +116,7 @@ local function as_json(subject, result, seed, kept, saved)
     file = subject.label, seed = seed, duration_us = result.now,
     calls = core.map(result.calls or {}), elections = result.elections or 0,
     faults = faults, nemeses = nemeses, longest_outage_us = result.longest_us,
-    kept = kept, replay = saved,
+    kept = kept, replay = saved, statistics = result.statistics,
   })
 end
 
@@ -229,7 +231,8 @@ local function run_in(io, dir, subject, seed, given)
     progress = progress_of(io, subject, seed, subject.duration
       and (given.time or subject.duration)),
     watch = function(handle, result, cluster)
-      if given.keep or result.violation then
+      if given.keep or result.violation
+         or result.unknown and result.history then
         one.run = directory.collect(handle, result, cluster,
           { title = ("%s, seed %.0f"):format(subject.label, seed) })
       end
@@ -245,7 +248,7 @@ local function run_seed(io, subject, seed, given)
     make_directory(dir)
     local one = run_in(io, dir, subject, seed, given)
     io.progress(nil)
-    local verdict, name = verdict_of(one.result)
+    local verdict, name, text = verdict_of(one.result)
     given.all.totals[1].seeds = given.all.totals[1].seeds + 1
     if name then
       totals.add_failure(given.all, name, verdict == FAILED)
@@ -258,6 +261,10 @@ local function run_seed(io, subject, seed, given)
     local saved = kept and replay.save(io, { subject = subject, dir = dir,
       result = one.result, kept = kept, level = level_of(subject, given) },
       given)
+    if one.run and not kept and verdict ~= FAILED then
+      name, text = "cannot run", "the files of the run could not be kept"
+    end
+    given.suite:add(("%s, seed %.0f"):format(subject.label, seed), name, text)
     if given.json then
       io.out(as_json(subject, one.result, seed, kept or nil, saved))
     end
@@ -317,17 +324,19 @@ local function run_all(io, list, given)
     io.progress(nil)
     if not ok and core.sim_interrupted() then -- Ctrl-C caused the error
       io.err("luaraft chaos: interrupted; " .. totals.last_line(given.all))
-      return UNKNOWN
+      return given.suite:close(io, UNKNOWN, "interrupted")
     elseif not ok then
-      io.err(("luaraft chaos: %s: %s\n"):format(subject.label,
-        (tostring(one):gsub("[\r\n]+", " "))))
+      local text = tostring(one):gsub("[\r\n]+", " ")
+      given.suite:tee(io.err)(("luaraft chaos: %s: %s\n"):format(subject.label,
+        text))
+      given.suite:add(subject.label, "cannot run", text)
       totals.add_failure(given.all, "cannot run", true)
       one = FAILED
     end
     code = RANK[one] > RANK[code] and one or code
   end
   io.text(totals.last_line(given.all))
-  return code
+  return given.suite:close(io, code)
 end
 
 --- Runs luaraft chaos, which plays scenarios against real processes.
@@ -336,9 +345,16 @@ end
 ---@param given table the parsed command line
 ---@return integer exit_code
 function cli_chaos.run(io, given)
-  local list, message = read_subjects(given)
+  local list, message
+  given.suite, message = suite.open("luaraft chaos", given)
+  if not given.suite then
+    io.err("luaraft chaos: " .. message .. "\n")
+    return USAGE
+  end
+  list, message = read_subjects(given)
   if list and given.faults then
-    return faults_command.run(io, list, given)
+    return given.suite:close(io, faults_command.run(io, list, given),
+      "--faults runs no scenario")
   end
   local ok = list ~= nil ---@type boolean?
   core.sim_interrupt(true, true)
@@ -349,13 +365,13 @@ function cli_chaos.run(io, given)
   if not ok then
     core.sim_interrupt(false)
     io.err("luaraft chaos: " .. message .. "\n")
-    return USAGE
+    return given.suite:close(io, USAGE, message)
   end
   local code
   -- With --json, stdout has only JSON.
   local progress = io.progress or function(_) end
   ok, code = pcall(run_all, { out = io.out, err = io.err, progress = progress,
-    text = given.json and io.err or io.out }, list, given)
+    text = given.suite:tee(given.json and io.err or io.out) }, list, given)
   core.sim_interrupt(false)
   progress(nil)
   if given.keep then

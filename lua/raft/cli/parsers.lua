@@ -227,24 +227,7 @@ function parsers.number(most)
   end
 end
 
---- Parses a range of seeds ("1..1000", "1-1000" or just "7") into a table with
---- the 'first' and the 'last' seed.
-function parsers.seed_range(text)
-  local first, last = text:match("^(%d+)%.%.(%d+)$")
-  if not first then
-    first, last = text:match("^(%d+)%-(%d+)$")
-  end
-  first, last = tonumber(first or text), tonumber(last or text)
-  if first and last < first then
-    return nil, ("expected seeds such as 1..1000, got %s: the first is above"
-      .. " the last"):format(text)
-  end
-  if not first or first % 1 ~= 0 or first < 0
-     or last > quantity.MAX then
-    return nil, "expected seeds such as 1..1000, got " .. text
-  end
-  return { first = first, last = last }
-end
+parsers.seed_range = quantity.seed_range
 
 --- Parses a single seed, and returns it as a range whose 'first' and 'last' are
 --- equal.

@@ -20,6 +20,7 @@ local processes = require "raft.scenario.processes"
 local results = require "raft.cli.sim.result"
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
+local suite = require "raft.cli.sim.suite"
 local totals = require "raft.cli.sim.totals"
 local limits = require "raft.support.limits"
 
@@ -192,7 +193,8 @@ local function run_one(io, subject, given)
     io.out(json.encode { total = total, failure = failure } .. "\n")
     return code
   end
-  local print_text, files = text_output(io, given), {}
+  local print_text, files = given.suite:tee(text_output(io, given)), {}
+  local problem = failure
   if failure then
     print_failure(print_text, subject, failure, given)
   end
@@ -208,8 +210,10 @@ local function run_one(io, subject, given)
     if not ok then
       io.err("luaraft sim: " .. message .. "\n")
       code = code == OK and FAILED or code
+      problem = problem or { name = "cannot run", text = message }
     end
   end
+  given.suite:add(subject.label, (problem or {}).name, (problem or {}).text)
   if given.json then
     io.out(as_json(subject, total, failure, given, files))
   end
@@ -238,7 +242,13 @@ end
 ---@param given table the parsed command line
 ---@return integer exit_code
 function cli_sim.run(io, given)
-  local list, message = subjects.of(given)
+  local list, message
+  given.suite, message = suite.open("luaraft sim", given)
+  if not given.suite then
+    io.err("luaraft sim: " .. message .. "\n")
+    return USAGE
+  end
+  list, message = subjects.of(given)
   if given.json and given.trace == "text" then
     list, message = nil, "expected --trace json beside --json, got text"
   end
@@ -248,7 +258,7 @@ function cli_sim.run(io, given)
   end
   if not list then
     io.err("luaraft sim: " .. message .. "\n")
-    return USAGE
+    return given.suite:close(io, USAGE, message)
   end
   local quiet = { out = io.out, err = io.err,
                   progress = io.progress or function(_) end }
@@ -261,14 +271,14 @@ function cli_sim.run(io, given)
   quiet.progress(nil)
   if not ok and code == processes.INTERRUPTED then
     io.err("luaraft sim: interrupted; " .. totals.last_line(given.all))
-    return UNKNOWN
+    return given.suite:close(io, UNKNOWN, "interrupted")
   elseif not ok then
     error(code, 0)
   end
   if not given.lines then
     text_output(io, given)(totals.last_line(given.all))
   end
-  return code
+  return given.suite:close(io, code)
 end
 
 return cli_sim

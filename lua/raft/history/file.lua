@@ -6,6 +6,7 @@
 local core = require "raft.core"
 local doubts = require "raft.history.doubts"
 local edn = require "raft.history.edn"
+local elle = require "raft.history.elle"
 local guess = require "raft.history.guess"
 local json = require "raft.support.json"
 local messages = require "raft.support.messages"
@@ -164,6 +165,33 @@ local function with_bands(events, bands)
   return list
 end
 
+-- Returns an iterator over the lines of a history's file. Elle reads only
+-- transactions, so their files have no faults.
+local function lines_of(self, form, bands)
+  local line, events, at = FORMS[form], self:events(), 0
+  if form == "edn" and elle.accepts(self) then
+    line = elle.writer(self)
+  elseif bands then
+    events = with_bands(events, bands)
+  end
+  return function ()
+    at = at + 1
+    return events[at] and line(events[at], at) .. "\n"
+  end
+end
+
+--- Returns what history:write would write.
+---@param self History
+---@param form string
+---@return string
+function file.text(self, form)
+  local lines = {}
+  for line in lines_of(self, form) do
+    lines[#lines + 1] = line
+  end
+  return table.concat(lines)
+end
+
 --- Writes a history; see history:write.
 ---@param self History
 ---@param path string
@@ -173,18 +201,11 @@ end
 ---@return string? message
 ---@return string? code
 function file.write(self, path, form, bands)
-  local line = FORMS[form]
-  if not line then
+  if not FORMS[form] then
     error("history:write: expected a form, jsonl or edn, got "
       .. messages.describe(form), 3)
   end
-  local events = self:events()
-  events = bands and with_bands(events, bands) or events
-  local at = 0
-  local ok, message = output.write(path, "history", function ()
-    at = at + 1
-    return events[at] and line(events[at]) .. "\n"
-  end)
+  local ok, message = output.write(path, "history", lines_of(self, form, bands))
   if not ok then
     return nil, message, "io"
   end

@@ -8,7 +8,7 @@ local prints = require "raft.support.prints"
 local program = require "raft.program"
 local rules = require "raft.lab.rules"
 local scenario_file = require "raft.scenario.file"
-local shrink_command = require "raft.cli.sim.shrink"
+local shrink_command = require "raft.scenario.result.shrink"
 local sim = require "raft.sim"
 local trace = require "raft.trace"
 
@@ -158,7 +158,7 @@ function check.load(path)
   if not scenario then
     return nil, message
   end
-  local ok, problem = pcall(scenario.check, scenario)
+  local ok, problem = pcall(scenario.validate, scenario)
   return ok and scenario or nil, not ok and problem or nil
 end
 

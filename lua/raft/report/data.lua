@@ -123,10 +123,17 @@ function roleAt(member, t) {
   const led = LEADERS.filter(l => l.time <= t).pop();
   return led && led.member === member ? "leader" : "running";
 }
+/* The records may begin long after a member has started. */
+function beginsDown(member) {
+  if (D.down) return D.down.includes(member);
+  const first = R.find(r => r.member === member && (DOWN.has(r.kind)
+    || r.kind === "sim.start" || r.kind.startsWith("raft.")));
+  return first ? first.kind === "sim.start"
+    : R.some(r => r.kind === "sim.start");
+}
 function statesOf(member) {
-  const hasStarts = R.some(r => r.kind === "sim.start");
   let now = { t0: D.from, term: 0,
-    role: hasStarts ? "down" : roleAt(member, D.from) };
+    role: beginsDown(member) ? "down" : roleAt(member, D.from) };
   let next = 0;
   const parts = [], commits = [], cuts = [];
   const change = (t, role, term) => {
@@ -222,6 +229,7 @@ function describeArrow(a) {
 function describe(r) {
   const f = r.fields;
   if (r.arrow && r.arrow.record === r.at) return describeArrow(r.arrow);
+  if (r.kind === "service.log") return f.text;
   if (r.kind === "raft.receive") {
     return "receives " + f.kind + " from " + f.from;
   }

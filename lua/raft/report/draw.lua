@@ -216,8 +216,11 @@ function labelLane(id) {
   drawCuts(id, y);
   haloed = false;
   text("member " + id, 14, y - 2, colours.ink, 13, "left", true);
-  if (states.parts[first]) {
-    text(nameOf(states.parts[first]), 14, y + 13, colours.soft, 11);
+  /* The moment before a member first starts says nothing about it. */
+  const shown = states.parts.find((p, i) => i >= first && p.t0 <= view.to
+    && (i > 0 || p.role !== "down")) || states.parts[first];
+  if (shown) {
+    text(nameOf(shown), 14, y + 13, colours.soft, 11);
   }
 }
 function drawCuts(id, y) {

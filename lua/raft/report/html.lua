@@ -8,6 +8,8 @@
 -- code.
 
 local json = require "raft.support.json"
+local report_calls = require "raft.report.calls"
+local report_output = require "raft.report.output"
 local trace = require "raft.trace"
 
 local report_html = {}
@@ -120,6 +122,7 @@ local function data_json(run)
     '"faults":' .. json.encode(run.faults or {}),
     '"notes":' .. json.encode(run.notes or {}),
     '"violation":' .. encode(run.violation),
+    '"down":' .. encode(run.down),
     '"service":' .. encode(run.service),
   }, ",\n") .. "}"
   return (text:gsub("<", "\\u003c"))
@@ -156,6 +159,8 @@ $style</style>
 <h2 id="logshead">Logs <small>The terms of the latest entries of each member, at
 each note. Underlined: committed, as far as the member knows. Pale: the member
 is down.</small></h2><div id="panels"></div></section>
+$calls
+$output
 <p id="about" class="away">Members are lanes, time goes to the right; messages
 are arrows between lanes. The table below shows the same events as text.</p>
 <main>
@@ -189,7 +194,9 @@ function report_html.page(run)
   local violation = run.violation
   local values = {
     title = escape(run.title or "run"),
-    style = require "raft.report.style",
+    calls = report_calls.section(run), output = report_output.section,
+    style = report_calls.style .. report_output.style
+      .. require "raft.report.style",
     violation = violation and ('<button id="bad" type="button"><b>&#9873; '
       .. escape(violation.name) .. "</b><span>" .. escape(violation.text)
       .. "</span></button>") or "",
@@ -197,6 +204,7 @@ function report_html.page(run)
     script = require "raft.report.data" .. require "raft.report.draw"
       .. require "raft.report.arrow" .. require "raft.report.notes"
       .. require "raft.report.logs" .. require "raft.report.list"
+      .. report_calls.script .. report_output.script
       .. require "raft.report.view",
   }
   return (FRAME:gsub("@\n", ""):gsub("%$(%l+)", values))

@@ -129,6 +129,7 @@ function itemsInView() {
   return items.sort((a, b) => a[0] - b[0]);
 }
 function fillList() {
+  listOutput();
   const items = itemsInView(), rows = byId("rows");
   rows.textContent = "";
   for (const item of items.slice(0, ROWS)) {

@@ -31,6 +31,7 @@ function paint() {
   waiting = 0;
   draw();
   drawMap();
+  markCharts();
 }
 function zoom(factor, at) {
   if (at === undefined) at = (view.from + view.to) / 2;

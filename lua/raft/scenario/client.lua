@@ -19,6 +19,7 @@ local evidence = require "raft.scenario.evidence"
 local line = require "raft.client.line"
 local messages = require "raft.support.messages"
 local refusal = require "raft.support.refusal"
+local result_calls = require "raft.scenario.result.calls"
 local user_line = require "raft.support.user_line"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
@@ -94,6 +95,9 @@ end
 
 local function finish(call, results)
   call.results = results
+  if call.counted then
+    result_calls.finish(call.counted, call.client.handle:now(), results)
+  end
   if not results[1] and call.verb == "propose" then
     evidence.count_error(call.client.errors, results[2], results[3])
   end
@@ -176,8 +180,8 @@ local function start(self, where, verb, value, given)
     user_line.raise(("%s: the command cannot be sent: %s"):format(where,
       tostring(bytes)))
   end
-  local call = setmetatable({ client = self, verb = verb, waiting = {} },
-    Call)
+  local call = setmetatable({ client = self, verb = verb, waiting = {},
+    counted = result_calls.begin(self.cluster, verb, value) or false }, Call)
   local number, message, code = self.handle:invoke(self.number, kind, bytes,
     arguments.read_duration(where, "timeout", given.timeout)
       or self.deadline or nil, age,

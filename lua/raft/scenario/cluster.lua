@@ -35,6 +35,7 @@ local user_line = require "raft.support.user_line"
 ---@field counts table<string, integer> how often each fault method was called
 ---@field initial table the initial network options
 ---@field notes table[]
+---@field counted CountedCall[]|false see scenario/result/calls.lua
 ---@field errors table why commands have failed, see scenario/evidence.lua
 ---@field has_rare_fault table<integer, boolean> members that were given clock
 --- drift or a disk that skips syncs; heal_all resets both
@@ -360,6 +361,7 @@ local scenario_cluster = {}
 ---@field versions ScenarioVersions
 ---@field takes_snapshots fun(): boolean?, string?
 ---@field keep_traces integer how many trace events are kept
+---@field counts_calls boolean? whether the result will have statistics
 
 --- Creates the cluster of one run.
 ---@param given ClusterParts
@@ -372,6 +374,7 @@ function scenario_cluster.new(given)
     clients = {},
     recorded = given.history, counts = {}, initial = given.options,
     notes = {}, has_rare_fault = {}, skews = {}, errors = {},
+    counted = given.counts_calls and {} or false,
     is_stopping = false, is_settled = false,
     keep_traces = given.keep_traces, ties = given.ties or false,
     versions = given.versions,

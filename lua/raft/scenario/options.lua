@@ -7,6 +7,7 @@
 
 local check = require "raft.check"
 local core = require "raft.core"
+local expect = require "raft.scenario.result.expect"
 local options = require "raft.support.options"
 local schedule = require "raft.schedule"
 local sim = require "raft.sim"
@@ -32,6 +33,7 @@ scenario_options.NO_PLACE = 1000000
 ---@field nemesis Nemesis|ScenarioNemesis? faults to inject during the workload
 ---@field duration string? duration of a workload; default: "10s"
 ---@field concurrency integer? clients of a workload; default: 5
+---@field expect Expectations? how well clients must be served
 ---@field schedule table[]? a recorded run, see lua/raft/schedule.lua
 ---@field starts boolean? with 'schedule': if false, members do not start
 --- automatically
@@ -75,6 +77,7 @@ local SCHEMA = {
   nemesis = { "table" },
   duration = { "duration", default = "10s" },
   concurrency = { "whole", min = 1, max = 60, default = 5 },
+  expect = { "table" },
   schedule = { "table" },
   starts = { "boolean" },
   -- The fault rates with which a schedule was recorded. An exact replay does
@@ -195,6 +198,9 @@ local function check_kinds(read)
   elseif read.of and not read.schedule then
     error("raft.scenario: expected the option schedule beside 'of', got "
       .. kinds[1], 0)
+  elseif read.expect and read.schedule then
+    error("raft.scenario: expected run or workload beside the option expect,"
+      .. " got schedule", 0)
   elseif read.live and not read.of then
     error("raft.scenario: expected the option 'of' beside live, got none", 0)
   end
@@ -257,6 +263,8 @@ function scenario_options.read(given)
   if read.workload and given.timeout == nil then
     read.timeout = read.timeout + read.duration
   end
+  read.expect = read.expect
+    and expect.read(read.expect, scenario_options.NO_PLACE)
   check_value("machine_options", read.machine_options)
   check_object("workload", read.workload, "client")
   check_model(read.workload)

@@ -211,7 +211,7 @@ local function observed(operation, workload)
     result = select(2, core.decode(operation.result_bytes))
   end
   if workload.observe then
-    return workload:observe(op.f, result)
+    return workload:observe(op.f, result, op.value)
   elseif op.saw then
     return op.saw == "value" and op.value or nil
   end

@@ -8,6 +8,7 @@ local core = require "raft.core"
 local history = require "raft.history"
 local limits = require "raft.support.limits"
 local recorder = require "raft.scenario.recorder"
+local result_calls = require "raft.scenario.result.calls"
 local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
 local schedule = require "raft.schedule"
@@ -38,7 +39,8 @@ end
 function run.flat_of(self, read, given)
   local mixed = sim.mix(read.options or {}, {
     members = given.nodes or read.nodes, seed = given.seed or read.seed or 1,
-    keep_traces = given.keep_traces, bug = given.bug or read.bug,
+    keep_traces = result_calls.traces(read, given.keep_traces),
+    bug = given.bug or read.bug,
     schedule = read.schedule, starts = read.starts == false and 0 or nil,
     record = given.record and 1 or nil,
   })
@@ -94,6 +96,7 @@ end
 --- initial network options ('initial'), and the 'machine' with its 'versions'
 function run.new_runtime(source, read, flat, make, is_watched)
   local runtime = { flat = flat,
+    counts_calls = read.expect ~= nil or make ~= nil or is_watched,
     machine = scenario_machine.of(read, source.folder, source.place) }
   local machine = runtime.machine
   runtime.versions = { machine = machine, folder = source.folder, codes = {},
@@ -131,7 +134,7 @@ local function new_cluster(self, read, runtime)
     place = self.place, bound = handle:now() + read.timeout,
     options = runtime.initial,
     history = recorded, ties = recorder.new(recorded),
-    versions = runtime.versions,
+    versions = runtime.versions, counts_calls = runtime.counts_calls,
     takes_snapshots = scenario_machine.snapshots_of(runtime.machine),
   }
 end

@@ -12,6 +12,7 @@ local evidence = require "raft.scenario.evidence"
 local nemesis = require "raft.nemesis"
 local processes = require "raft.scenario.processes"
 local recorder = require "raft.scenario.recorder"
+local result_calls = require "raft.scenario.result.calls"
 local run_limits = require "raft.support.limits"
 local messages = require "raft.support.messages"
 
@@ -123,11 +124,13 @@ function verdict.of_cluster(cluster, read)
       result.unknown = cluster.place .. "the clients wrote nothing to"
         .. " cluster:history(), so there was nothing to check"
     elseif needs_history(read.workload)
-      and not (result.violation or result.unknown
+      and not (result.violation
                or has_only_met_faults(cluster, read, result)) then
       result.unknown = evidence.missing(result.history, cluster.errors)
+        or result.unknown
     end
   end
+  result_calls.conclude(result, cluster, read)
   return finished(result)
 end
 

@@ -34,6 +34,12 @@ local KINDS = {
   records = { "JSON lines", function (text)
     return text:find '^%s*{"'
   end },
+  junit = { "a JUnit report", function (text)
+    return text:find "^<%?xml[^>]*>%s*<testsuite"
+  end },
+  tap = { "a TAP report", function (text)
+    return text:find "^TAP version %d"
+  end },
   metrics = { "metrics", function (text)
     return text:find "^# HELP raft_"
   end },

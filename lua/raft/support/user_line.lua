@@ -45,6 +45,20 @@ function user_line.place(thread)
   end
 end
 
+--- Returns the file of the innermost user code on the stack. Unlike in
+--- user_line.place, a long name is not shortened.
+---@return string? path
+function user_line.file()
+  for level = 0, LEVELS do
+    local info = info_at(nil, level)
+    if not info then
+      return nil
+    elseif info.currentline > 0 and not is_ours(info) then
+      return info.source:match "^@(.*)"
+    end
+  end
+end
+
 --- Returns the line where a function is defined.
 ---@param fn any
 ---@return string place "file.lua:12: "; "" if fn is not a Lua function

@@ -121,9 +121,10 @@ end
 --- Extracts the value to record in the history from an operation's result.
 ---@param f string the operation
 ---@param result any
-function Workload:observe(f, result)
+---@param input any the value of the operation
+function Workload:observe(f, result, input)
   local see = self.kind.seen[f]
-  return see and see(result)
+  return see and see(result, input)
 end
 
 --- Performs one operation and records it.
@@ -140,7 +141,7 @@ local function perform(self, cluster, client, process, operation, as)
   end
   local ok, result, code = call(self, client, process, operation, as)
   if ok then
-    local seen = self:observe(operation.f, result)
+    local seen = self:observe(operation.f, result, operation.value)
     record:ok(number, seen, cluster:now())
     return true, seen
   elseif code == "apply_failed" then
@@ -247,6 +248,8 @@ function Workload:judge(whole, as)
   local name = as and as.name or self.name
   if not record.operations[1] then
     return false, name .. ": expected operations to check, got none"
+  elseif self.kind.unjudged then
+    return nil, name .. ": " .. self.kind.unjudged, { verdict = "unknown" }
   end
   local invariant = judges[self.name]
   if invariant then

@@ -14,7 +14,8 @@
 -- a query ('question') for the machine. For an operation whose field 'f' is
 -- "read", say, the table's function seen.read converts the machine's result to
 -- the value recorded in the history. Without such a function, no value is
--- recorded.
+-- recorded. A workload whose history luaraft cannot check says why in
+-- 'unjudged'.
 
 local kinds = {}
 
@@ -155,6 +156,67 @@ kinds.append = {
       { "append", run:name(key), ("%.0f,"):format(value) })
   end,
   final = final_reads(append_read),
+}
+
+-- ---- list_append -----------------------------------------------------------
+
+local STEPS_MAX = 4
+
+-- The history has the steps with the numbers of the keys, as Elle expects.
+local function transaction(run, steps)
+  local named = {}
+  for i, step in ipairs(steps) do
+    named[i] = { step[1], run:name(step[2]), step[3] }
+  end
+  return write("txn", nil, steps, { "txn", named })
+end
+
+local function is_numbers(list)
+  local count = 0
+  for key, value in pairs(type(list) == "table" and list or { false }) do
+    if type(key) ~= "number" or type(value) ~= "number" then
+      return false
+    end
+    count = count + 1
+  end
+  return count == #list
+end
+
+-- Fills the lists that a transaction has read into its steps.
+local function with_reads(lists, steps)
+  local filled, reads = {}, 0
+  for i, step in ipairs(steps) do
+    filled[i] = step
+    if step[1] == "r" then
+      reads = reads + 1
+      local list = type(lists) == "table" and lists[reads]
+      if not is_numbers(list) then
+        error(("workload list_append: expected a list of numbers for read %d of"
+          .. " a transaction, such as { 1, 5 } or {}"):format(reads), 0)
+      end
+      filled[i] = { "r", step[2], list }
+    end
+  end
+  return filled
+end
+
+kinds.list_append = {
+  machine = "raft.machines.lists", per_key = 32,
+  words = { "txn" }, mix = { txn = 1 }, seen = { txn = with_reads },
+  txn = function (draw, run, o)
+    local steps = {}
+    for i = 1, draw(STEPS_MAX) do
+      steps[i] = draw(2) == 1 and { "r", fresh_key(draw, run, o) }
+        or { "append", fresh_key(draw, run, o, true), unique(run) }
+    end
+    return transaction(run, steps)
+  end,
+  final = final_reads(function (run, key)
+    return transaction(run, { { "r", key } })
+  end),
+  unjudged = "the history was not judged, because luaraft has no checker for"
+    .. " transactions: give its .edn file to Elle (elle-cli --model"
+    .. " list-append)",
 }
 
 -- ---- set -------------------------------------------------------------------

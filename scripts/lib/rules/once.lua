@@ -24,7 +24,8 @@ local WRITERS = {
   [OUTPUT] = true,
   ["lua/raft/chaos/disk.lua"] = true, -- damages the log of a member
   ["lua/raft/chaos/supervisor/damage.lua"] = true,
-  -- These two append to files in the directory of a run.
+  -- These append to files in the directory of a run.
+  ["lua/raft/chaos/service/output.lua"] = true,
   ["lua/raft/chaos/supervisor/handle.lua"] = true,
   ["lua/raft/chaos/supervisor/main.lua"] = true,
 }

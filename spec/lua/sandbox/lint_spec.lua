@@ -143,7 +143,7 @@ end)
 describe("lint: a machine that is shipped", function()
   for _, name in ipairs { "raft.kv", "lua/raft/machines/bank.lua",
       "lua/raft/machines/queue.lua", "lua/raft/machines/rooms.lua",
-      "lua/raft/machines/set.lua" } do
+      "lua/raft/machines/set.lua", "lua/raft/machines/lists.lua" } do
     it("is clean: " .. name, function()
       for _, sandbox in ipairs { true, false } do
         local report = assert(lint.run {

@@ -115,7 +115,7 @@ describe("raft.scenario: a mistake in the options", function()
       workshop.write(source:format(short), path)
       local loaded, message = scenario_file.load(path)
       if loaded then
-        message = select(2, pcall(loaded.check, loaded))
+        message = select(2, pcall(loaded.validate, loaded))
       end
       assert.equal(path .. ":1: " .. told, message:sub(1, #path + 4 + #told))
       assert.matches("itself", message)
@@ -147,7 +147,7 @@ describe("raft.scenario: a mistake in the options", function()
     } do
       local path = workshop.write(in_file("run = print, " .. fields))
       local loaded = assert(scenario_file.load(path))
-      for _, method in ipairs { "run", "check" } do
+      for _, method in ipairs { "run", "validate" } do
         local ok, message = pcall(loaded[method], loaded)
         assert.is_false(ok)
         assert.equal(path .. ":2: " .. told, message:sub(1, #path + 4 + #told))

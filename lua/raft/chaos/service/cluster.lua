@@ -20,6 +20,7 @@ local not_applicable = require("raft.chaos.process").not_applicable
 local operators = require "raft.chaos.service.operators"
 local packets = require "raft.chaos.service.packets"
 local readiness = require "raft.chaos.service.readiness"
+local output = require "raft.chaos.service.output"
 local real_clock = require "raft.chaos.clock"
 local records = require "raft.chaos.records"
 local links = require "raft.chaos.service.links"
@@ -34,6 +35,7 @@ local support = require "raft.chaos.service.support"
 ---@field hosts Hosts?
 ---@field members table[]
 ---@field calls ServiceCalls
+---@field output ServiceOutput
 ---@field cuts table
 ---@field slow_links table
 ---@field leaders { time: integer, member: integer }[]
@@ -176,6 +178,7 @@ local NO_PROGRAM = { [126] = true, [127] = true }
 --- Detects processes that have exited. If the test appoints the service's
 --- leader (operators.lua), also sends the queued requests that announce it.
 function ServiceCluster:check_members()
+  self.output:read(self:now())
   self:send_pending()
   if self.driver.leads then
     self:ask_roles()
@@ -243,6 +246,7 @@ function ServiceCluster:close()
       clean_up(self, member, "down")
     end
   end
+  self.output:close(self:now())
   self.calls:close()
   if self.proxy then
     self.proxy:close()
@@ -278,6 +282,7 @@ function service_cluster.new(given)
   end
   self.records = records.new { nodes = 0, wall = core.wall(),
     keep = given.keep_traces }
+  self.output = output.new(given.dir, self.members, self.records)
   self.calls = calls.new { driver = given.driver, nodes = given.nodes,
     now = function()
       return self:now()

@@ -6,7 +6,7 @@
 local chaos = require "raft.chaos"
 local core = require "raft.core"
 local file = require "raft.chaos.schedule.file"
-local identity_of = require("raft.cli.sim.shrink").identity_of
+local identity_of = require("raft.scenario.result.shrink").identity_of
 local output = require "raft.support.output"
 local scenario = require "raft.scenario"
 local shell = require "raft.support.shell"

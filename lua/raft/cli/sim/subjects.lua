@@ -18,16 +18,16 @@
 -- closes the cluster.
 
 local bugs = require "raft.support.bug"
+local picture = require "raft.scenario.result.picture"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
+local scenario_subject = require "raft.scenario.result.subject"
 local sim = require "raft.sim"
 local messages = require "raft.support.messages"
 
 local subjects = {}
 
-local TRACES = 200000 -- trace records to keep when a run is displayed
-local STEPS = 20000 -- steps that the stage of --view shows
-local START_US = 1000000 -- default clock value at the start of a run
+local TRACES, START_US = picture.TRACES, scenario_subject.START_US
 
 --- Returns the command-line options that affect a run, as a list of arguments.
 ---@param given table the parsed command line
@@ -44,27 +44,6 @@ function subjects.flags(given)
   return words
 end
 
-local function of_scenario(path, loaded, given)
-  local own = loaded.options
-  return {
-    label = path, words = { path }, seed = own.seed,
-    title = own.name, bug = given.bug or own.bug,
-    start = own.options and own.options.start_us or START_US,
-    is_scenario = true, scenario = loaded, is_plain = loaded:is_plain(),
-    options = own.options, workload = own.workload and own,
-    run = function(seed, watch, record)
-      return loaded:run { seed = seed, nodes = given.nodes, bug = given.bug,
-                          keep_traces = watch and TRACES or nil,
-                          keep_steps = watch and given.view and STEPS or nil,
-                          watch = watch, record = record }
-    end,
-    replay = function(given_schedule)
-      return loaded:of_schedule(given_schedule):run { record = true,
-                                                      bug = given.bug }
-    end,
-  }
-end
-
 local function of_options(label, words, options, given)
   local bug = given.bug or options.bug
   local function run(seed, watch, record)
@@ -76,7 +55,7 @@ local function of_options(label, words, options, given)
     end
     local simulation = sim.new(mixed)
     if given.view then
-      simulation.handle:keep_steps(STEPS)
+      simulation.handle:keep_steps(picture.STEPS)
     end
     simulation:run()
     local result = simulation:result()
@@ -109,11 +88,11 @@ local function of_file(path, given)
   if not loaded then
     return nil, message
   elseif scenario.is(loaded) then
-    local ok, problem = pcall(loaded.check, loaded, given.nodes)
+    local ok, problem = pcall(loaded.validate, loaded, given.nodes)
     if not ok then
       return nil, (tostring(problem):gsub("[\r\n]+", " "))
     end
-    return of_scenario(path, loaded, given)
+    return scenario_subject.of(path, loaded, given)
   end
   local ok, problem = pcall(function()
     sim.check(sim.read_options(sim.mix(loaded, { members = given.nodes }),

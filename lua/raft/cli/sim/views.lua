@@ -4,86 +4,22 @@
 -- history, trace, HTML page, recorded schedule, and shrunk scenario. The seed
 -- is run again to produce this output.
 
-local shrink_command = require "raft.cli.sim.shrink"
 local output = require "raft.support.output"
+local picture = require "raft.scenario.result.picture"
 local schedule = require "raft.schedule"
-local sim = require "raft.sim"
+local scenario_subject = require "raft.scenario.result.subject"
+local shrink_command = require "raft.scenario.result.shrink"
 
 local views = {}
 
--- Builds a name such as "bank-7" for the file bank.lua and seed 7.
 local function base_name(subject, seed)
-  local name = subject.label:gsub("^.*/", ""):gsub("%.lua$", "")
-    :gsub("[^%w_%-]", "_")
-  return ("%s-%.0f"):format(name, seed)
-end
-
---- Returns the counterexample in a run's result, that is, the operations that
---- show why the history is not linearizable. Also returns the result of the
---- check that found them.
----@param result SimResult
----@return table? counterexample
----@return table? check
-function views.of(result)
-  for _, one in ipairs { result.check or false, result.detail or false } do
-    if type(one) == "table" and one.counterexample then
-      return one.counterexample, one
-    end
-  end
-end
-
--- Measures how well a client call in the trace matches an operation in the
--- history. Returns how much longer the operation lasted than the call, or nil
--- if the call does not lie within the operation's time span.
-local function difference(operation, call)
-  local before = call.from - (operation.call_time or math.huge)
-  local after = operation.end_time
-    and operation.end_time - (call.to or math.huge) or 0
-  return before >= 0 and after >= 0 and before + after or nil
-end
-
---- For each operation of a counterexample, finds the client call in the trace
---- and sets call.marked, so that reports highlight it. The calls are matched by
---- start and end time. On real processes an operation begins slightly before
---- its call and ends slightly after it, so the closest match is used.
----@param run Run
----@param counterexample table
-function views.mark(run, counterexample)
-  for _, operation in ipairs(counterexample.operations) do
-    local best, least
-    for _, call in ipairs(run.operations) do
-      local more = difference(operation, call)
-      if more and (not least or more < least) then
-        best, least = call, more
-      end
-    end
-    if best then
-      best.marked = true
-    end
-  end
-end
-
--- Runs a seed again. Returns the run (lua/raft/trace.lua) and its result.
-local function run_again(subject, seed)
-  local run
-  local result = subject.run(seed, function(handle, result, cluster)
-    local bands = cluster and require("raft.nemesis").bands(cluster) or {}
-    run = require("raft.trace").of(sim.of(handle, result.nodes), {
-      title = ("%s, seed %.0f"):format(subject.title or subject.label, seed),
-      notes = result.notes, violation = result.violation,
-      faults = bands[1] and bands or nil })
-  end)
-  local counterexample = views.of(result)
-  if counterexample then
-    views.mark(run, counterexample)
-  end
-  return run, result
+  return scenario_subject.base_name(subject.label, seed)
 end
 
 -- ---- outputs --------------------------------------------------------------
 
 local function print_counterexample(print_text, result)
-  local _, check = views.of(result)
+  local _, check = picture.counterexample(result)
   if check then
     print_text("\n" .. require("raft.check.report").text(check)
       :gsub("[^\n]+", "  %0") .. "\n\n")
@@ -196,7 +132,10 @@ end
 local function show_run(output_to, subject, seed, given)
   output_to.progress(("%s: repeating seed %.0f with its trace"):format(
     subject.label, seed))
-  local run, result = run_again(subject, seed)
+  local run, result = picture.again(("%s, seed %.0f"):format(
+    subject.title or subject.label, seed), function(watch)
+      return subject.run(seed, watch)
+    end)
   output_to.progress(nil)
   print_counterexample(output_to.print_text, result)
   local ok, message = true, nil ---@type boolean?, string?

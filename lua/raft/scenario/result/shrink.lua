@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- shrink.lua - shrinks a failing run of luaraft sim to a small scenario file.
+-- shrink.lua - shrinks a failing simulated run to a small scenario file.
 --
 -- The small scenario fails the same check as the original. If the scenario's
 -- own code raised the error, the error must also come from the same source
@@ -234,6 +234,9 @@ end
 ---@return string message one line about the result
 ---@return string? path of the written file
 function shrink_command.run(subject, failure, path, watch)
+  if failure.name == "expectation" then
+    return true, "not made smaller: an expectation is about the whole run"
+  end
   local result = subject.run(failure.seed, nil, true)
   local first = result.schedule
   local small, info = shrink_command.smallest(subject, result, watch)

@@ -1,0 +1,106 @@
+-- SPDX-License-Identifier: MIT
+--
+-- calls.lua - notes each call of a scenario's clients, for the statistics of
+-- the run (trace/statistics.lua) and for its expectations.
+
+local expect = require "raft.scenario.result.expect"
+local nemesis = require "raft.nemesis"
+local recorded = require "raft.sim.recorded"
+local refusal = require "raft.support.refusal"
+local statistics = require "raft.trace.statistics"
+local trace_fault = require "raft.trace.fault"
+
+local result_calls = {}
+
+--- Notes the beginning of a call. The final reads of a workload are left out,
+--- because they come after a pause and are no part of the load.
+---@param cluster Cluster
+---@param verb "propose"|"query"
+---@param value any the command or query
+---@return CountedCall? call nil: it is not counted
+function result_calls.begin(cluster, verb, value)
+  if not cluster.counted or cluster.is_stopping then
+    return nil
+  end
+  local name = type(value) == "table" and value[1]
+  local call = { f = type(name) == "string" and name or verb,
+    is_write = verb == "propose", from = cluster.handle:now(),
+    outcome = "unknown" }
+  table.insert(cluster.counted, call)
+  return call
+end
+
+--- Notes the end of a call.
+---@param call CountedCall
+---@param now integer
+---@param results table what Call:try returns
+function result_calls.finish(call, now, results)
+  local message, code, detail = results[2], results[3], results[4]
+  call.to = now
+  if results[1] then
+    call.outcome = "ok"
+    return
+  elseif not call.is_write or refusal.is_certain(code) or detail.refused
+         or code == "apply_failed" then
+    call.outcome = "fail"
+  end
+  call.error = ("%s: %s"):format(tostring(code), tostring(message))
+end
+
+local TRACES = 200000 -- records that are kept to find the faults
+
+--- Returns how many trace records a run must keep.
+---@param read table the options of the scenario
+---@param asked integer? how many the caller wants
+---@return integer?
+function result_calls.traces(read, asked)
+  local needs_trace = read.expect and read.expect.recovery
+    and not (read.nemesis and read.nemesis.lack)
+  return asked and needs_trace and math.max(asked, TRACES) or asked
+end
+
+-- Lists the faults of a run. Those that no ready-made nemesis has caused are
+-- known only from the trace. Returns nil if its beginning is lost.
+local function faults_of(cluster, read)
+  local bands, handle = nemesis.bands(cluster), cluster.handle
+  if bands[1] or not (read.expect and read.expect.recovery) then
+    return bands
+  end
+  local records = type(handle.records) == "table" and handle.records.notes
+    or handle:trace_span() <= 1 and recorded.records(handle)
+  return records and trace_fault.bands { records = records,
+    nodes = cluster.nodes, now = handle:now() }
+end
+
+--- Adds the statistics to a result, and checks the scenario's expectations
+--- unless the run has failed already.
+---@param result SimResult
+---@param cluster Cluster
+---@param read table the options of the scenario
+function result_calls.conclude(result, cluster, read)
+  if not cluster.counted then
+    return
+  end
+  local faults = faults_of(cluster, read)
+  result.statistics = statistics.of(cluster.counted, faults or {})
+  if result.longest_us then
+    result.longest_us = result.statistics.outage_us or 0
+  end
+  if not read.expect or result.violation or result.not_applicable then
+    return
+  end
+  local missed, unmeasured, time = expect.check(read.expect, result.statistics)
+  if missed then
+    result.violation = { name = "expectation", text = missed,
+                         time = time or result.now }
+    result.unknown = nil
+  elseif not faults then
+    result.unknown = result.unknown or "recovery could not be measured, because"
+      .. " the trace has lost the first faults: shorten the run, or use a"
+      .. " ready-made nemesis"
+  else
+    result.unknown = result.unknown or unmeasured
+  end
+end
+
+return result_calls

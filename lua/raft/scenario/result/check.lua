@@ -1,0 +1,152 @@
+-- SPDX-License-Identifier: MIT
+--
+-- check.lua - scenario:check, which runs seeds inside a test framework. Its
+-- error has all that luaraft sim prints and writes for a failure.
+
+local options = require "raft.support.options"
+local output = require "raft.support.output"
+local quantity = require "raft.support.quantity"
+local scenario_result = require "raft.scenario.result"
+local shell = require "raft.support.shell"
+local shrink = require "raft.scenario.result.shrink"
+local subjects = require "raft.scenario.result.subject"
+local user_line = require "raft.support.user_line"
+
+local check = {}
+
+---@class ScenarioCheckOptions
+---@field seeds string|integer|nil "1..200", or one seed; default: the
+--- scenario's seed, or 1. The environment variable LUARAFT_SEEDS overrides it.
+---@field members integer? overrides the scenario's number of members
+---@field bug string? a known bug to switch on
+---@field dir string? where the files of a failure go; default: the current
+--- directory
+---@field shrink boolean? false: a failing run is not made smaller
+---@field replay string? instead of seeds: a shrunk file of this scenario
+
+local CHECK = {
+  bug = { "string" },
+  dir = { "path" },
+  members = { "whole", min = 1, max = 15 },
+  replay = { "path" },
+  seeds = { "any" },
+  shrink = { "boolean", default = true },
+}
+
+local VARIABLE = "LUARAFT_SEEDS"
+
+local function seeds_of(scenario, given)
+  local where, text = "option seeds", given.seeds or scenario.options.seed or 1
+  if (os.getenv(VARIABLE) or "") ~= "" then
+    where, text = VARIABLE, os.getenv(VARIABLE)
+  end
+  local seeds, message = quantity.seed_range(type(text) == "number"
+    and ("%.17g"):format(text) or tostring(text))
+  return seeds or user_line.raise(("scenario:check: %s: %s"):format(where,
+    message))
+end
+
+-- ---- the report of a failure ----------------------------------------------
+
+-- A scenario that has no file of its own is repeated by running the caller.
+local function command_of(scenario, seed, given)
+  seed = ("%.0f"):format(seed)
+  if scenario.path then
+    return shell.line("%s", { "luaraft", "sim", scenario.path, "--seed", seed,
+      given.members and { "--members", tostring(given.members) } or {},
+      given.bug and { "--bug", given.bug } or {} }).text
+  end
+  local arg, at = rawget(_G, "arg") or {}, 0
+  while arg[at - 1] do
+    at = at - 1
+  end
+  return ("%s=%s %s"):format(VARIABLE, seed, shell.line("%s", {
+    package.loaded["busted.core"] and "busted" or at < 0 and arg[at] or "lua",
+    user_line.file() or "FILE" }).text)
+end
+
+local function page_line(result, base)
+  local ok, page = result:page()
+  if not ok then
+    return nil
+  end
+  local path, message = output.create(base .. ".html", page)
+  return path and "page: " .. path or "no page: cannot write " .. message
+end
+
+local function history_line(result, base)
+  local path, message = output.create(base .. ".edn",
+    require("raft.history.file").text(result.history, "edn"))
+  return path and "history: " .. path or "no history: cannot write " .. message
+end
+
+local function small_line(subject, result, base)
+  local _, message, path = shrink.run(subject, { seed = result.seed,
+    name = result.violation.name }, base .. "-small.lua", function() end)
+  return message .. (path and not subject.scenario.path
+    and ("\n    run it with scenario:check { replay = %q }"):format(path) or "")
+end
+
+-- Writes the files of a run that has not passed, and describes it.
+local function explain(subject, result, given, command)
+  local base = subjects.base_name(subject.label, result.seed)
+  if given.dir then
+    shell.finish("mkdir -p -- %s", given.dir) -- writing reports a failure
+    base = given.dir:gsub("/*$", "/", 1) .. base
+  end
+  local head, rest = tostring(result):match "^([^\n]*)(.*)$"
+  local lines = { head, command and "repeat it: " .. command }
+  local violation = result.violation
+  if not (violation and violation.is_endless) then -- it would hang again
+    lines[#lines + 1] = violation and given.shrink and not given.replay
+      and small_line(subject, result, base) or nil
+    lines[#lines + 1] = page_line(result, base)
+    lines[#lines + 1] = result.unknown and result.history
+      and history_line(result, base) or nil
+  end
+  return table.concat(lines, "\n  ") .. rest
+end
+
+-- ---- running --------------------------------------------------------------
+
+local function replay(scenario, given)
+  local small, message = require("raft.scenario.file").load(given.replay)
+  if not small or not (small.options or {}).schedule then
+    user_line.raise("scenario:check: option replay: " .. (message
+      or "expected a recorded run, got " .. given.replay))
+  end
+  small.base = small.options.of and scenario
+  local subject = subjects.of(given.replay, small, { bug = given.bug })
+  local result = subject.run(small.options.seed)
+  if not result.ok then
+    user_line.raise(explain(subject, result, given))
+  end
+  return 1
+end
+
+--- Implements Scenario:check.
+---@param scenario Scenario
+---@param given_options ScenarioCheckOptions
+---@return integer runs
+function check.run(scenario, given_options)
+  local given = options.check("scenario:check", given_options, CHECK, 2)
+  if given.replay and given.seeds then
+    user_line.raise("scenario:check: expected seeds or replay, got both")
+  elseif given.replay then
+    return (replay(scenario, given))
+  end
+  local seeds = seeds_of(scenario, given)
+  scenario:validate(given.members)
+  local subject = subjects.of(scenario.path or scenario.given.name
+    or "scenario", scenario, { nodes = given.members, bug = given.bug })
+  for seed = seeds.first, seeds.last do
+    local result = subject.run(seed)
+    if scenario_result.failure(result) then
+      user_line.raise(explain(subject, result, given,
+        command_of(scenario, seed, given)))
+    end
+  end
+  return seeds.last - seeds.first + 1
+end
+
+return check

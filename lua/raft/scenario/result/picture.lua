@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- picture.lua - collects what the page and the trace of a scenario's run show.
+
+local nemesis = require "raft.nemesis"
+local sim = require "raft.sim"
+local trace = require "raft.trace"
+
+local picture = {}
+
+picture.TRACES = 200000 -- trace records to keep when a run is displayed
+picture.STEPS = 20000 -- steps that the stage of a page shows
+
+--- Returns the counterexample in a run's result, that is, the operations that
+--- show why the history is not linearizable. Also returns the result of the
+--- check that found them.
+---@param result SimResult
+---@return table? counterexample
+---@return table? check
+function picture.counterexample(result)
+  for _, one in ipairs { result.check or false, result.detail or false } do
+    if type(one) == "table" and one.counterexample then
+      return one.counterexample, one
+    end
+  end
+end
+
+-- Measures how well a client call in the trace matches an operation in the
+-- history. Returns how much longer the operation lasted than the call, or nil
+-- if the call does not lie within the operation's time span.
+local function difference(operation, call)
+  local before = call.from - (operation.call_time or math.huge)
+  local after = operation.end_time
+    and operation.end_time - (call.to or math.huge) or 0
+  return before >= 0 and after >= 0 and before + after or nil
+end
+
+--- For each operation of a counterexample, finds the client call in the trace
+--- and sets call.marked, so that reports highlight it. The calls are matched by
+--- start and end time. On real processes an operation begins slightly before
+--- its call and ends slightly after it, so the closest match is used.
+---@param run Run
+---@param counterexample table
+function picture.mark(run, counterexample)
+  for _, operation in ipairs(counterexample.operations) do
+    local best, least
+    for _, call in ipairs(run.operations) do
+      local more = difference(operation, call)
+      if more and (not least or more < least) then
+        best, least = call, more
+      end
+    end
+    if best then
+      best.marked = true
+    end
+  end
+end
+
+--- Runs a seed of the simulator again, and collects its trace.
+---@param title string
+---@param repeat_run fun(watch: function): SimResult runs the seed, with 'watch'
+--- as in RunOptions
+---@return Run? run nil: the scenario could not start
+---@return SimResult
+function picture.again(title, repeat_run)
+  local run
+  local result = repeat_run(function(handle, result, cluster)
+    local bands = cluster and nemesis.bands(cluster) or {}
+    run = trace.of(sim.of(handle, result.nodes), { title = title,
+      notes = result.notes, violation = result.violation,
+      faults = bands[1] and bands or nil })
+    run.calls = cluster and cluster.counted or nil
+  end)
+  local counterexample = picture.counterexample(result)
+  if counterexample then
+    picture.mark(run, counterexample)
+  end
+  return run, result
+end
+
+return picture

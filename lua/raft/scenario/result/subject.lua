@@ -1,0 +1,48 @@
+-- SPDX-License-Identifier: MIT
+--
+-- subject.lua - wraps a scenario for the code that runs many of its seeds and
+-- shrinks a failure. cli/sim/subjects.lua describes the fields.
+
+local picture = require "raft.scenario.result.picture"
+
+local subject = {}
+
+subject.START_US = 1000000 -- default clock value at the start of a run
+
+--- Makes the subject of a scenario.
+---@param path string the scenario's file, or else its name
+---@param loaded Scenario
+---@param given { nodes: integer?, bug: string?, view: string? }
+---@return table subject
+function subject.of(path, loaded, given)
+  local own = loaded.options
+  return {
+    label = path, words = { path }, seed = own.seed,
+    title = own.name, bug = given.bug or own.bug,
+    start = own.options and own.options.start_us or subject.START_US,
+    is_scenario = true, scenario = loaded, is_plain = loaded:is_plain(),
+    options = own.options, workload = own.workload and own,
+    run = function(seed, watch, record)
+      return loaded:run { seed = seed, nodes = given.nodes, bug = given.bug,
+                          keep_traces = watch and picture.TRACES or nil,
+                          keep_steps = watch and given.view and picture.STEPS
+                            or nil,
+                          watch = watch, record = record }
+    end,
+    replay = function(given_schedule)
+      return loaded:of_schedule(given_schedule):run { record = true,
+                                                      bug = given.bug }
+    end,
+  }
+end
+
+--- Builds a name such as "bank-7" for the file bank.lua and seed 7.
+---@param label string
+---@param seed integer
+---@return string
+function subject.base_name(label, seed)
+  local name = label:gsub("^.*/", ""):gsub("%.lua$", ""):gsub("[^%w_%-]", "_")
+  return ("%s-%.0f"):format(name:sub(1, 100), seed)
+end
+
+return subject

@@ -1,0 +1,65 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Builds the project of docs/ci.md from the page's blocks, and runs its specs
+-- and the tests of its CI job. Only the numbers of seeds and the time are cut.
+
+local sim_command = require "spec.support.sim_command"
+
+local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
+local BUSTED = ('busted() { %s "$(which busted)" "$@"; }; '):format(LUA)
+
+local function read(path)
+  local file = assert(io.open(path, "rb"))
+  local text = file:read "*a"
+  file:close()
+  return text
+end
+
+describe("the project of docs/ci.md #once", function()
+  local page = read "docs/ci.md"
+  local project
+
+  before_each(function()
+    project = sim_command.open()
+    project:shell "mkdir -p tests/scenarios"
+    for text, name in page:gmatch "```lua\n(%-%- (%S+)\n.-)```" do
+      project:write(name, (text:gsub('"1%.%.%d+"', '"1..2"')))
+    end
+  end)
+  after_each(function() project:close() end)
+
+  it("passes its CI job", function()
+    project:write("test.yml", page:match "```yaml\n(.-)```")
+    local _, job = project:shell [[/usr/bin/python3 -c 'import yaml
+steps = yaml.safe_load(open("test.yml"))["jobs"]["test"]["steps"]
+print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
+    local code, out, err = project:shell("( set -e\n"
+      .. job:gsub("lua5%.4", LUA):gsub("1min", "50ms") .. ")")
+    assert.equal(0, code, out .. err)
+    assert.matches("2 successes / 0 failures", out)
+    assert.matches('tests="1" failures="0" errors="0"', project:read "sim.xml")
+    assert.matches('name="tests/scenarios/rush.lua, seed 1".*book: %d+ ok',
+      project:read "chaos.xml")
+  end)
+
+  it("reports its bug as the page says, with commands that work", function()
+    project:write("seats.lua", (project:read "seats.lua"
+      :gsub("  if self.owners%[seat%][^\n]*\n", "")))
+    local code, out = project:shell(BUSTED .. page:match "```sh\n(.-)\n```")
+    assert.equal(1, code)
+    for line in page:match "reports:\n\n```\n(.-)```":gmatch "[^\n]+" do
+      assert.matches((line:gsub("…$", "")), out, 1, true)
+    end
+    for _, command in ipairs { "luaraft sim failures/rush-1-small.lua",
+      out:match "repeat it: (luaraft [^\n]*)" } do
+      local again, text = project:shell(command .. " --no-shrink")
+      assert.equal(1, again)
+      assert.matches("was sold twice", text)
+    end
+    local command = out:match "repeat it: LUARAFT_SEEDS=1 ([^\n]*)"
+    code, out = project:shell(BUSTED .. "export LUARAFT_SEEDS=77; " .. command
+      .. " --filter=power")
+    assert.equal(1, code)
+    assert.matches("power loss: seed 77: ", out)
+  end)
+end)
