@@ -73,6 +73,31 @@ paths:
         4XX: {$ref: "#/components/responses/refused"}
         "503": {$ref: "#/components/responses/unavailable"}
         5XX: {$ref: "#/components/responses/failed"}
+  /events:
+    get:
+      operationId: events
+      summary: Follow the events of a service's topic
+      parameters:
+        - {name: topic, in: query, required: true, schema: {type: string}, example: changes}
+        - name: after
+          in: query
+          description: A position; by default that of the topic's last event.
+          schema: {type: string}
+          example: 0-0
+        - {name: prefix, in: query, description: Only events whose value has a key that begins so., schema: {type: string}, example: hosts/}
+        - {name: Last-Event-ID, in: header, description: A position that replaces after., schema: {type: string}, example: 0-0}
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            Server-sent events. Each has its position as the id, and {index, position, value} as data.
+            An event of the type failure, whose data is an error, ends the stream.
+          content:
+            text/event-stream: {schema: {type: string}}
+        "422": {$ref: "#/components/responses/raised"}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+        5XX: {$ref: "#/components/responses/failed"}
   /health:
     get:
       operationId: health

@@ -140,7 +140,8 @@ describe("HTTP", function ()
     assert.same({ ["/propose"] = "200 307 400 422 409",
       ["/query"] = "200 307 400 422", ["/health"] = read, ["/status"] = read,
       ["/members"] = read, ["/cluster"] = read, ["/metrics"] = read,
-      ["/"] = read }, web.python("openapi", leader, follower))
+      ["/events"] = "422 400 400", ["/"] = read },
+      web.python("openapi", leader, follower))
   end)
 
   it("counts commands and queries, but no health checks", function ()

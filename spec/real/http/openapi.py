@@ -74,7 +74,7 @@ def check_path(path, method, operation):
     assert set(known) == set(query), message
     if body:
         check(leader, "", ["unknown"])
-    if headers:
+    if body and headers:
         check(leader, "", ["get", "other"], headers)
     return " ".join(statuses)
 

@@ -171,6 +171,8 @@ static const struct http_route routes[] = {
     NULL, NULL },
   { "/query", true, HTTP_NO_GUESTS, "read,max_age,index,timeout,wait",
     start_query, send_json, NULL, NULL },
+  { "/events", false, HTTP_NO_GUESTS, "topic,after,prefix,timeout",
+    http_stream_start, http_stream_on_result, NULL, NULL },
   { "/status", false, HTTP_NO_GUESTS, "timeout", start_status, send_json,
     NULL, NULL },
   { "/members", false, HTTP_NO_GUESTS, "timeout", start_members, send_json,

@@ -30,6 +30,8 @@
 ** wait for the member's response. Further connections are suspended, because
 ** each MHD_run visits all active connections. */
 #define POLLED_MOST 256
+/* How often streams of events are checked for a client that has gone. */
+#define STREAM_PROBE_MS 1000
 
 static bool is_waiting_phase (enum http_phase phase) {
   return phase == HTTP_CALLING || phase == HTTP_RENDERING;
@@ -297,24 +299,37 @@ static void expire_phase (struct http_connection *connection) {
   cut_connection (connection);
 }
 
+static bool is_at_end_of_file (const struct http_connection *connection) {
+  char byte;
+  return recv (connection->descriptor, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+}
+
 /* libmicrohttpd misses an end of file that arrives together with data. So this
 ** function checks the socket for an end of file. If there is one, it shuts down
 ** the read side, which makes the library read again and notice the end of
 ** file. */
 static void probe_end_of_file (struct http_connection *connection) {
-  char byte;
   connection->is_probed = connection->phase == HTTP_IDLE;
-  if (recv (connection->descriptor, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0) {
+  if (is_at_end_of_file (connection)) {
     (void)shutdown (connection->descriptor, SHUT_RD);
   }
 }
 
 void http_connections_sweep (struct http_daemon *daemon) {
   struct http_connection *connection, *next = daemon->connections;
+  uint64_t now = uv_now (&daemon->loop);
+  bool probes_streams = now >= daemon->streams_probed_ms + STREAM_PROBE_MS;
+  if (probes_streams) {
+    daemon->streams_probed_ms = now;
+  }
   while ((connection = next) != NULL) {
     next = connection->next;
-    if (connection->deadline_ms < uv_now (&daemon->loop)) {
+    if (connection->deadline_ms < now) {
       expire_phase (connection);
+    } else if (probes_streams && connection->phase == HTTP_CALLING
+               && http_stream_is_open (connection)
+               && is_at_end_of_file (connection)) {
+      cut_connection (connection); /* the library ignores a suspended one */
     } else if (connection->phase >= HTTP_IDLE && connection->phase <= HTTP_BODY
                && !connection->is_probed) {
       probe_end_of_file (connection);

@@ -50,6 +50,7 @@ enum http_wait { HTTP_NOT_WAITING, HTTP_POLLED, HTTP_SUSPENDED };
 enum http_guests { HTTP_NO_GUESTS, HTTP_TOKEN_GUESTS, HTTP_ALL_GUESTS };
 
 struct http_connection;
+struct http_stream;
 
 struct http_route {
   const char *path;
@@ -74,12 +75,14 @@ struct http_line {
 /* The values of the request headers that luaraft uses; NULL: absent. */
 struct http_headers {
   const char *host, *origin, *key, *length, *transfer, *type, *encoding;
+  const char *last_event;
 };
 
 struct http_parameters {
   raft_time timeout_us;
   struct wire_query query;
   bool leader, linear, live;
+  const char *topic, *after, *prefix; /* NULL: absent */
 };
 
 struct http_request {
@@ -98,6 +101,7 @@ struct http_request {
   struct raft_detail why;
   unsigned status;
   struct MHD_Response *response;
+  struct http_stream *stream;   /* of /events; else NULL */
 };
 
 struct http_connection {
@@ -135,6 +139,7 @@ struct http_daemon {
   bool is_before_1_0; /* the version of the loaded library, not of its header */
   struct http_connection *connections;
   uint64_t swept_ms;
+  uint64_t streams_probed_ms;
   unsigned polled;   /* connections that are HTTP_POLLED */
   uint64_t run;      /* counts the calls of MHD_run, starting at 1 */
   /* Number of connections that have made progress in the latest MHD_run, and so
@@ -224,6 +229,16 @@ void http_health_on_result (struct http_connection *connection,
 /* Renders the route's page from the member's 'status' on the rendering thread,
 ** and then sends the page as the response. */
 void http_render (struct http_connection *connection, struct wire_view status);
+
+/* ---- stream.c ----------------------------------------------------------- */
+void http_stream_start (struct http_connection *connection);
+void http_stream_on_result (struct http_connection *connection,
+                            struct wire_view result);
+/* Returns whether the request is for events, and its response has begun. */
+bool http_stream_is_open (const struct http_connection *connection);
+/* Ends a stream with the error in request.bytes. Returns false, and does
+** nothing, if the client should get an ordinary response with 'status'. */
+bool http_stream_fail (struct http_connection *connection, unsigned status);
 
 /* ---- response.c --------------------------------------------------------- */
 /* Responds with status 200, and with request.bytes as the body. */

@@ -56,6 +56,11 @@ static const char *read_parameter (const char *name, const char *text,
   if (strcasecmp (name, "index") == 0) {
     return http_read_number (text, &to->query.index) ? NULL : "a whole number";
   }
+  if (http_list_has ("topic,after,prefix", name, strlen (name))) {
+    *(strcasecmp (name, "topic") == 0   ? &to->topic
+      : strcasecmp (name, "after") == 0 ? &to->after : &to->prefix) = text;
+    return NULL;
+  }
   return read_flag (text, strcasecmp (name, "leader") == 0   ? &to->leader
                           : strcasecmp (name, "linear") == 0 ? &to->linear
                                                              : &to->live);

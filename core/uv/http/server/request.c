@@ -5,6 +5,8 @@
 ** Rule: all checks that need only the headers are made before any of the body
 **       is stored. */
 
+#include <stdlib.h>
+
 #include "uv/http/server/field.h"
 #include "uv/http/server/inside.h"
 
@@ -82,8 +84,8 @@ static bool check_route (struct http_connection *connection, const char *path,
   }
   if (route == NULL) {
     return http_refuse (connection, 0, RAFT_ENOT_FOUND, "expected /propose, "
-                        "/query, /status, /members, /cluster, /metrics, "
-                        "/health or /, got %s", path);
+                        "/query, /events, /status, /members, /cluster, "
+                        "/metrics, /health or /, got %s", path);
   }
   if (!has_method (route, method)) {
     (void)http_refuse (connection, MHD_HTTP_METHOD_NOT_ALLOWED, RAFT_ENO_METHOD,
@@ -222,6 +224,7 @@ void http_request_reset (struct http_connection *connection) {
   if (request->response != NULL) {
     MHD_destroy_response (request->response);
   }
+  free (request->stream);
   connection->daemon->body_bytes -= request->counted;
   http_buffer_clear (&bytes);
   memset (request, 0, sizeof *request);

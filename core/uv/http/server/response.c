@@ -114,8 +114,10 @@ static void send_error (struct http_connection *connection, unsigned status,
     rpc.detail.size = 0;
   }
   write_error (&connection->request.bytes, &rpc);
-  send_bytes (connection, status != 0 ? status : status_of_error (rpc.error),
-              JSON_TYPE);
+  status = status != 0 ? status : status_of_error (rpc.error);
+  if (!http_stream_fail (connection, status)) {
+    send_bytes (connection, status, JSON_TYPE);
+  }
 }
 
 bool http_refuse (struct http_connection *connection, unsigned status,

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: MIT
+"""events.py CASE ADDRESS [PID] - clients of /events that curl cannot play.
+
+Prints what the client has seen, as JSON."""
+
+import http.client
+import json
+import os
+import signal
+import socket
+import sys
+
+case, address = sys.argv[1:3]
+
+
+def call(path, value):
+    connection = http.client.HTTPConnection(address, timeout=60)
+    connection.request("POST", path + "timeout=1min", json.dumps(value),
+                       {"Content-Type": "application/json"})
+    return json.load(connection.getresponse())["result"]
+
+
+def put(key, value):
+    call("/propose?", ["set", key, value])
+
+
+def stream(query="", headers={}, buffer=None):
+    connection = http.client.HTTPConnection(address, timeout=60)
+    if buffer:
+        host, port = address.rsplit(":", 1)
+        connection.sock = socket.socket()
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
+        connection.sock.settimeout(60)
+        connection.sock.connect((host, int(port)))
+    connection.request("GET", "/events?timeout=1min&topic=changes" + query,
+                       headers=headers)
+    return connection.getresponse()
+
+
+def block(response):
+    """Returns the fields up to the next empty line; {} at the end."""
+    fields = {}
+    while line := response.readline().decode().rstrip("\n"):
+        name, _, value = line.partition(":")
+        fields[name] = json.loads(value) if name == "data" else value.strip()
+    return fields
+
+
+def event(response):
+    while (fields := block(response)) and "data" not in fields:
+        pass
+    return fields
+
+
+def follow():
+    first = stream("&prefix=a%2F")
+    start = block(first)["id"]
+    for key, value in ("a/1", "é\n\ndata: x"), ("b", 0), ("a/2", "y" * 200000):
+        put(key, value)
+    one, two = event(first), event(first)
+    assert one["id"] == one["data"]["position"]
+    again = stream("&after=" + start, {"Last-Event-ID": one["id"]})
+    return [first.headers["Content-Type"], one["data"]["value"]["value"],
+            len(two["data"]["value"]["value"]),
+            [event(again)["data"]["value"]["key"] for _ in range(2)]]
+
+
+def crowd():
+    streams = [stream() for _ in range(100)]
+    for number in range(3):
+        put("crowd", number)
+    return sorted({str([event(one)["data"]["value"]["value"] for _ in range(3)])
+                   for one in streams})
+
+
+def slow():
+    """Reads only when the kernel's buffers are full and events are dropped."""
+    response, numbers = stream(buffer=4096), []
+    for number in range(24):
+        put("slow", [number, "\1" * 100000])
+    while "event" not in (last := event(response)):
+        numbers.append(last["data"]["value"]["value"][0])
+    return [numbers == list(range(len(numbers))), last["event"],
+            last["data"]["message"].split(":")[0], block(response) == {}]
+
+
+def stop():
+    response = stream()
+    block(response)
+    os.kill(int(sys.argv[3]), signal.SIGTERM)
+    return [event(response)["event"], block(response) == {}]
+
+
+print(json.dumps({"follow": follow, "crowd": crowd, "slow": slow,
+                  "stop": stop}[case]()))
