@@ -84,6 +84,23 @@ describe("a driver #once", function()
       { runs:read "1/seen", runs:read "2/made", bootstraps })
   end)
 
+  it("loses only what its service writes after it is ready", function()
+    local made = service(":", { faults = { disk = true } })
+    function made.start(place)
+      return { "sh", "-c", [[cd "$0"; echo a >> log; touch up
+        until [ -e go ]; do sleep 0.02; done; echo b >> log; touch done
+        exec sleep 1000]], place.dir }
+    end
+    run(made, 2, function(cluster)
+      Cluster.sh(("touch %s/1/go"):format(runs.dir))
+      assert(cluster:wait_until(function() return runs:read "1/done" end))
+      for id = 1, 2 do
+        cluster:crash(id)
+        assert.equal("a\n", runs:read(id .. "/log"))
+      end
+    end)
+  end)
+
   it("gets an error for a failed set-up or a stray file", function()
     for text, changes in pairs {
       ["member 1: its set-up has ended with exit 3; its log ends with: why"]

@@ -112,6 +112,7 @@ end
 ---@param conn DriverConnection
 function postgres.bootstrap(conn)
   pgwire.query(conn, [[
+    SET synchronous_commit = on;
     CREATE TABLE IF NOT EXISTS kv (key bytea PRIMARY KEY, value bytea);
     CREATE TABLE IF NOT EXISTS lists (key bytea PRIMARY KEY, items bigint[])]])
 end

@@ -64,6 +64,16 @@ local function demand(self, what, id, reason)
   end
 end
 
+-- Services such as ZooKeeper leave the files of their first start to the
+-- kernel, which writes them long before any real power loss.
+local function flush(self)
+  for _, member in ipairs(self.members) do
+    if member.devices and member.process then
+      member.devices:flush()
+    end
+  end
+end
+
 --- Waits until the members that have just started can serve. Without the
 --- driver's function 'ready', waits until they listen, if they use TCP.
 function ServiceCluster:await_start()
@@ -84,6 +94,7 @@ function ServiceCluster:await_start()
   if driver.ready then
     demand(self, "is not ready",
       await(self, all, readiness(self), ANSWER_US, driver.handshake))
+    flush(self)
   end
   self:await_election()
 end

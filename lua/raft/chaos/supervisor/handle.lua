@@ -17,6 +17,7 @@ local shell = require "raft.support.shell"
 ---@field image DiskImage
 ---@field faults table<string, number> the orders that each start repeats
 ---@field versions table<string, string>? of the files, while it is down
+---@field is_flushing boolean? the running program has got the order "flush"
 local Handle = {}
 Handle.__index = Handle
 
@@ -107,8 +108,14 @@ function Handle:order(name, value)
   self.faults[name] = name ~= "fail" and value or nil
 end
 
+--- Makes all that the running program has written so far durable. Works once.
+function Handle:flush()
+  self:order("flush", 1)
+  self.faults.flush, self.is_flushing = nil, true
+end
+
 --- Returns the supervisors' latest report of a kind.
----@param kind "pid"|"disk"|"clock"
+---@param kind "pid"|"disk"|"clock"|"flush"
 ---@return string?
 function Handle:report(kind)
   return ("\n" .. read(self.shared .. "/reports"))
@@ -124,7 +131,10 @@ function Handle:stop(supervisor)
       supervisor:pid())
     supervisor:ended(ENDING_US)
   end
-  self.versions = self.image:versions()
+  if self.is_flushing and not self:report "flush" then -- no call has followed
+    self.image:retain {}
+  end
+  self.versions, self.is_flushing = self.image:versions(), nil
 end
 
 --- Loses the unsynced writes of a program that is down.

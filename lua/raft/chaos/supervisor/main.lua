@@ -9,7 +9,8 @@
 --   orders    lines "NAME NUMBER" that set a field of SupervisedFaults. They
 --             are read before each call, so an order needs no acknowledgement
 --   reports   lines "pid NUMBER", and "disk REASON" or "clock REASON" if the
---             supervisor cannot follow the program
+--             supervisor cannot follow the program; "flush done" after the
+--             order "flush 1", which makes all files durable
 
 local cache = require "raft.chaos.supervisor.cache"
 local clock = require "raft.chaos.supervisor.clock"
@@ -71,7 +72,13 @@ local function answer(self, program, call, act)
   local line = self.orders:read "*l"
   while line do
     local name, value = line:match "^(%a+) (%S+)$"
-    self.faults[name] = tonumber(value)
+    if name == "flush" then
+      self.cache:flush_all()
+      self.reports:write "flush done\n"
+      self.reports:flush()
+    else
+      self.faults[name] = tonumber(value)
+    end
     line = self.orders:read "*l"
   end
   local result = act(self, call)
