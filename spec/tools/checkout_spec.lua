@@ -106,7 +106,8 @@ describe("a checkout #once", function ()
 
   it("refuses a group that it does not know", function ()
     assert.same(
-      { 2, "usage: scripts/setup [--check] [demo|build|test|bench]\n" },
+      { 2, "usage: scripts/setup [--check]"
+        .. " [demo|build|test|full|bench]\n" },
       { sh "scripts/setup --check tests" })
   end)
 
