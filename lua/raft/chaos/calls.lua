@@ -19,8 +19,6 @@ local core = require "raft.core"
 ---@field fds integer[]
 ---@field ready table the readable descriptors, as core.poll reports them
 ---@field counts table<string, integer>
----@field longest integer longest time without an acknowledged write, in
---- microseconds
 local Calls = {}
 Calls.__index = Calls
 
@@ -38,7 +36,7 @@ function chaos_calls.new(given)
   return setmetatable({
     addresses = given.addresses, now = given.now, keep = given.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
-    outstanding = 0, counts = {}, longest = 0, tls = given.tls,
+    outstanding = 0, counts = {}, tls = given.tls,
     new_handle = given.is_plain and require("raft.chaos.plain").new
       or core.client,
   }, Calls)
@@ -124,27 +122,12 @@ function Calls:invoke(number, kind, bytes, deadline_us, max_age_us, wait_us)
   return kept.number
 end
 
---- Updates self.longest, the longest gap between acknowledged writes. Call it
---- whenever a write ends, even if the write failed ('is_done' is false). A gap
---- begins at the last acknowledgement, or at the start of the first write if
---- none was acknowledged yet.
-function chaos_calls.note_write(self, call, is_done)
-  self.written = self.written or call.from
-  self.longest = math.max(self.longest, call.to - self.written)
-  if is_done then
-    self.written = call.to
-  end
-end
-
 local function finish(self, client, call, ok, ...)
   local kept = client.calls[call]
   client.calls[call] = nil
   self.outstanding = self.outstanding - (kept.waits and 0 or 1)
   local done = { number = kept.number, ok = ok == true, bytes = "" }
   kept.to = self.now()
-  if kept.kind == "write" then
-    chaos_calls.note_write(self, kept, ok)
-  end
   if ok then
     kept.code, kept.result = "ok", (...)
     done.code = "ok"

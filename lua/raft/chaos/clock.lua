@@ -110,7 +110,7 @@ function RealClock:result()
   made.seed, made.now = self.seed, self:now()
   made.events = self.records.last
   made.elections = self.records.elections
-  made.calls, made.longest_us = self.calls.counts, self.calls.longest
+  made.calls = self.calls.counts
   made.violation = self.violation
   return made
 end

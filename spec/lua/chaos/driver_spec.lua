@@ -252,7 +252,6 @@ describe("a client of a service", function ()
     now = 1000
     calls:run_once()
     assert.equal("timeout", calls:take(client).code)
-    assert.equal(1000, calls.longest)
   end)
 
   it("without a name is described without a memory address",

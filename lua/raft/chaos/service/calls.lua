@@ -8,7 +8,6 @@
 -- again to another member. A write that gets no answer fails with the code
 -- "timeout" or "unknown", because its outcome is unknown.
 
-local chaos_calls = require "raft.chaos.calls"
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 
@@ -26,8 +25,6 @@ local core = require "raft.core"
 ---@field clients table[]
 ---@field kept table[] all client operations so far, for reports
 ---@field counts table<string, integer>
----@field longest integer longest time without an acknowledged write, in
---- microseconds
 local Calls = {}
 Calls.__index = Calls
 
@@ -41,7 +38,7 @@ local RETRY_US = 20 * 1000
 ---@return ServiceCalls
 function service_calls.new(given)
   local self = setmetatable({ clients = {}, kept = {}, last = 0,
-    outstanding = 0, counts = {}, longest = 0 }, Calls)
+    outstanding = 0, counts = {} }, Calls)
   for name, value in pairs(given) do
     self[name] = value
   end
@@ -80,9 +77,6 @@ local function finish(self, client, ok, result, code)
   call.to, call.code = self.now(), ok and "ok" or code
   local done = { number = call.number, ok = ok, code = call.code,
     bytes = "", message = not ok and tostring(result) or nil }
-  if call.kind == "write" then
-    chaos_calls.note_write(self, call, ok)
-  end
   if ok then
     call.result, call.member = result, client.member
     done.bytes = result ~= nil and encoded(self, result) or ""

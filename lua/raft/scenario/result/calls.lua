@@ -83,7 +83,7 @@ function result_calls.conclude(result, cluster, read)
   end
   local faults = faults_of(cluster, read)
   result.statistics = statistics.of(cluster.counted, faults or {})
-  if result.longest_us then
+  if result.calls then -- on real processes
     result.longest_us = result.statistics.outage_us or 0
   end
   if not read.expect or result.violation or result.not_applicable then
