@@ -4,7 +4,8 @@
 -- response.
 --
 -- An attempt has a connection to itself, which returns to the pool only after a
--- whole response. So a response can never reach another call.
+-- whole response. Each attempt still has its own id, since luaraft chaos also
+-- duplicates responses.
 
 local decode = require "raft.plain.decode"
 local encode = require "raft.plain.encode"
@@ -38,14 +39,18 @@ local exchange = {}
 -- The member sends keep-alives while it works, so silence means a failure.
 local GREETING = encode { 2, "hello",
   { { role = "client", protocol = 1, keep_alive_ms = 100 } } }
-local RESPONSE, NOTIFICATION = "\148\1\1", "\147\2" -- [1, 1, … and [2, …
+-- How the three kinds of messages begin: [0, … and [1, … and [2, …
+local REQUEST, RESPONSE, NOTIFICATION = "\148\0", "\148\1", "\147\2"
 local CONNECT_US = 1000 * 1000
 local PIECE_BYTES = 64 * 1024 -- each piece of a request has its own timeout
 
 local WORDS = { closed = "the connection was closed", timeout = "no response" }
 
-local function response_of(bytes)
-  local at, problem = decode.value(bytes, #RESPONSE + 1)
+-- One counter for all clients, because they share the pools of nginx.
+local last_id = 0
+
+local function response_of(bytes, id)
+  local at, problem = decode.value(bytes, #RESPONSE + #id + 1)
   if at and problem == nil then
     return { bytes = bytes, at = at }
   elseif at and type(problem) == "table" and type(problem[1]) == "number"
@@ -73,20 +78,22 @@ local function send(call, sockets, connection, bytes)
 end
 
 -- Returns the response, and whether the connection holds nothing else.
-local function receive(call, sockets, connection)
+local function receive(call, sockets, connection, id)
   local parts, state, chunk = {}, {}, ""
   while true do
     local last = decode.scan(state, chunk)
     parts[#parts + 1] = last and chunk:sub(1, last) or chunk
     local bytes = last and table.concat(parts) or ""
-    if bytes:sub(1, #NOTIFICATION) == NOTIFICATION then
+    local kind = bytes:sub(1, 2)
+    local response = kind == RESPONSE and bytes:sub(3, 2 + #id) == id
+      and response_of(bytes, id)
+    if response then
+      return response, last == #chunk
+    elseif kind == NOTIFICATION or response == false and kind == RESPONSE then
       parts, state, chunk = {}, {}, chunk:sub(last + 1)
       call.is_heard = true
     elseif last ~= nil then
-      local response = bytes:sub(1, #RESPONSE) == RESPONSE
-        and response_of(bytes)
-      return response, response and last == #chunk or not response
-        and "invalid response"
+      return nil, "invalid response"
     elseif call.task:is_over() or sockets.now() >= call.deadline then
       return nil
     else
@@ -123,11 +130,13 @@ function exchange.run(call, at, method, params_of)
     return nil
   end
   call.unresolved, call.sent_at = call.unresolved + 1, sockets.now()
-  local response
+  last_id = last_id % 0x7fffffff + 1
+  local id, response = encode(last_id), nil
   local is_sent, more = send(call, sockets, connection,
-    (detail and GREETING or "") .. "\148\0\1" .. encode(method) .. params_of())
+    (detail and GREETING or "") .. REQUEST .. id .. encode(method)
+      .. params_of())
   if is_sent then
-    response, more = receive(call, sockets, connection)
+    response, more = receive(call, sockets, connection, id)
   end
   if response and more and not call.client.is_closed then
     sockets:keep(at, connection)
@@ -152,7 +161,7 @@ function exchange.run(call, at, method, params_of)
       .. more or WORDS[more] or more,
       is_denied and "denied" or more == "timeout" and "silent" or nil)
   end
-  return response or nil
+  return response
 end
 
 return exchange

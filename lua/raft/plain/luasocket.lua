@@ -140,7 +140,14 @@ function Sockets:send(connection, bytes, us)
   end)
 end
 
+-- The errors that came right after data, by connection. LuaSec 1.2 loops for
+-- ever if a connection is read again after an error.
+local failures = setmetatable({}, { __mode = "k" })
+
 function Sockets:receive(connection, us)
+  if failures[connection] then
+    return nil, failures[connection]
+  end
   local first, reason = await(self, connection, "r", us, function()
     return connection:receive(1)
   end)
@@ -148,14 +155,15 @@ function Sockets:receive(connection, us)
     return nil, reason
   end
   connection:settimeout(0)
-  local all, _, partial = connection:receive(64 * 1024, first)
+  local all, why, partial = connection:receive(64 * 1024, first)
+  failures[connection] = why ~= "timeout" and not EVENTS[why] and why or nil
   return all or partial
 end
 
 function Sockets:keep(at, connection)
   local idle = self.idle[at] or {}
   self.idle[at] = idle
-  if #idle < self.pool_size then
+  if #idle < self.pool_size and not failures[connection] then
     idle[#idle + 1] = connection
   else
     connection:close()

@@ -34,7 +34,8 @@ local function rig(answer, given)
   end
   function sockets.send(_, connection, bytes)
     local message = select(2, assert(core.decode(bytes)))
-    connection.method, connection.params = message[3], message[4]
+    connection.id, connection.method = message[2], message[3]
+    connection.params = message[4]
     seen[#seen + 1] = connection
     return true
   end
@@ -45,8 +46,13 @@ local function rig(answer, given)
       return nil, got == SILENT and "timeout" or "closed"
     end
     local problem = type(got) == "table" and got.problem
-    return type(got) == "table" and got.bytes or select(2, core.encode
-      { 1, 1, problem or null, problem and null or got })
+    local bytes = type(got) == "table" and got.bytes
+    if bytes then -- "#" stands for the id
+      local _, id = core.encode(request.id)
+      return (bytes:gsub("#", function() return id end))
+    end
+    return select(2, core.encode
+      { 1, request.id, problem or null, problem and null or got })
   end
   client.sockets, client.members.now = sockets, sockets.now
   return client, seen
@@ -100,12 +106,17 @@ describe("raft.plain", function()
       { "timeout", DROPPED, refusal "not_leader" },
       { "timeout", SILENT },
       { "session_expired", DROPPED, refusal "session_expired", 1 },
-      { "result_lost", { bytes = "\148\1\1\192\207" .. ("\255"):rep(8) } },
+      { "result_lost", { bytes = "\148\1#\192\207" .. ("\255"):rep(8) } },
       { "timeout", { bytes = "HTTP/1.1 400" } },
     } do
       assert.equal(row[1],
         code_of(rig(script(row[2], row[3], row[4])):propose "x"))
     end
+  end)
+
+  it("ignores the response to another request", function()
+    local client = rig(script({ bytes = "\148\1\0\192\7" }, 8))
+    assert.same({ true, 8 }, { client:query "x" })
   end)
 
   it("pauses as long as an overloaded member asks", function()

@@ -16,7 +16,7 @@ describe("luaraft chaos --plain #once", function ()
     return out
   end
 
-  it("counts each increment once while leaders are killed", function ()
+  it("counts each increment once amid duplicates and kills", function ()
     assert.matches("through raft.plain", passes(runs:scenario("counter", [[
       local request = require "raft.plain.request"
       local propose = request.propose
@@ -27,8 +27,11 @@ describe("luaraft chaos --plain #once", function ()
       end
       return raft.scenario { members = 3, machine = "raft.kv", duration = "1s",
         workload = raft.workload.counter { pause = "1ms", timeout = "60s" },
-        nemesis = raft.nemesis.kill { target = "leader", every = "300ms",
-          lasts = "100ms" } }]]) .. " --tls"))
+        nemesis = raft.nemesis.all {
+          raft.nemesis.network { kind = "duplicate", amount = "50%",
+            every = "10ms", lasts = "1s" },
+          raft.nemesis.kill { target = "leader", every = "300ms",
+            lasts = "100ms" } } }]]) .. " --tls"))
   end)
 
   it("passes all workloads under all faults #full", function ()

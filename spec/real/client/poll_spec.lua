@@ -161,6 +161,25 @@ describe("the option poll", function()
     end)
   end
 
+  it("lets raft.plain read a keep-alive and the end at once", function()
+    local is_armed = false
+    local client = cluster:client({ poll = function(fd, _, seconds)
+      local is_readable = core.poll({ fd }, {}, seconds * 1e6) > 0
+      if is_armed and is_readable then
+        is_armed = false
+        cluster:kill(1)
+        cluster:start(1)
+      end
+    end }, "raft.plain")
+    coroutine.wrap(function()
+      assert(client:query { "get", "x" })
+      is_armed = true
+      assert(client:query({ "holder", "free", 0 }, { wait = "300ms" }))
+    end)()
+    client:close()
+    assert.is_false(is_armed)
+  end)
+
   it("serves the others after the error of a callback", function()
     local client, failure, woken = cluster:client { poll = poll_of "cqueues" }
     local loop = cqueues.new()
