@@ -259,8 +259,8 @@ local function run_seed(io, subject, seed, given)
     end
     local kept = one.run and keep(io, subject, one, given)
     local saved = kept and replay.save(io, { subject = subject, dir = dir,
-      result = one.result, kept = kept, level = level_of(subject, given) },
-      given)
+      result = one.result, kept = kept --[[@as string]],
+      level = level_of(subject, given) }, given)
     if one.run and not kept and verdict ~= FAILED then
       name, text = "cannot run", "the files of the run could not be kept"
     end

@@ -32,7 +32,7 @@ return raft.scenario { members = 1, duration = "400ms", concurrency = 1,
     local code, said = runs:run "down.lua --shrink 8"
     assert.equal(1, code, said)
     assert.matches("same faults: luaraft chaos down-1-chaos/replay.lua\n  made"
-      .. " smaller: down-1-chaos/replay-small.lua, 1 faults of 2", said, 1,
+      .. " smaller: down-1-chaos/replay-small.lua, 1 of 2 faults", said, 1,
       true)
     assert.matches("it fails again in 2 of 2 runs", said)
     code, said = runs:run "down-1-chaos/replay-small.lua"

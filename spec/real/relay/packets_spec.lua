@@ -63,11 +63,12 @@ return raft.scenario { driver = driver, settle = false, run = function(cluster)
     assert(ask(cluster, 1, "stream", TWO, 1) >= 120, fault) -- two round trips
   end
   cluster:heal_all()
-  cluster:network { tail = "100%", tail_by = "10s" } -- 10 ms or more
-  assert(ask(cluster, 1, "stream", TWO, 1) >= 40, "tail")
+  cluster:network { tail = "100%", tail_by = "2s" } -- 2 ms or more
+  assert(ask(cluster, 1, "stream", TWO, 1) >= 8, "tail")
   cluster:heal_all()
-  cluster:network { bandwidth = "1MiB" }
-  assert(ask(cluster, 1, "stream", TWO, 300000) >= 286, "bandwidth")
+  ask(cluster, 1, "stream", TWO, 1)
+  cluster:network { bandwidth = "100KiB" }
+  assert(ask(cluster, 1, "stream", TWO, 51200) >= 500, "bandwidth")
   cluster:heal_all()
   cluster:slow_link(1, 2, "200ms")
   assert(age(1, 2) >= 200, "slow_link")
@@ -85,7 +86,7 @@ return raft.scenario { driver = driver, settle = false, run = function(cluster)
 
   ask(cluster, 1, "hold", TWO)
   ask(cluster, 3, "hold", TWO)
-  ask(cluster, 1, "stream", TWO, 3000000)
+  ask(cluster, 1, "stream", TWO, 500000)
   cluster:reset(1, 2)
   assert(cluster:wait_until(function()
     return ask(cluster, 1, "reset_count") + ask(cluster, 2, "reset_count") == 2

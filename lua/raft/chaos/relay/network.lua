@@ -67,7 +67,7 @@ end
 ---@param line string
 function Network:order(line)
   local verb, first, second, third = line:match "^(%S+) (%S+) (%S+) ?(%S*)$"
-  local from, to = tonumber(first), tonumber(second)
+  local from, to = tonumber(first), tonumber(second) ---@type any, any
   if verb == "set" then
     self.settings[first] = to
   elseif verb == "reset" then

@@ -11,6 +11,7 @@ local chaos_hosts = require "raft.chaos.hosts"
 local not_applicable = require("raft.chaos.process").not_applicable
 
 ---@class ServiceCluster
+---@field dir string
 ---@field namespaces boolean? the option of chaos.run
 ---@field owns_process boolean? the option of chaos.run
 ---@field breaks_network boolean? the scenario is known to need namespaces

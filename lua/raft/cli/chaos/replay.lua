@@ -59,7 +59,7 @@ local function shrink(io, run, given)
   io.progress(nil)
   local rate = ("fails again in %d of %d runs"):format(found.failed,
     found.measured)
-  io.text(path and ("  made smaller: %s, %d faults of %d, %.1f s of %.1f s, in"
+  io.text(path and ("  made smaller: %s, %d of %d faults, %.1f s of %.1f s, in"
     .. " %d runs; it %s\n"):format(path, #found.best.faults, #plan.faults,
     found.best.duration_us / 1e6, plan.duration_us / 1e6, found.runs, rate)
     or ("  not made smaller in %d runs; %s %s\n"):format(found.runs, WHOLE,
@@ -71,7 +71,7 @@ end
 --- Writes the files of a run that has been kept.
 ---@param io { text: function, progress: function }
 ---@param run { subject: table, result: SimResult, dir: string, kept: string,
---- level: string } 'dir' is the temporary directory of the run
+--- level: string, flags: string? } 'dir' is the temporary directory of the run
 ---@param given table the parsed command line
 ---@return table? replay for --json; nil: the run had no nemesis
 function replay.save(io, run, given)

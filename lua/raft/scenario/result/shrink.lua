@@ -207,7 +207,7 @@ local function faults_of_code(subject, small)
        and not is_reset(row) then
       names[#names + 1] = not counts[name] and name or nil
       counts[name] = (counts[name] or 0) + 1
-      row.at, row.after = schedule.time_text(row.at), nil
+      row.at, row.after = schedule.time_text(row.at --[[@as any]]), nil
       lines[#lines + 1] = #lines < LISTED_MAX
         and "--   " .. source.value(row) .. "\n" or nil
     end
