@@ -190,15 +190,16 @@ end
 ---@class PlayClient
 ---@field number integer
 ---@field member integer the only member that it asks; 0: any
+---@field home integer? the member that it asks first
 
 -- Returns a client without an open call, or nil. A client in the list may
 -- belong to a discarded future, so the run has the last word.
-local function idle_client(run, clients, member)
+local function idle_client(run, clients, member, home)
   local own, count = run.reader, select(2, run.handle:counts())
   for _, client in ipairs(clients) do
     local call = own.calls[own.latest_calls[client.number]]
-    if client.number <= count and client.member == member and call
-       and call.member == member and call.outcome ~= "open" then
+    if client.member == member and (client.home == home or count == CLIENTS_MAX)
+       and call and call.member == member and call.outcome ~= "open" then
       return client.number
     end
   end
@@ -218,7 +219,8 @@ function ACTIONS.command(run, request, session)
   local member = whole(request.member or 0, "a member", 0, #run.reader.members)
   local command = command_of(request.text)
   local ok, bytes = core.encode(command)
-  local number = idle_client(run, session.clients, member)
+  local home = member > 0 and member or run.handle:leader()
+  local number = idle_client(run, session.clients, member, home)
   local only = subject.challenge and subject.challenge.commands
   if not ok then
     refuse("%s", bytes)
@@ -235,9 +237,10 @@ function ACTIONS.command(run, request, session)
   return function()
     if not number then
       -- Without a session, the log of the engine has only the user's commands.
-      number = run.handle:client(run.handle.runs_program or false,
-        member > 0 and member or nil, member > 0)
-      table.insert(session.clients, { number = number, member = member })
+      number = run.handle:client(run.handle.runs_program or false, home,
+        member > 0)
+      table.insert(session.clients,
+        { number = number, member = member, home = home })
     end
     run.handle:invoke(number, kind, bytes)
   end

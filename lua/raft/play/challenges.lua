@@ -51,7 +51,7 @@ add {
       local first
       for _, one in ipairs(event.after) do
         local leads = one.role == "leader" and one.state == "up"
-        if leads and first and not event.records["sim.resume"] then
+        if leads and first then
           return ("Members %d and %d both lead, but in the terms %d and %d:"
             .. " only the later one can commit."):format(first.id, one.id,
             first.term, one.term)

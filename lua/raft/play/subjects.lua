@@ -93,7 +93,7 @@ local function fresh(choice, title, given, head)
   given.name, given.members, given.schedule = title, count, {}
   local made = scenario.new(given)
   made.place = ""
-  made:check()
+  made:validate()
   return complete({ title = title, scenario = made, challenge = challenge,
     head = head, schedule = { nodes = count, seed = choice.seed or 1,
       options = options, starts = false, schedule = rows } }, choice)
@@ -166,7 +166,7 @@ local function of_result(choice, loaded, result, head)
 end
 
 local function of_scenario(choice, loaded)
-  loaded:check(choice.members)
+  loaded:validate(choice.members)
   local read = loaded:resolved()
   local result = loaded:run { seed = choice.seed, members = choice.members,
     bug = choice.bug, record = true }

@@ -109,11 +109,41 @@ function film.of(run)
   return own:film(run.title or "run", run.now)
 end
 
---- Encodes a film, or a part of one, as JSON that is safe inside <script>.
+--- Encodes a film, or a part of one, as JSON that is safe inside <script>. It
+--- is faster than json.encode, because a film repeats its texts and numbers and
+--- each of its tables is either a list or has only names as keys.
 ---@param value table
 ---@return string
 function film.json(value)
-  return (json.encode(value):gsub("<", "\\u003c"))
+  local parts, count = {}, 0
+  local known = setmetatable({}, { __index = function(own, plain)
+    own[plain] = json.encode(plain):gsub("<", "\\u003c")
+    return own[plain]
+  end })
+  local function put(before, item)
+    count = count + 2
+    parts[count - 1] = before
+    if type(item) ~= "table" then
+      parts[count] = known[item]
+      return
+    end
+    local names = {}
+    for name in next, item[1] == nil and item or names do
+      names[#names + 1] = name
+    end
+    table.sort(names)
+    parts[count] = names[1] and "{" or "["
+    for i, name in ipairs(names) do
+      put((i > 1 and "," or "") .. known[name] .. ":", item[name])
+    end
+    for i = 1, #item do
+      put(i > 1 and "," or "", item[i])
+    end
+    count = count + 1
+    parts[count] = names[1] and "}" or "]"
+  end
+  put("", value)
+  return table.concat(parts)
 end
 
 return film

@@ -104,7 +104,7 @@ local function is_equal(a, b)
     return a == b
   end
   for key, value in pairs(a) do
-    if not is_equal(value, b[key]) then
+    if value ~= b[key] and not is_equal(value, b[key]) then
       return false
     end
   end
@@ -118,9 +118,10 @@ end
 function member.changes(before, after)
   local changes
   for name in pairs(FIRST) do
-    if not is_equal(before[name], after[name]) then
+    local old, new = before[name], after[name]
+    if old ~= new and not is_equal(old, new) then
       changes = changes or { id = after.id }
-      changes[name] = after[name]
+      changes[name] = new
     end
   end
   return changes

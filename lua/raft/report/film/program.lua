@@ -12,7 +12,8 @@ local program = {}
 local function cause_of(event)
   local turn, one = event.turn or {}, event.received
   if one then
-    return ("receives %s from %d"):format(one.kind, one.from)
+    return ("receives %s from %d%s"):format(one.kind, one.from,
+      event.turn and "" or ", which must wait until its sync has ended")
   elseif turn.input == "timer" then
     return ("wakes for its timer “%s”"):format(turn.name)
   end

@@ -242,7 +242,7 @@ end
 function Reader:read(text)
   local step = select(2, assert(json.decode(text)))
   self:add_notes(step.step - 1, step.time)
-  local is_late = not self.has_begun and step.step > 0
+  local is_first = not self.has_begun
   self.has_begun = self.has_begun or step.is_full
   if not self.has_begun then
     return
@@ -250,7 +250,11 @@ function Reader:read(text)
   local event = event_of(self, step)
   local frame, source = event.frame, self.source
   self.members = event.after
-  if is_late then
+  if not (source.is_program or self.frames[1]) then
+    add(frame, "entries", { index = 1, term = 1, kind = "configuration",
+      text = "the first members" })
+  end
+  if is_first and step.step > 0 then
     self.is_cut = true
     frame.text = "The run is long, so its beginning is left out"
   else

@@ -92,7 +92,9 @@ end
 local function of_action(event)
   local action = event.action
   local kind = action.kind
-  if OF_MEMBER[kind] then
+  if (kind == "start" or kind == "resume") and not event.frame.set then
+    return nil -- the member was running
+  elseif OF_MEMBER[kind] then
     return OF_MEMBER[kind]:format(action.target), action.target
   elseif OF_LINKS[kind] then
     return event.cuts and event.cuts[2] and of_cuts(event.cuts)
