@@ -21,17 +21,19 @@ local SEQUENCES = {
   "^\244[\128-\143]" .. TAIL .. TAIL,
 }
 
-local function escaped(byte)
-  return ("\\x%02X"):format(byte:byte())
+local ESCAPES = {}
+for byte = 0, 255 do
+  ESCAPES[string.char(byte)] = ("\\x%02X"):format(byte)
 end
 
 -- 'bytes' is one byte above 127 and all continuation bytes that follow it.
 local function character(bytes)
-  local valid = ""
-  for _, pattern in ipairs(SEQUENCES) do
-    valid = bytes:match(pattern) or valid
+  local valid
+  for i = 1, #bytes > 1 and #SEQUENCES or 0 do
+    valid = valid or bytes:match(SEQUENCES[i])
   end
-  return valid .. bytes:sub(#valid + 1):gsub(".", escaped)
+  valid = valid or ""
+  return ESCAPES[bytes] or valid .. bytes:sub(#valid + 1):gsub(".", ESCAPES)
 end
 
 --- Returns 'bytes' as valid UTF-8 without control characters, except tabs and
@@ -39,7 +41,7 @@ end
 ---@param bytes string
 ---@return string
 function printable.text(bytes)
-  return (bytes:gsub("[^\t\n -~\128-\255]", escaped)
+  return (bytes:gsub("[^\t\n -~\128-\255]", ESCAPES)
     :gsub("[\128-\255]" .. TAIL .. "*", character))
 end
 

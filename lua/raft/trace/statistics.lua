@@ -15,6 +15,8 @@ local statistics = {}
 ---@field to integer? nil: it has not ended
 ---@field outcome "ok"|"fail"|"unknown" "fail": it certainly had no effect
 ---@field error string? the message and the code, if it did not succeed
+---@field waits integer? how often the run had waited a fixed time for a service
+--- before the call. Such a wait is no part of an outage.
 
 ---@class CallCounts
 ---@field ok integer
@@ -140,8 +142,8 @@ local function outages_of(writes)
   local list, acknowledged = {}, 0
   for _, call in ipairs(ended) do
     local from, last = math.max(call.from, acknowledged), list[#list]
-    if not last or last.is_over then
-      last = { from = from }
+    if not last or last.is_over or last.waits ~= call.waits then
+      last = { from = from, waits = call.waits }
       list[#list + 1] = last
     end
     last.from, last.to = math.min(last.from, from), call.to

@@ -64,6 +64,9 @@ describe("the output of a service", function()
 
   it("is skipped while it floods the log", function()
     prints(10, ("line\n"):rep(3000))
+    for _ = 2, 20 do -- 100 lines at a time
+      output:read(10)
+    end
     prints(20, ("x"):rep(2 ^ 21))
     output:read(2e6)
     prints(4e6, "calm\n")

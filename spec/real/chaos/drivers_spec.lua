@@ -131,10 +131,11 @@ describe("a driver #once", function()
     service_cluster.SETTLE_US = 0.3e6
     local times = {}
     local result = run(require "raft.chaos.driver.command" {
-      start = "exec sleep 1000", set = "true" }, 1, function(cluster)
+      start = "exec sleep 1000", set = "test {value} = 2" }, 1,
+      function(cluster)
       local client = cluster:client { timeout = "60s" }
       times.first = cluster:now()
-      client:propose { "set", "x", 1 }
+      assert(not client:try("propose", { "set", "x", 1 }))
       cluster:settle()
       client:propose { "set", "x", 2 }
       times.last = cluster:now()

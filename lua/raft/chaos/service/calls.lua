@@ -223,13 +223,6 @@ function Calls:reset(id)
   end
 end
 
---- Does not count the time since 'from' as time without an acknowledged write.
----@param from integer
-function Calls:excuse(from)
-  self.written = self.written
-    and self.written + self.now() - math.max(from, self.written)
-end
-
 function Calls:operations()
   return self.kept
 end

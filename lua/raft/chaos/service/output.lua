@@ -29,6 +29,7 @@ local LINE_BYTES = 1000 -- the rest of a line is cut off
 local READ_BYTES = 64 * 1024 -- from one member at a time
 local BEHIND_BYTES = 1024 * 1024 -- with more to read, the times would be wrong
 local BURST_LINES, LINES_PER_S = 2000, 200 -- the allowance of a member
+local TURN_LINES = 100 -- the most at a time, so that clients need not wait
 local PAUSE_US = 1000 * 1000 -- how long a member is skipped that exceeds it
 local UNENDED_US = 200 * 1000 -- how long a line may wait for its line break
 service_output.REPORT_LINES = 20000
@@ -50,6 +51,8 @@ end
 local function add_line(self, log, now, bytes)
   local kept = shorten.keep_first(bytes, LINE_BYTES)
   local text = printable.text((kept:gsub("\27%[[%d;]*[mK]", ""))) -- colours
+  -- Escapes are slow to make, so binary output uses the allowance up sooner.
+  log.allowance = log.allowance - 1 - math.max(#text - #kept, 0) / 30
   if text:find "%S" then
     add(self, log, now, text .. (#kept < #bytes and "…" or ""))
   end
@@ -63,8 +66,8 @@ local function flush(self, log, now)
 end
 
 local function split(self, log, now, bytes)
-  local at = 1
-  while log.allowance >= 1 do
+  local at, least = 1, math.max(log.allowance - TURN_LINES + 1, 1)
+  while log.allowance >= least do
     local stop, after = bytes:find("[\r\n]+", at)
     log.rest = (log.rest .. bytes:sub(at, (stop or 0) - 1))
       :sub(1, LINE_BYTES + 1)
@@ -72,7 +75,7 @@ local function split(self, log, now, bytes)
       return #bytes
     end
     flush(self, log, now)
-    at, log.allowance = after + 1, log.allowance - 1
+    at = after + 1
   end
   return at - 1
 end
@@ -132,7 +135,7 @@ end
 local function drain(self, now)
   write_notes(self)
   for _, log in ipairs(self.logs) do
-    for _ = 1, BEHIND_BYTES / READ_BYTES do
+    for _ = 1, BEHIND_BYTES / READ_BYTES + BURST_LINES / TURN_LINES do
       local before = log.offset
       read_log(self, log, now)
       if log.offset == before or now < log.paused_until then

@@ -115,7 +115,7 @@ function ServiceCluster:await_recovery(blind_us)
   repeat
     self:advance(began + blind_us)
   until is_over(self) or self:now() >= began + blind_us
-  self.calls:excuse(began)
+  self.blind_waits = (self.blind_waits or 0) + 1 -- see CountedCall
 end
 
 return ServiceCluster

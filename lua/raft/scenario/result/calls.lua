@@ -25,7 +25,7 @@ function result_calls.begin(cluster, verb, value)
   local name = type(value) == "table" and value[1]
   local call = { f = type(name) == "string" and name or verb,
     is_write = verb == "propose", from = cluster.handle:now(),
-    outcome = "unknown" }
+    outcome = "unknown", waits = (cluster.handle --[[@as any]]).blind_waits }
   table.insert(cluster.counted, call)
   return call
 end
