@@ -8,6 +8,7 @@ local raft = require "raft"
 local shorten = require "raft.chaos.schedule.shorten"
 
 local nemesis = raft.nemesis
+local load_text = rawget(_G, "loadstring") or load
 local IDLE = { client = function() end }
 
 describe("nemesis.schedule", function()
@@ -60,7 +61,7 @@ describe("nemesis.schedule", function()
   end)
 end)
 
-describe("the schedule of a run", function()
+describe("the schedule of a run #once", function()
   -- Runs a scenario in the simulator, with a journal as real processes have.
   local function recorded(scenario)
     local made
@@ -91,13 +92,23 @@ describe("the schedule of a run", function()
         end } })))
   end)
 
+  it("is written as docs/replay.md shows", function()
+    local page = assert(io.open("docs/replay.md", "rb"))
+    local text = page:read "*a":match "```\n(.-)```"
+    page:close()
+    local loaded = assert(load_text("local raft = ... " .. text))(raft)
+    loaded.base = raft.scenario { workload = IDLE }
+    local faults, result = recorded(loaded)
+    assert.same({ { name = "kill", count = 1 } }, result.nemeses)
+    assert.same({ at = "2000ms", "cut", 1, 2 }, faults[2])
+  end)
+
   it("is a scenario that causes the same faults", function()
     local original = raft.scenario { duration = "20s", workload = IDLE,
       nemesis = nemesis.everything { without = { "membership", "wipe" } } }
     local faults, first = recorded(original)
     local plan = { faults = faults, duration_us = 20000000, members = 3,
                    concurrency = 1, seed = 1 }
-    local load_text = rawget(_G, "loadstring") or load
     local loaded = assert(load_text(file.text(plan, "x.lua", "a\nb")))()
     loaded.base = original
     local again, second = recorded(loaded)
