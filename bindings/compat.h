@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** compat.h - hides the differences between the C APIs of Lua 5.1, 5.3, 5.4 and
-** LuaJIT.
+** compat.h - hides the differences between the C APIs of Lua 5.1, 5.3, 5.4,
+** 5.5 and LuaJIT.
 **
 ** Defines the names of Lua 5.3 that bindings/ uses and older versions lack.
 ** Each definition has an #ifndef, because LuaJIT has some of them. */
@@ -12,6 +12,7 @@
 #include <lauxlib.h>
 #include <lua.h>
 #include <lualib.h>
+#include <stdbool.h>
 
 #if LUA_VERSION_NUM < 502
 
@@ -47,5 +48,27 @@ static inline void luaL_setfuncs (lua_State *L, const luaL_Reg *list,
 
 #endif
 #endif
+
+/* Like lua_newstate. Lua 5.5 has a seed, on which the length of a table with
+** holes depends. With 'is_repeatable' the seed is the same in every process. */
+static inline lua_State *binding_new_state (lua_Alloc allocator, void *context,
+                                            bool is_repeatable) {
+#if LUA_VERSION_NUM >= 505
+  return lua_newstate (allocator, context,
+                       is_repeatable ? 1 : luaL_makeseed (NULL));
+#else
+  (void)is_repeatable;
+  return lua_newstate (allocator, context);
+#endif
+}
+
+/* Runs as much of the garbage collector as allocating 'kib' KiB would. */
+static inline void binding_collect_step (lua_State *L, int kib) {
+#if LUA_VERSION_NUM >= 505
+  (void)lua_gc (L, LUA_GCSTEP, (size_t)kib * 1024);
+#else
+  (void)lua_gc (L, LUA_GCSTEP, kib);
+#endif
+}
 
 #endif

@@ -261,7 +261,7 @@ static void perform_open (struct lua_machine *self,
   ** LuaJIT crashes when lua_newstate runs out of memory, and Lua 5.1 closes the
   ** stdout of this process if memory runs out while it creates io.stdout. */
   self->limit = UINT64_MAX;
-  self->L = lua_newstate (allocate, self);
+  self->L = binding_new_state (allocate, self, self->options.sandbox);
   ready = self->L != NULL && call_prepare (self) == LUA_OK
           && lua_checkstack (self->L, 2 * MACHINE_SLOT_COUNT + 1);
   self->limit = self->options.memory_bytes;

@@ -13,8 +13,8 @@
 
 static lua_Integer chunks_left;
 
-#define aligned_alloc(alignment, size) \
-  (chunks_left-- > 0 ? aligned_alloc (alignment, size) : NULL)
+#define machine_source_aligned(...) \
+  (chunks_left-- > 0 ? machine_source_aligned (__VA_ARGS__) : NULL)
 #define machine_heap_resize scarce_heap_resize
 #define machine_heap_abandon scarce_heap_abandon
 #define machine_heap_clear scarce_heap_clear
@@ -23,7 +23,7 @@ static lua_Integer chunks_left;
 #define machine_heap_keep scarce_heap_keep
 #define machine_heap_free_kept scarce_heap_free_kept
 #include "bindings/machine/memory/heap.c"
-#undef aligned_alloc
+#undef machine_source_aligned
 #undef machine_heap_resize
 #undef machine_heap_abandon
 #undef machine_heap_clear

@@ -93,7 +93,7 @@ static int run_round_trip (lua_State *L) {
 static const char *try_round_trip (struct meter *meter,
                                    struct round_trip *trip,
                                    uint64_t fail_after) {
-  lua_State *inner = lua_newstate (meter_allocate, meter);
+  lua_State *inner = binding_new_state (meter_allocate, meter, true);
   const char *how = "raised";
   if (inner == NULL) {
     return "refused"; /* LuaJIT rejects custom allocators on some platforms */

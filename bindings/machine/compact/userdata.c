@@ -74,7 +74,7 @@ static void collect_garbage (lua_State *L, struct machine_compact *shared) {
     int kib = (int)(shared->unreported / 1024);
     shared->unreported = 0;
     machine_collector_restart (&self->collector, L);
-    (void)lua_gc (L, LUA_GCSTEP, kib);
+    binding_collect_step (L, kib);
   }
 }
 

@@ -16,6 +16,9 @@
 ** a copy begins to borrow only after it has copied this many bytes of long
 ** strings. */
 #define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
+/* The shortest string that is borrowed. In Lua 5.5 a string's bytes may begin
+** at the first word of their block, which is kept only in a large block. */
+#define BORROW_MIN (LUA_VERSION_NUM >= 505 ? HEAP_SMALL_MAX : HEAP_KEPT_MIN)
 /* One call of machine_copy_free_part frees at most this many heap blocks, or
 ** this many bytes of the copy's buffer. */
 #define PART_BLOCKS 1024
@@ -57,7 +60,7 @@ static int copy_string (struct copier *copier, int index, uint64_t *hash) {
     *hash = value_hash_string (text.data, text.size);
     return RAFT_OK;
   }
-  return text.size >= HEAP_KEPT_MIN
+  return text.size >= BORROW_MIN
            ? copy_long_string (copier, text)
            : wire_value_binary (copier->out, text.data, text.size);
 }

@@ -21,12 +21,18 @@
 ** Lua 5.3. A finalizer counts as 50 objects, so at this pace the collector
 ** would fall behind a machine that has finalizers. The sandbox forbids them. */
 #define STEP_MULTIPLIER 4
+/* This file expects a cycle to begin when the memory use has doubled. Lua 5.5
+** would wait until 250 percent. */
+#define PAUSE_PERCENT 200
 
 void machine_collector_configure (lua_State *L, bool is_sandboxed) {
 #if LUA_VERSION_NUM == 504
   if (is_sandboxed) {
     (void)lua_gc (L, LUA_GCINC, 0, STEP_MULTIPLIER, 0); /* 0: unchanged */
   }
+#elif LUA_VERSION_NUM >= 505
+  (void)is_sandboxed;
+  (void)lua_gc (L, LUA_GCPARAM, LUA_GCPPAUSE, PAUSE_PERCENT);
 #else
   (void)L;
   (void)is_sandboxed;
@@ -58,6 +64,14 @@ static void keep_pace (struct lua_machine *self) {
 void machine_collector_observe (lua_State *L, struct lua_machine *self) {
   struct machine_collector *collector = &self->collector;
   keep_pace (self);
+#if LUA_VERSION_NUM >= 505
+  /* Lua 5.5 runs a step after it has built a long string, and then stops the
+  ** collector again, even if the allocator has restarted it in that step. */
+  if (self->options.sandbox && collector->restart_at == 0
+      && !lua_gc (L, LUA_GCISRUNNING)) {
+    (void)lua_gc (L, LUA_GCRESTART);
+  }
+#endif
   if (collector->sentinel == NULL || self->bytes < collector->least) {
     collector->least = collector->most = self->bytes;
   } else if (self->bytes > collector->most) {

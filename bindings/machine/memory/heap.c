@@ -4,7 +4,6 @@
 
 #include "bindings/machine/memory/heap.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -55,7 +54,9 @@ static bool add_chunk (struct machine_heap *heap) {
   bool is_large = heap->bytes >= HEAP_LARGE_BYTES;
   size_t size = is_large ? HEAP_LARGE_BYTES : HEAP_CHUNK_BYTES;
   struct heap_page *chunk = machine_prefer_huge_pages (
-    aligned_alloc (is_large ? HUGE_PAGE_BYTES : HEAP_PAGE_BYTES, size), size);
+    machine_source_aligned (&heap->large.source,
+                            is_large ? HUGE_PAGE_BYTES : HEAP_PAGE_BYTES, size),
+    size);
   if (chunk == NULL) {
     return false;
   }
@@ -158,7 +159,11 @@ static void free_block (struct machine_heap *heap, void *block, size_t size) {
   if (heap->is_keeping && size >= HEAP_KEPT_MIN
       && heap->epoch != (is_large ? machine_large_epoch (block)
                                   : page_of (block)->epoch)) {
-    push_kept (is_large ? &heap->kept_large : &heap->kept_small, block);
+    if (is_large) {
+      machine_large_keep (&heap->large, block);
+    } else {
+      push_kept (&heap->kept_small, block);
+    }
   } else if (is_large) {
     machine_large_free (&heap->large, block);
   } else {
@@ -204,8 +209,9 @@ void machine_heap_clear (struct machine_heap *heap) {
   while (heap->chunks != NULL) {
     struct heap_page *chunk = heap->chunks;
     heap->chunks = chunk->next_chunk;
-    free (chunk);
+    machine_source_free_aligned (&heap->large.source, chunk);
   }
+  machine_source_close (&heap->large.source);
   memset (heap, 0, sizeof *heap);
 }
 
@@ -254,8 +260,8 @@ bool machine_heap_free_kept (struct machine_heap *heap, size_t blocks) {
   for (; blocks > 0 && heap->kept_small != NULL; blocks--) {
     free_small (heap, pop_kept (&heap->kept_small));
   }
-  for (; blocks > 0 && heap->kept_large != NULL; blocks--) {
-    machine_large_free (&heap->large, pop_kept (&heap->kept_large));
+  while (blocks > 0 && machine_large_free_kept (&heap->large)) {
+    blocks--;
   }
-  return heap->kept_small != NULL || heap->kept_large != NULL;
+  return heap->kept_small != NULL || heap->large.kept != NULL;
 }

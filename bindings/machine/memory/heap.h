@@ -7,7 +7,7 @@
 ** thread uses a Lua state at a time. So small blocks need no header and no
 ** lock, unlike those of malloc:
 **
-**   chunk, from malloc   | page | page | page | …
+**   chunk (source.h)     | page | page | page | …
 **   page                 | struct heap_page | block | block | …   of one size
 **
 ** An empty page can be used for blocks of another size. Chunks are returned to
@@ -19,7 +19,7 @@
 #include "bindings/machine/memory/large.h"
 
 #define HEAP_STEP 8        /* sizes and addresses are multiples of this */
-#define HEAP_SMALL_MAX 512 /* in bytes; larger blocks come from malloc */
+#define HEAP_SMALL_MAX 512 /* in bytes; for larger blocks see large.h */
 /* Only freed blocks of at least this many bytes are kept readable for a
 ** snapshot (machine_heap_keep). */
 #define HEAP_KEPT_MIN 128
@@ -32,7 +32,7 @@ struct machine_heap {
   struct heap_page *chunks; /* the first page of each chunk, newest first */
   size_t bytes;             /* total size of all chunks */
   size_t unused; /* never-used pages at the end of the newest chunk */
-  /* Number of small blocks that came from malloc. Such a block results when Lua
+  /* Number of small blocks outside the chunks. Such a block results when Lua
   ** shrinks a large block and there is no memory to move it into one of this
   ** heap's pages. */
   size_t strays;
@@ -46,9 +46,9 @@ struct machine_heap {
   ** newer than itself, so such memory is freed without delay. */
   uint32_t epoch;
   bool is_keeping;
-  /* Lists of the blocks that Lua has freed but a snapshot may still read (see
+  /* The small blocks that Lua has freed but a snapshot may still read (see
   ** machine_heap_keep). They are linked through their first bytes. */
-  void *kept_small, *kept_large;
+  void *kept_small;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -77,9 +77,9 @@ void machine_heap_share (struct machine_heap *heap);
 bool machine_heap_unshare (struct machine_heap *heap, size_t pages);
 
 /* Keeps the existing blocks of at least HEAP_KEPT_MIN bytes readable after they
-** are freed, except for their first word. A snapshot can then point to Lua
-** strings instead of copying them. The kept memory never exceeds the heap's
-** size at the time of this call. */
+** are freed, except for the first word of a small block. A snapshot can then
+** point to Lua strings instead of copying them. The kept memory never exceeds
+** the heap's size at the time of this call. */
 void machine_heap_keep (struct machine_heap *heap);
 /* Ends the effect of machine_heap_keep, and frees up to 'blocks' of the blocks
 ** whose release it delayed. Returns whether more such blocks remain. */

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** large.c - the blocks of a heap that come from malloc. */
+** large.c - the blocks of a heap that come straight from its source. */
 
 #include "bindings/machine/memory/large.h"
 
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 struct large_head {
-  _Alignas (max_align_t) struct large_head *next;
+  _Alignas (SOURCE_ALIGNMENT) struct large_head *next;
   struct large_head *previous;
   size_t size; /* size of the block, without this header */
   uint32_t epoch;
@@ -84,8 +83,10 @@ static struct large_head *remove_block (struct large_blocks *blocks,
 void *machine_large_resize (struct large_blocks *blocks, void *block,
                             size_t size, uint32_t epoch) {
   struct large_head *old = block != NULL ? remove_block (blocks, block) : NULL;
-  struct large_head *head = size <= PTRDIFF_MAX - sizeof *head
-                              ? realloc (old, sizeof *head + size) : NULL;
+  struct large_head *head
+    = size <= PTRDIFF_MAX - sizeof *head
+        ? machine_source_resize (&blocks->source, old, sizeof *head + size)
+        : NULL;
   if (head == NULL) {
     if (old != NULL) {
       add_block (blocks, old);
@@ -100,7 +101,22 @@ void *machine_large_resize (struct large_blocks *blocks, void *block,
 }
 
 void machine_large_free (struct large_blocks *blocks, void *block) {
-  free (remove_block (blocks, block));
+  machine_source_free (&blocks->source, remove_block (blocks, block));
+}
+
+void machine_large_keep (struct large_blocks *blocks, void *block) {
+  struct large_head *head = remove_block (blocks, block);
+  head->next = blocks->kept;
+  blocks->kept = head;
+}
+
+bool machine_large_free_kept (struct large_blocks *blocks) {
+  struct large_head *head = blocks->kept;
+  if (head != NULL) {
+    blocks->kept = head->next;
+    machine_source_free (&blocks->source, head);
+  }
+  return head != NULL;
 }
 
 uint32_t machine_large_epoch (const void *block) {

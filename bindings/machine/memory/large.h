@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** large.h - the blocks of a heap (heap.h) that come from malloc.
+** large.h - the blocks of a heap (heap.h) that come straight from its source.
 **
 ** Each block has a header that links the block into a list, so that the heap
 ** can visit all memory of a Lua state after the process has forked for a
@@ -9,7 +9,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
 
-#include "base/types.h"
+#include "bindings/machine/memory/source.h"
 
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
 #define SYSTEM_PAGE_BYTES ((size_t)4096) /* no system has smaller pages */
@@ -25,8 +25,10 @@ struct large_list {
 
 /* A zeroed struct is valid and has no blocks. */
 struct large_blocks {
+  struct heap_source source; /* of these blocks, and of the heap's chunks */
   struct large_list ordinary;
   struct large_list giant; /* kept apart so that searching them is fast */
+  struct large_head *kept; /* see machine_large_keep */
   size_t pages; /* pages that machine_large_unshare writes to after a fork */
 };
 
@@ -38,6 +40,11 @@ RAFT_HIDDEN_BEGIN
 void *machine_large_resize (struct large_blocks *blocks, void *block,
                             size_t size, uint32_t epoch);
 void machine_large_free (struct large_blocks *blocks, void *block);
+/* Like machine_large_free, but all bytes of the block stay as they are until
+** machine_large_free_kept frees it. That function frees one such block, or
+** returns false if there is none. */
+void machine_large_keep (struct large_blocks *blocks, void *block);
+bool machine_large_free_kept (struct large_blocks *blocks);
 uint32_t machine_large_epoch (const void *block);
 /* Returns the size of the giant block that begins at 'address', or 0 if there
 ** is no such block. */
