@@ -9,7 +9,7 @@
 #   scripts/spec 5.4 spec/unit
 #
 #   -DRAFT_SANITIZE=address,undefined  or thread
-#   -DRAFT_LUA="5.4;jit"           only these of 5.1 5.3 5.4 jit
+#   -DRAFT_LUA="5.4;jit"           only these of 5.1 5.3 5.4 5.5 jit
 #   -DRAFT_OPTIMIZE="-O1 -g1"      in place of -O2 -g
 #   -DRAFT_FUZZ=ON                 with clang: ninja fuzz, for spec/fuzz
 #   -DRAFT_JOINED=ON               unity build: faster for a full rebuild
@@ -19,7 +19,7 @@ cmake_minimum_required (VERSION 3.18)
 project (luaraft C)
 
 set (RAFT_SANITIZE "" CACHE STRING "what -fsanitize= is given; empty: nothing")
-set (RAFT_LUA "5.1;5.3;5.4;jit" CACHE STRING "the Lua versions to build for")
+set (RAFT_LUA "5.1;5.3;5.4;5.5;jit" CACHE STRING "Lua versions to build for")
 set (RAFT_OPTIMIZE "-O2 -g" CACHE STRING "flags of a release build")
 set (RAFT_FUZZ OFF CACHE BOOL "targets of libFuzzer")
 set (RAFT_JOINED OFF CACHE BOOL "several files are compiled as one")
@@ -53,6 +53,11 @@ set (CMAKE_EXPORT_COMPILE_COMMANDS ON)
 add_compile_options (-Wall -Wextra -Wconversion -Werror)
 add_compile_options (-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 add_compile_definitions (_GNU_SOURCE) # dladdr; scripts/lib/compile says it, too
+if (CMAKE_SIZEOF_VOID_P EQUAL 4)
+  add_compile_definitions (_FILE_OFFSET_BITS=64) # as scripts/lib/compile
+  # Sizes that a limit bounds pass from uint64_t to size_t in many places.
+  add_compile_options (-Wno-error=conversion)
+endif ()
 if (RAFT_SANITIZE)
   add_compile_options (-fsanitize=${RAFT_SANITIZE} -fno-omit-frame-pointer)
   add_compile_options (-fno-sanitize-recover=all)
@@ -183,6 +188,9 @@ foreach (version IN LISTS RAFT_LUA)
     pkg_check_modules (LUA_jit luajit)
   else ()
     pkg_search_module (LUA_${version} lua${version} lua-${version})
+    if (NOT LUA_${version}_FOUND) # conda-forge has no version in the name
+      pkg_check_modules (LUA_${version} QUIET lua>=${version} lua<${version}.99)
+    endif ()
   endif ()
   if (NOT LUA_${version}_FOUND)
     message (STATUS "Lua ${version} is not installed: its modules are skipped")

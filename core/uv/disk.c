@@ -30,6 +30,8 @@
 #include "base/error.h"
 #include "uv/remote_lock.h"
 
+_Static_assert (sizeof (off_t) == 8, "compile with -D_FILE_OFFSET_BITS=64");
+
 #define SLICES_MAX 1024 /* maximum for pwritev: IOV_MAX on Linux and macOS */
 
 int real_disk_error (int number) {
@@ -263,7 +265,8 @@ static void overwrite_in_place (int file) {
 #ifdef __linux__
   struct statfs about;
   int flags;
-  if (fstatfs (file, &about) == 0 && about.f_type == BTRFS_SUPER_MAGIC
+  if (fstatfs (file, &about) == 0
+      && (uint32_t)about.f_type == BTRFS_SUPER_MAGIC
       && ioctl (file, FS_IOC_GETFLAGS, &flags) == 0) {
     flags |= FS_NOCOW_FL;
     (void)ioctl (file, FS_IOC_SETFLAGS, &flags);
