@@ -18,9 +18,9 @@ description = {
   license = "MIT",
   labels = { "raft", "consensus", "distributed" },
 }
-supported_platforms = { "unix" }
+supported_platforms = { "linux" }
 dependencies = {
-  "lua >= 5.1, < 5.5",
+  "lua >= 5.1, ~= 5.2, < 5.6",
   "argparse >= 0.7",
 }
 external_dependencies = {

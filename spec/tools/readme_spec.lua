@@ -46,8 +46,8 @@ end
 
 local function run_commands(text)
   local kept = {}
-  for line in text:gmatch("[^\n]+") do
-    line = line:gsub("%s+#.*$", "")
+  for whole in text:gmatch("[^\n]+") do
+    local line = whole:gsub("%s+#.*$", "")
     local script = line:match("^scripts/%w+")
     if ELSEWHERE[line] then
       assert(io.open(script)):close()

@@ -92,8 +92,9 @@ local function in_order(history)
         .. " where reads have an age, got none", operation
     end
   end
-  for at, event in ipairs(list) do
+  for i, event in ipairs(list) do
     if event.type == "invoke" and event.age then
+      local at = i
       while at > 1 and list[at - 1].time >= event.time - event.age do
         at = at - 1
       end

@@ -17,6 +17,8 @@ local machine_error = {}
 
 local DEPTH = 4 -- levels of nested tables; deeper ones are shown as {...}
 local VALUES = 64 -- maximum number of table entries in one message
+-- Lua 5.5 raises this text in place of nil.
+local RAISED_NIL = select(2, pcall(error))
 
 local write
 
@@ -95,7 +97,7 @@ end
 ---@param tostring fun(value: any): string the tostring that the machine sees
 function machine_error.text(value, tostring)
   if type(value) == "string" then
-    return value
+    return value == RAISED_NIL and "nil" or value
   end
   local meta = getmetatable(value)
   if type(value) == "table" and type(meta) == "table"

@@ -259,8 +259,11 @@ end
 --- Makes garbage collection start at different moments for each seed.
 ---@param seed integer
 function nondeterminism.collect(seed)
-  ---@diagnostic disable-next-line: param-type-mismatch
-  collectgarbage("setpause", 101 + seed % 150)
+  local collect = collectgarbage ---@type fun(...: any)
+  local percent = 101 + seed % 150
+  if not pcall(collect, "param", "pause", percent) then -- before Lua 5.5
+    collect("setpause", percent)
+  end
 end
 
 --- Replaces the nondeterministic library functions with ones driven by 'seed'.

@@ -207,8 +207,8 @@ describe("docs/reference.md #once", function ()
     local file = assert(io.open "docs/reference.md")
     local page = file:read "*a"
     file:close()
-    for name in require "lfs".dir "lua/raft" do
-      name = name:match "^(.*)%.lua$"
+    for entry in require "lfs".dir "lua/raft" do
+      local name = entry:match "^(.*)%.lua$"
       assert.truthy(not name or name == "init" or THINGS.raft[name]
         or name:find "^services?$" and page:find("`raft." .. name .. "`")
         or page:find("| `raft." .. name .. "` |", 1, true), name)

@@ -53,7 +53,9 @@ describe("a small machine that has forked", function ()
       apply(machine, "grow", 16)
     end
     fork(machine)
-    assert.is_false(apply(machine, "set", 12 * 1024))
+    -- Before Lua 5.5, string.rep needs twice the memory of its result.
+    local mib = _VERSION == "Lua 5.5" and 24 or 12
+    assert.is_false(apply(machine, "set", mib * 1024))
     assert.is_true(machine:status().peak < 20 * MIB)
   end)
 end)

@@ -14,17 +14,22 @@ local workshop = require "spec.support.workshop"
 local MIB = 1024 * 1024
 local SOURCE = [[
   local M = {} M.__index = M
-  function M.new() return setmetatable({ map = {} }, M) end
+  -- In Lua 5.5 a long result of string.rep is an external string, which does
+  -- not count for the pace of the collector. A copy of it does.
+  function M.new()
+    return setmetatable({ map = {}, copies = _VERSION == "Lua 5.5" }, M)
+  end
   function M:apply(command)
     self[command[1] ](self, command[2], command[3], command[4])
   end
   function M:fill(count, size, letter)
     -- Lua 5.1 hashes only some bytes of a string, so the number is repeated.
     for n = 1, count do
-      self.map["key " .. n]
-        = ("%010d%s"):format(n, letter):rep(math.ceil(size / 11))
+      local text = ("%010d%s"):format(n, letter):rep(math.ceil(size / 11))
+      self.map["key " .. n] = self.copies and text:sub(1) or text
     end
   end
+  function M:use_external_strings() self.copies = false end
   function M:litter(kib)
     for _ = 1, kib * 4 do self.last = { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11 } end
   end
@@ -304,6 +309,7 @@ describe("a snapshot with long strings", function()
     it("outlives the state's strings of " .. size .. " bytes", function()
       local machine = open { sandbox = false }
       local count = math.floor(1.2 * MIB / size)
+      apply(machine, "use_external_strings")
       apply(machine, "fill", count, size, "a")
       for _, letters in ipairs { "abc", "cde" } do
         assert(machine:snapshot(true))

@@ -44,7 +44,7 @@ describe("machine: its sources", function()
       .. " DIR/shop/dkjson.lua, DIR/shop/dkjson/init.lua", message)
     for _, name in ipairs { "../x", "/etc/passwd", "..", "a..b" } do
       put(path, workshop.around("", ("require %q\n"):format(name)))
-      _, message = open(path)
+      message = select(2, open(path))
       assert.truthy(message:find("expected the name of a module", 1, true))
     end
   end)

@@ -42,8 +42,8 @@ describe("names of modules", function ()
   end
 
   it("of commit 5fdc1c5 still lead to a module", function ()
-    for name in INSTALLED:gmatch("%S+") do
-      name = "raft." .. name
+    for short in INSTALLED:gmatch("%S+") do
+      local name = "raft." .. short
       assert.truthy(find(moved[name] or name), name)
     end
   end)

@@ -139,9 +139,9 @@ describe("sandbox: an error that only resembles exhaustion", function()
   }
 
   for _, body in ipairs(OWN) do
-    -- Lua 5.4 treats error("not enough memory", 0) as a real out-of-memory
-    -- error.
-    local taken = _VERSION == "Lua 5.4"
+    -- Since 5.4, Lua treats error("not enough memory", 0) as a real
+    -- out-of-memory error.
+    local taken = _VERSION >= "Lua 5.4"
       and body:find("error('not enough memory', 0)", 1, true)
     it("is a result: " .. body, function()
       assert.equal(taken and "halted" or "apply_failed", (try(body)))

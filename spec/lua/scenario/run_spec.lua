@@ -25,7 +25,8 @@ describe("raft.scenario: a mistake in run", function()
       .. " function() error 'no' end }))" },
     { "FILE:4: raised a table", "error(setmetatable({}, { __tostring ="
       .. " function() while true do end end }))" },
-    { "FILE:4: raised nothing", "error(nil)" },
+    { _VERSION == "Lua 5.5" and "FILE:4: <no error object>"
+      or "FILE:4: raised nothing", "error(nil)" },
     { "FILE:4: raised a table", "error(cluster)" },
     { "FILE:4: raised a table", "error(cluster:client())" },
     { "FILE:4: cannot change a protected metatable",

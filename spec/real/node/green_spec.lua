@@ -80,8 +80,8 @@ describe("a member in trouble #once", function ()
     assert.matches("luaraft members --dir LEADER --voters 2,3\n", hint, 1, true)
     local values = {}
     for command in hint:gmatch "\n  luaraft (recover [^\n]+)" do
-      command = command:gsub("LEADER", cluster:dir_of(3))
-      local exit_code, _, why = cluster:luaraft("%s", command)
+      local exit_code, _, why = cluster:luaraft("%s",
+        (command:gsub("LEADER", cluster:dir_of(3))))
       assert.equal(0, exit_code, why)
       local pid = serve("--dir " .. command:match "%-%-into (%S+)")
       values[#values + 1] = call("query", { "get", "k" })
