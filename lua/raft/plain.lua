@@ -195,9 +195,10 @@ function plain.new(given, level)
   if not sockets then
     return nil, message, "denied"
   end
-  return setmetatable({ addresses = list, deadline = o.timeout,
+  local self = setmetatable({ addresses = list, deadline = o.timeout,
     sockets = sockets, has_session = o.session, opening_until = 0,
     members = members.new(list, sockets.now, o.retry, o.in_order) }, Client)
+  return self
 end
 
 return setmetatable(plain, {

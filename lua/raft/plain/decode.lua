@@ -155,7 +155,7 @@ local function value_at(bytes, at, depth)
   end
   local t = kind == "map" and count == 0 and decode.map {} or {}
   for i = 1, count do
-    local key = i
+    local key = i ---@type any
     if kind == "map" then
       if not KEYS[TAGS[byte(bytes, after)][1]] then
         fail("malformed", "expected a string or an integer as a key")

@@ -148,7 +148,7 @@ function exchange.run(call, at, method, params_of)
     members:answered(at, response.message)
   elseif more == "timeout" and sockets.now() + 1000 >= call.deadline then
     at.reason, at.is_down = WORDS.timeout, false
-  elseif more then
+  elseif type(more) == "string" then
     -- With TLS 1.3 a client learns only now that its certificate is refused.
     -- The member has then read nothing.
     is_denied = detail and more:find "alert"

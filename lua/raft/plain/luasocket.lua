@@ -191,8 +191,8 @@ function luasocket.new(o, files)
       return nil, message
     end
   end
-  return setmetatable({ idle = {}, pool_size = o.pool, poll = o.poll,
-    tls = tls }, Sockets)
+  local self = { idle = {}, pool_size = o.pool, poll = o.poll, tls = tls }
+  return (setmetatable(self, Sockets))
 end
 
 return luasocket

@@ -182,6 +182,7 @@ local function advance(call, method, params_of)
   end
 end
 
+---@return any response, any message, any code
 local function run(call, method, params_of)
   while true do
     local response, message, code = advance(call, method, params_of)
@@ -213,6 +214,7 @@ end
 -- Returns the client's session, or nil and the results of a failure. Concurrent
 -- calls take turns, one attempt at a time, so that they do not open a session
 -- each. A turn expires, since the call that has it may be dropped.
+---@return any session, any message, any code, table? detail
 local function session_for(command)
   local client, now = command.client, command.client.sockets.now
   if client.session then
@@ -243,7 +245,7 @@ local function session_for(command)
       if not ok then
         return nil, id, why, detail
       end
-      client.session = client.session or sessions.new(id)
+      client.session = client.session or sessions.new(id --[[@as integer]])
     end
   end
   return client.session

@@ -126,6 +126,26 @@ describe("the option poll", function()
       assert.equal(("closed"):rep(101), table.concat(ended))
     end)
 
+    for _, bell in ipairs { core.bell, function() end } do
+      spec("hands the loop on, " .. (bell == core.bell and "with" or "without")
+        .. " descriptors", function()
+        local real, ended = core.bell, {}
+        core.bell = bell
+        open()
+        local ok, message = pcall(run, function(spawn)
+          for i, time in ipairs { "1ms", "20ms", "30ms", "1ms" } do
+            spawn(function()
+              client[i == 2 and "step" or "sleep"](client, time)
+              ended[i] = i
+            end)
+          end
+        end)
+        core.bell = real
+        assert(ok, message)
+        assert.same({ 1, 2, 3, 4 }, ended)
+      end)
+    end
+
     spec("renews a lock, and serves callbacks, while one waits", function()
       open()
       local is_held, seen
