@@ -10,6 +10,7 @@ report_output.style = [==[
 #output h2 { display: flex; gap: 8px; align-items: baseline; flex-wrap: wrap; }
 #output label { margin-left: auto; font-weight: 400; color: var(--soft); }
 #output div { max-height: 260px; overflow: auto; }
+#output tr { cursor: pointer; }
 #output td { white-space: nowrap; }
 #output td:last-child { white-space: pre-wrap; width: 100%;
   unicode-bidi: plaintext;
@@ -20,7 +21,7 @@ report_output.section = [==[
 <section class="box" id="output" aria-labelledby="outputhead" hidden>
 <h2><span id="outputhead">Log lines</span> <small id="outputcount"></small>
 <label>filter <input id="outputfilter" type="search"></label></h2>
-<div><table><tbody id="outputrows"></tbody></table></div></section>]==]
+<div><table id="outputrows"></table></div></section>]==]
 
 report_output.script = [==[
 const OUTPUT = R.filter(r => r.kind === "service.log");
