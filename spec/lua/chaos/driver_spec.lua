@@ -186,6 +186,7 @@ describe("a driver with encode and decode", function ()
     assert.equal(redis.call, load { start = print }.call)
     assert.not_equal(redis.call, load { encode = print }.call)
     assert.not_equal(redis.appoint, load { promote = print }.appoint)
+    assert.is_nil(load { promote = false }.appoint)
   end)
 
   it("finds the requests about leaders in the built-in drivers", function ()

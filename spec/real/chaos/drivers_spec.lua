@@ -157,6 +157,19 @@ describe("a driver #once", function()
     end)
   end)
 
+  it("may be made of shell commands", function()
+    run({ ports = { "admin" }, environment = { WHO = "2" },
+      require "raft.chaos.driver.command" {
+        setup = "echo {admin} > {dir}/port", get = 'echo "$WHO"',
+        start = "cp {dir}/port {dir}/up; exec sleep 1000",
+        ready = "test -s {dir}/up", leads = 'test {id} = "$WHO"' } }, 2,
+      function(cluster)
+        assert.same({ 2, 2, "7122\n" }, { cluster:leader(),
+          cluster:client { timeout = "60s" }:query { "get", "x" },
+          runs:read "2/up" })
+      end)
+  end)
+
   it("can have its followers restarted for a new primary", function()
     local terms = {}
     run(service(":", { has_leader = true, restarts_followers = true,

@@ -24,7 +24,7 @@ local is_offered = {} -- the functions that bytes.offer has made
 ---@param name string
 ---@return boolean
 function bytes.is_own(driver, name)
-  return driver[name] and not is_offered[driver[name]] or false
+  return driver[name] ~= nil and not is_offered[driver[name]]
 end
 
 ---@param driver table has encode and decode
