@@ -1,32 +1,61 @@
 # SPDX-License-Identifier: MIT
 #
-# Three members, each a container with a volume and a name of its own.
-# Directories and certificates are made by hand, once: see docs/deploy.md.
+# Three members with TLS, each in a container: see docs/containers.md.
 
 x-member: &member
   image: luaraft
-  build:
-    context: ../..
-    dockerfile: docs/deploy/Containerfile
   command: ["serve", "raft.kv", "--dir", "/data/member", "--tls", "/etc/luaraft/tls", "--log", "json"]
-  restart: on-failure
+  depends_on:
+    setup: {condition: service_completed_successfully}
+  restart: always # the only policy that both Docker and podman apply after a reboot
   stop_grace_period: 15s
 
 services:
+  # Makes the data directories once, and the certificates. Only its volume "setup" holds ca.key.
+  setup:
+    image: luaraft
+    build:
+      context: ../..
+      dockerfile: docs/deploy/Containerfile
+    entrypoint: ["compose-setup"]
+    command: ["/setup"]
+    volumes:
+      - setup:/setup/own
+      - client:/setup/client
+      - data1:/setup/data1
+      - data2:/setup/data2
+      - data3:/setup/data3
+      - tls1:/setup/tls1
+      - tls2:/setup/tls2
+      - tls3:/setup/tls3
   member1:
     <<: *member
     hostname: member1
-    volumes: ["data1:/data", "/etc/luaraft/member1:/etc/luaraft/tls:ro"]
+    volumes: ["data1:/data", "tls1:/etc/luaraft/tls:ro"]
   member2:
     <<: *member
     hostname: member2
-    volumes: ["data2:/data", "/etc/luaraft/member2:/etc/luaraft/tls:ro"]
+    volumes: ["data2:/data", "tls2:/etc/luaraft/tls:ro"]
   member3:
     <<: *member
     hostname: member3
-    volumes: ["data3:/data", "/etc/luaraft/member3:/etc/luaraft/tls:ro"]
+    volumes: ["data3:/data", "tls3:/etc/luaraft/tls:ro"]
+  # The command luaraft, with an operator's certificate. Start it with "run".
+  client:
+    image: luaraft
+    profiles: [client]
+    command: ["--version"]
+    environment:
+      LUARAFT_TO: member1:7101,member2:7101,member3:7101
+      LUARAFT_TLS: /etc/luaraft/tls
+    volumes: ["client:/etc/luaraft/tls:ro"]
 
 volumes:
+  setup:
+  client:
   data1:
   data2:
   data3:
+  tls1:
+  tls2:
+  tls3:

@@ -39,7 +39,9 @@ spec:
   replicas: 3
   ordinals: {start: 1} # the pod luaraft-1 is member 1
   podManagementPolicy: Parallel # no member is ready without a majority
-  minReadySeconds: 5
+  # With Parallel, a rolling update deletes a healthy pod even while another is
+  # down, and ignores the disruption budget. Evict the pods to update them.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: luaraft}
   template:
@@ -104,7 +106,7 @@ spec:
             httpGet: {scheme: HTTPS, port: raft, path: "/health?live"}
             timeoutSeconds: 6
             failureThreshold: 6
-          # A rolling update waits until this member has caught up.
+          # The next eviction waits until this member has caught up.
           readinessProbe:
             httpGet: {scheme: HTTPS, port: raft, path: "/health?max_lag=2s&timeout=1s"}
             periodSeconds: 2
