@@ -107,7 +107,7 @@ describe("a checkout #once", function ()
   it("refuses a group that it does not know", function ()
     assert.same(
       { 2, "usage: scripts/setup [--check]"
-        .. " [demo|build|test|full|bench]\n" },
+        .. " [demo|build|test|full|bench|platforms]\n" },
       { sh "scripts/setup --check tests" })
   end)
 

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: MIT
+#
+# Runs the commands of docs/containers.md. scripts/platforms/containers calls
+# this file with the name of one step, each time as after a reboot.
+
+set -eu
+ip link set lo up
+
+KEYS=100
+LIMIT=120 # seconds that a wait may take
+
+fail() {
+  echo "FAILED: $1"
+  podman ps -a
+  for id in 1 2 3; do podman logs --tail 5 "deploy_member${id}_1" || true; done
+  exit 1
+}
+
+# block N: prints the Nth shell block of the page.
+block() {
+  awk -v n="$1" '/^```/ { if (/sh/) n--; on = /sh/ && !n; next } on' \
+    docs/containers.md
+}
+
+# await WHAT COMMAND...: repeats COMMAND until it succeeds.
+await() {
+  what=$1 ends=$(($(date +%s) + LIMIT))
+  shift
+  until "$@" > /dev/null 2>&1; do
+    [ "$(date +%s)" -lt $ends ] || fail "expected $what"
+    sleep 0.5
+  done
+  echo "ok: $what"
+}
+
+compose() {
+  podman-compose -f docs/deploy/compose.yaml "$@"
+}
+
+# lua CODE: runs CODE in the service client, with a raft.client named client.
+lua() {
+  podman run --rm --network deploy_default -v deploy_client:/tls:ro \
+    --entrypoint lua5.4 luaraft -e "
+      local client = assert(require('raft').client { 'member1:7101',
+        'member2:7101', 'member3:7101', tls = '/tls', timeout = '60s' })
+      $1"
+}
+
+write() {
+  lua "for n = $1, $2 do assert(client:propose { 'set', 'k' .. n, n }) end"
+}
+
+read_all() {
+  lua "for n = 1, $1 do
+    assert(select(2, assert(client:query { 'get', 'k' .. n })) == n, n)
+  end" || fail "expected $1 keys $2"
+  echo "ok: $1 keys $2"
+}
+
+has_caught_up() {
+  lua "local one = require('raft').client { 'member$1:7101', tls = '/tls' }
+    assert(select(2, one:query({ 'get', 'k$2' }, { read = 'stale' })) == $2)"
+}
+
+has_logged() {
+  podman logs "deploy_$1_1" 2>&1 | grep -q "$2"
+}
+
+step_reset() {
+  podman rm -af -t 0
+  podman pod rm -af
+  podman volume rm -af
+  podman network prune -f
+  podman image prune -f --filter until=24h
+}
+
+step_first_boot() {
+  block 1 | sh
+  block 2 > /run/client.sh
+  sh /run/client.sh > /run/said || true
+  cat /run/said
+  grep -qx 1 /run/said && grep -q leader /run/said ||
+    fail "expected the client to read x, and to show a leader"
+  for id in 1 2 3; do
+    seen=$(podman exec "deploy_member${id}_1" \
+      find /data /etc/luaraft /setup -name '*.key')
+    [ "$seen" = "/etc/luaraft/tls/member-$id.key" ] ||
+      fail "expected member $id to see only its own key, got $seen"
+  done
+
+  write 1 $KEYS
+  leader=$(lua "print(select(2, assert(client:status(1))).leader)")
+  podman kill "deploy_member${leader}_1"
+  read_all $KEYS "after the container of leader $leader was killed"
+  write $((KEYS + 1)) $((2 * KEYS))
+  block 1 | sh
+  await "member $leader back after up" has_caught_up "$leader" $((2 * KEYS))
+
+  kill -KILL "$(podman inspect -f '{{.State.Pid}}' deploy_member1_1)"
+  write $((2 * KEYS + 1)) $((3 * KEYS))
+  await "member 1 back after a crash" has_caught_up 1 $((3 * KEYS))
+}
+
+step_second_boot() {
+  podman start --all --filter restart-policy=always # podman-restart.service
+  read_all $((3 * KEYS)) "after a reboot"
+
+  compose down
+  podman volume rm deploy_data3
+  block 1 | sh
+  [ "$(podman wait deploy_setup_1)" = 0 ] || fail "expected setup to succeed"
+  await "member 3 to refuse its new volume" has_logged member3 not_initialised
+  read_all $((3 * KEYS)) "without member 3"
+
+  compose down
+  podman volume rm deploy_setup
+  block 1 | sh
+  await "setup to change nothing" has_logged setup "changes nothing"
+  read_all $((3 * KEYS)) "without the volume of setup"
+  [ -z "$(podman run --rm -v deploy_data3:/data --entrypoint ls luaraft \
+    -A /data)" ] || fail "expected the volume of member 3 to stay empty"
+
+  compose down -v
+  [ -z "$(podman volume ls -q | grep ^deploy_)" ] || fail "expected no volumes"
+}
+
+# The shell reads its commands from a pipe here, so it gets no terminal.
+step_course() {
+  run=$(block 3 | sed -n '2s/ -it / -i /p')
+  mkdir /run/course
+  {
+    block 4 | sed 1q
+    echo "cd my-raft && luaraft lab solution 1 > /tmp/solved &&" \
+      "cp /tmp/solved my_raft.lua && luaraft lab check 1 && touch ../passed"
+    block 4 | sed 1d
+  } | (cd /run/course && sh -c "$run") > /run/said 2>&1 &
+  await "a stage of the course to pass" test -e /run/course/passed
+  await "the URL of play" grep '^http://127.0.0.1:8080/' /run/said
+  curl -fsS --noproxy '*' "$(grep ^http:// /run/said)" | grep -qi '<html' ||
+    fail "expected the page of play"
+  echo "ok: the page of play"
+}
+
+"step_$1"
