@@ -221,6 +221,7 @@ static void read_letter (lua_State *L, char letter, int index, int row,
     case 'A':
       action->value = action_read_field (L, row, "max_age");
       action->wait_us = action_read_field (L, row, "wait");
+      action->index = action_read_field (L, row, "index");
       break;
     default:
       action->more = action_read_field (L, row, "deadline");
@@ -400,6 +401,9 @@ void action_push (lua_State *L, const struct sim_action *action) {
     }
     if (action->wait_us > 0) {
       field_set_number (L, "wait", action->wait_us);
+    }
+    if (action->index > 0) {
+      field_set_number (L, "index", action->index);
     }
   }
 }

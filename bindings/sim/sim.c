@@ -260,6 +260,7 @@ static int method_invoke (lua_State *L) {
   box.terms.deadline_us = lua_isnoneornil (L, 5) ? 0 : check_time (L, 5);
   box.terms.max_age_us = lua_isnoneornil (L, 6) ? 0 : check_time (L, 6);
   box.terms.wait_us = lua_isnoneornil (L, 7) ? 0 : check_time (L, 7);
+  box.terms.index = lua_isnoneornil (L, 8) ? 0 : check_time (L, 8);
   box.status = RAFT_ECLOSED;
   if (!simulation_has_ended (sim)) {
     sim_guarded (sim, call_invoke, &box);

@@ -85,7 +85,8 @@
 --   invoke CLIENT, "write" | "read" | "stale" | "lease" | "follower"
 --     | "bounded", COMMAND [, deadline = US, max_age = US]  "bounded" is a
 --                                         stale read limited by max_age;
---                                         a read also takes wait = US
+--                                         a read also takes wait = US, and a
+--                                         stale one index = N
 --   set OPTION, VALUE
 --   settle                                faults end, the cluster must settle
 --

@@ -57,3 +57,27 @@ describe("a watcher at a follower", function()
     end, STORE)
   end)
 end)
+
+describe("a stale read of a scenario", function()
+  it("waits for its index, which a recording keeps", function()
+    local got, result = story.run(function(cluster, leader)
+      local id = cluster:others(leader)[1]
+      local reader = cluster:client(id, { only = true })
+      cluster:cut(leader, id)
+      cluster:client(leader):propose { "set", "a", "new" }
+      local given = { read = "stale", index = cluster:status(leader).applied,
+        wait = "1min" }
+      local call = reader:start("query", { "get", "a" }, given)
+      cluster:sleep "20ms"
+      local waiting = cluster:status(id).waiting_reads
+      cluster:heal()
+      return { waiting, call:wait().value }
+    end, { machine = STORE.machine, record = true })
+    assert.same({ 1, "new" }, got)
+    local index
+    for _, row in ipairs(result.schedule.schedule) do
+      index = index or row[1] == "invoke" and row.index
+    end
+    assert.is_number(index)
+  end)
+end)

@@ -47,9 +47,11 @@ describe("spec/crossings.md #once", function ()
   end)
 
   it("lists only specs that exist", function ()
-    for _, row in ipairs(specs) do
-      assert.truthy(read(row[2]:match "`(.*)`"):find('"' .. row[3] .. '"', 1,
-        true), row[3])
+    for _, list in ipairs { specs, tables[4] } do
+      for _, row in ipairs(list) do
+        assert.truthy(read(row[2]:match "`(.*)`"):find('"' .. row[3] .. '"', 1,
+          true), row[3])
+      end
     end
   end)
 end)

@@ -335,6 +335,7 @@ static int start (struct sim_client *client, struct sim_operation *operation,
   query.read = reads[operation->kind];
   query.max_age_us = operation->max_age_us;
   query.wait_us = operation->wait_us;
+  query.index = operation->index;
   return client_query (client->client, &operation->call, &query);
 }
 
@@ -357,6 +358,7 @@ static void record (struct sim_client *client,
                                .how = operation->kind };
   action.value = max_age_us;
   action.wait_us = operation->wait_us;
+  action.index = operation->index;
   action.more = operation->call.deadline_us;
   action.bytes = (uint8_t *)(uintptr_t)bytes.data;
   action.size = bytes.size;
@@ -384,6 +386,8 @@ uint64_t sim_client_invoke (struct sim_client *client,
   operation->kind = kind;
   operation->max_age_us = bound_of (client, kind, terms);
   operation->wait_us = kind != SIM_WRITE ? terms.wait_us : 0;
+  operation->index
+    = kind == SIM_STALE_READ || kind == SIM_BOUNDED_READ ? terms.index : 0;
   operation->is_random = is_random;
   operation->is_refused = false;
   operation->invoked = sim->now;

@@ -22,6 +22,7 @@ struct sim_terms {
   raft_time deadline_us; /* 0: the client's default */
   raft_time max_age_us;  /* for a bounded read; 0: option max_age_us */
   raft_time wait_us;     /* how long a read may wait */
+  raft_index index;      /* that a stale read needs applied; 0: any */
 };
 
 struct sim_operation {
@@ -37,6 +38,7 @@ struct sim_operation {
   uint64_t payload;            /* checksum of the encoded command */
   raft_time max_age_us;        /* limit of a bounded read; otherwise 0 */
   raft_time wait_us;
+  raft_index index;
   /* Log index of the key's latest write that any client had seen when the
   ** operation began. If the operation is a write, it must get a higher index.
   ** If it is a linearizable read, it must see that write or a later one. */

@@ -351,7 +351,8 @@ static void invoke (struct simulation *sim,
                     const struct sim_action *action) {
   struct sim_client *client = client_of (sim, action->target);
   struct wire_view bytes = { action->bytes, action->size };
-  struct sim_terms terms = { action->more, action->value, action->wait_us };
+  struct sim_terms terms = { action->more, action->value, action->wait_us,
+                             action->index };
   int status;
   if (client == NULL) {
     sim_violate (sim, "schedule", "there is no client %u", action->target);

@@ -61,6 +61,7 @@ struct sim_action {
   ** number of a file (ROT) or of a message, or the value of an option (SET) */
   uint64_t value;
   raft_time wait_us;   /* INVOKE: how long the read may wait */
+  raft_index index;    /* INVOKE: the index that a stale read needs */
   /* the number of failing allocations (FAIL_MEMORY), a position in the file
   ** (ROT), the operation's deadline (INVOKE), or a delay (DELAY_MESSAGE) */
   uint64_t more;

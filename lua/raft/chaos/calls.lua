@@ -83,11 +83,11 @@ end
 local READS = { read = "linear", stale = "stale", bounded = "stale",
                 lease = "lease", follower = "follower" }
 
-local function begin(client, kind, value, deadline, max_age_us, wait_us)
+local function begin(client, kind, value, deadline, max_age_us, wait_us, index)
   if kind == "write" then
     return client.handle:propose(value, deadline)
   end
-  return client.handle:query(value, READS[kind], deadline, max_age_us, nil,
+  return client.handle:query(value, READS[kind], deadline, max_age_us, index,
     wait_us)
 end
 
@@ -98,14 +98,16 @@ end
 ---@param deadline_us integer?
 ---@param max_age_us integer? for "bounded"
 ---@param wait_us integer? how long a read may wait
+---@param index integer? that the member of a stale read must have applied
 ---@return integer? number of the call
 ---@return string? message
 ---@return string? code
-function Calls:invoke(number, kind, bytes, deadline_us, max_age_us, wait_us)
+function Calls:invoke(number, kind, bytes, deadline_us, max_age_us, wait_us,
+                      index)
   local client = self.clients[number]
   local _, value = assert(core.decode(bytes))
   local call, message, code = begin(client, kind, value,
-    deadline_us or DEADLINE_US, max_age_us, wait_us)
+    deadline_us or DEADLINE_US, max_age_us, wait_us, index)
   if not call then
     return nil, message, code
   end

@@ -36,6 +36,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field max_age string? maximum age of the data that a stale read may see,
 --- "100ms"
 ---@field timeout string? timeout of this call
+---@field index integer? a stale read needs this log index applied
 ---@field wait string? how long the query may wait; the timeout counts on top
 
 ---@class Call a call that was started and may have ended
@@ -61,7 +62,7 @@ local scenario_client = { Client = Client, Call = Call }
 
 local VERBS = {
   propose = { "timeout" },
-  query = { "max_age", "read", "timeout", "wait" },
+  query = { "index", "max_age", "read", "timeout", "wait" },
 }
 local ALIASES = { deadline = { alias = "timeout" } }
 local READS = { linear = "read", stale = "stale", lease = "lease",
@@ -167,6 +168,11 @@ local function kind_of(where, verb, given)
   elseif age and (kind ~= "stale" or age < 1) then
     user_line.raise(where .. ": option max_age: expected "
       .. (kind == "stale" and "a time above 0" or 'read = "stale" with it'))
+  elseif given.index ~= nil and (kind ~= "stale"
+     or type(given.index) ~= "number" or given.index % 1 ~= 0
+     or given.index < 0 or given.index >= 2 ^ 53) then
+    user_line.raise(where .. ": option index: expected "
+      .. (kind == "stale" and "a whole number" or 'read = "stale" with it'))
   end
   return age and "bounded" or kind, age
 end
@@ -185,7 +191,7 @@ local function start(self, where, verb, value, given)
   local number, message, code = self.handle:invoke(self.number, kind, bytes,
     arguments.read_duration(where, "timeout", given.timeout)
       or self.deadline or nil, age,
-    arguments.read_duration(where, "wait", given.wait))
+    arguments.read_duration(where, "wait", given.wait), given.index)
   if number then
     self.calls[number] = call
   else

@@ -126,7 +126,8 @@ end
 
 local SHOWN = { "id", "state", "paused", "role", "term", "leader", "last",
                 "commit", "applied", "snapshot_index", "log_base",
-                "result_hash", "machine_version", "code", "detail", "program" }
+                "result_hash", "machine_version", "code", "detail", "program",
+                "ticks", "tick_failures", "next_tick_us", "waiting_reads" }
 
 --- Returns the state of a member: { id = 1, state = "up", role = "leader",
 --- term = 2, leader = 1, commit = 7, … }, or { id = 1, state = "down" }.

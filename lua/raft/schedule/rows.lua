@@ -148,7 +148,7 @@ local ACTIONS, ACTION_NAMES = shapes {
   drift = "member signed", set_members = "leader voters ?voters",
   transfer = "leader ?other", lie = "member ?lie",
   invoke = "client call ?command deadline=?number max_age=?number"
-    .. " wait=?number",
+    .. " wait=?number index=?number",
   set = "option number",
   drop_message = "number", delay_message = "number number",
 }

@@ -6,6 +6,7 @@ local Cluster = require "spec.real.cluster"
 local process = require "spec.real.process"
 local raft = require "raft"
 local shell = require "raft.support.shell"
+local web = require "spec.real.http.web"
 local workshop = require "spec.support.workshop"
 
 describe("real services", function ()
@@ -170,6 +171,55 @@ describe("real services", function ()
     end)
   end)
 
+  it("keep a lock, its line and a watcher across an upgrade", function ()
+    local lock, events = assert(client:lock("u", { ttl = "1min" })), {}
+    local waiting = client:send_propose({ "acquire", "u", "next", "1h" },
+      { wait = "1h" })
+    local watch = client:watch("changes", { after = "0-0", prefix = "up" },
+      function (event) events[#events + 1] = event.value.value end)
+    assert(client:propose { "set", "up", 1 })
+    local path = workshop.write [[
+      local S = require("raft.service").new((require "raft.services"))
+      function S.question:whoami()
+        if not self.items.named then self:wait "changes" end
+        return self:caller()
+      end
+      return S]]
+    finally(function () os.remove(path) end)
+    assert(raft.admin(cluster:dir_of(1)):upgrade { machine = path,
+      backup = false })
+    assert(client:propose { "set", "up", 2 })
+    assert.same({ true, true }, { lock:release() })
+    assert.is_true(select(2, assert(waiting:wait())) > lock.token)
+    cluster:wait("the events", function () return events[2] end, client)
+    assert.same({ 1, 2 }, events)
+    watch:cancel()
+  end)
+
+  it("share no answer between clients with different names", function ()
+    local own, calls = {}, {}
+    finally(function ()
+      for _, one in ipairs(own) do
+        one:close()
+      end
+    end)
+    for i, name in ipairs { "spec", "reader" } do
+      own[i] = assert(raft.client { cluster.addresses[3], timeout = "60s",
+        tls = ("%s/client-%s.crt"):format(cluster.member.tls, name) })
+      for _ = 1, 50 do
+        calls[own[i]:send_query({ "whoami" },
+          { read = "follower", wait = "1min" })] = name
+      end
+      cluster:wait("the queries to wait", function ()
+        return (cluster:status(3).waiting_reads or 0) >= 50 * i
+      end, own[i])
+    end
+    assert(client:propose { "set", "named", true })
+    for call, name in pairs(calls) do
+      assert.same({ true, name }, { call:wait() })
+    end
+  end)
+
   -- A restore and a recovery both return to an earlier state.
   local function go_back(name, save, revert)
     assert(client:propose { "acquire", name, "kept", "1h" })
@@ -226,6 +276,43 @@ describe("real services", function ()
         tls = cluster.member.tls })
       cluster:start(3)
     end)
+  end)
+end)
+
+describe("10,000 commands that wait #once", function ()
+  it("write nothing, and the next ones are refused", function ()
+    local cluster = Cluster.new { count = 1, member = {
+      machine = "raft.services.queue", machine_options = { waiters = 10000 },
+      limits = { waits = 10000, wait = "1h" } } }
+    local clients, calls, take = {}, {}, { "take", "q", "1h" }
+    finally(function ()
+      for _, client in ipairs(clients) do
+        client:close()
+      end
+      cluster:close()
+    end)
+    cluster:start(1)
+    cluster:leader()
+    for i = 1, 10 do
+      clients[i] = cluster:client()
+      for _ = 1, 1000 do
+        calls[#calls + 1] = clients[i]:send_propose(take, { wait = "1h" })
+      end
+      cluster:wait("the waiters", function ()
+        return cluster:status(1).waiting_reads == #calls
+      end, clients[i])
+    end
+    local client, last = clients[1], cluster:status(1).last
+    assert.equal("too_many_waiters",
+      (select(3, client:propose(take, { wait = "1h" }))))
+    local refused = web.post(cluster.addresses[1] .. "/query?wait=1min",
+      '["ready", ["take", "q", "1h"]]')
+    assert.equal("503 overloaded", web.outcome(refused))
+    assert.matches("the limit waits", refused.json.message)
+    assert.equal(last + 1, cluster:status(1).last)
+    assert(client:propose { "put", "q", "job" })
+    assert.equal("job", select(2, assert(calls[1]:wait())).value)
+    assert.equal(9999, cluster:status(1).waiting_reads)
   end)
 end)
 
