@@ -77,6 +77,7 @@ function Machine:restore(image)
     self[name] = like(rawget(self, name), value)
   end
   self._service.fields, self._service.limits = fresh.fields, fresh.limits
+  lines.update(self._service.lines)
   for _, kind in ipairs(timers.kinds(self._service.timers)) do
     if not self.timer[kind] then
       error("timers of the kind " .. kind .. " are set, but have no handler", 0)

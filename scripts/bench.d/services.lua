@@ -10,11 +10,13 @@ local shell = require("raft.support.shell")
 
 local SECONDS, CONTENDERS, WATCHERS = 2, 50, 1000
 local PER_CLIENT = 500 -- waiting calls; a connection may have 1,024 requests
+local PER_COMMAND = 1000 -- timers
 
 local timer_count = arguments.count(arg[2] or 1000000, "timers")
 local waiter_count = arguments.count(arg[3] or 10000, "waiters")
 assert(shell.run("scripts/setup bench"))
-local cluster = load.cluster { dir = arg[1], machine = "raft.services" }
+local cluster = load.cluster { dir = arg[1],
+  machine = "scripts/bench.d/lib/timers.lua" }
 local client, program = cluster:client("60s"), arg[1] .. "/etcd_services"
 assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
   .. " -o %s scripts/bench.d/lib/etcd_services.go", program))
@@ -26,8 +28,19 @@ local function etcd(what, count)
   return assert(tonumber(text:match "%S+$"), text)
 end
 
+local function leader_status()
+  for id in ipairs(cluster.addresses) do
+    local _, status = assert(client:status(id))
+    if status.role == "leader" then
+      return status
+    end
+  end
+  error "expected a leader, got none"
+end
+
+-- Returns hand-overs per second, and the entries and syncs of each.
 local function hand_overs()
-  local started, count = core.now(), 0
+  local before, started, count = leader_status(), core.now(), 0
   for _ = 1, CONTENDERS do
     client:go(function()
       while core.now() < started + SECONDS * 1e6 do
@@ -39,7 +52,9 @@ local function hand_overs()
     end)
   end
   client:run()
-  return count / (core.now() - started) * 1e6
+  local rate, after = count / (core.now() - started) * 1e6, leader_status()
+  return rate, (after.last - before.last) / count,
+    (after.syncs - before.syncs) / count
 end
 
 local function event_ms()
@@ -64,25 +79,22 @@ local function event_ms()
   return load.percentile(times, 0.5)
 end
 
-local function put_rate()
-  local rates = {}
-  for round = 1, 3 do
-    rates[round] = load.run(client, "propose", 64, 1).rate
+-- Returns puts per second, and the members' processor time for each.
+local function puts()
+  local rates, count, before = {}, 0, load.processor_time(cluster)
+  for round = 1, 5 do
+    local figures = load.run(client, "propose", 64, 1)
+    rates[round], count = figures.rate, count + figures.count
   end
-  return load.percentile(rates, 0.5)
+  return load.percentile(rates, 0.5),
+    (load.processor_time(cluster) - before) / count * 1e6
 end
 
 local function add_timers()
-  local left = timer_count
-  for _ = 1, 256 do
-    client:go(function()
-      while left > 0 do
-        left = left - 1
-        assert(client:propose { "permit", "idle", timer_count, "1d" })
-      end
-    end)
+  for first = 1, timer_count, PER_COMMAND do
+    assert(client:propose { "idle", first,
+      math.min(first + PER_COMMAND - 1, timer_count) })
   end
-  client:run()
 end
 
 -- Returns the clients, each with waiting queries of waiters that have joined.
@@ -95,7 +107,11 @@ local function add_waiters()
     local own = clients[#clients]
     own:send_propose({ "take", "idle", "1s" }, { wait = "1h" })
     if i % PER_CLIENT == 0 or i == waiter_count then
-      own:sleep "500ms"
+      local ends = core.now() + 10e6
+      repeat
+        assert(core.now() < ends, "expected all waiters to be parked")
+        own:sleep "20ms"
+      until (leader_status().waiting_reads or 0) >= i
     end
   end
   return clients
@@ -108,14 +124,21 @@ end
 
 local etcd_lock, etcd_watch = etcd("lock", CONTENDERS), etcd("watch", WATCHERS)
 print(("%60s%12s"):format("luaraft", "etcd"))
-row("hand-overs per second, 50 contenders", hand_overs(), etcd_lock)
+local rate, entries, syncs = hand_overs()
+row("hand-overs per second, 50 contenders", rate, etcd_lock)
+row("  entries of each", entries)
+row("  syncs of each, at the leader", syncs)
 row("ms until 1,000 watchers have an event", event_ms(), etcd_watch)
-put_rate() -- fills the keys and the topic
-row("puts per second, 64 under way", put_rate())
+puts() -- fills the keys and the topic
+local plain_rate, plain_us = puts()
+row("puts per second, 64 under way", plain_rate)
+row("  us of the members' processor time for each", plain_us)
 add_timers()
 local waiters = add_waiters()
+local busy_rate, busy_us = puts()
 row(("the same with %d timers, %d waiters"):format(timer_count, waiter_count),
-  put_rate())
+  busy_rate)
+row("  us of the members' processor time for each", busy_us)
 for _, own in ipairs(waiters) do
   own:close()
 end

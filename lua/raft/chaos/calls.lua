@@ -83,7 +83,8 @@ end
 local READS = { read = "linear", stale = "stale", bounded = "stale",
                 lease = "lease", follower = "follower" }
 
-local function begin(client, kind, value, deadline, max_age_us, wait_us, index)
+local function begin(client, kind, value, deadline, ...)
+  local max_age_us, wait_us, index = ...
   if kind == "write" then
     return client.handle:propose(value, deadline)
   end
@@ -96,18 +97,17 @@ end
 ---@param kind string "write", "read", "stale", "bounded", "lease" or "follower"
 ---@param bytes string the encoded command or query
 ---@param deadline_us integer?
----@param max_age_us integer? for "bounded"
----@param wait_us integer? how long a read may wait
----@param index integer? that the member of a stale read must have applied
+---@param ... integer? of a read: the max_age_us of "bounded"; how long it may
+--- wait; the index that a stale one needs applied
 ---@return integer? number of the call
 ---@return string? message
 ---@return string? code
-function Calls:invoke(number, kind, bytes, deadline_us, max_age_us, wait_us,
-                      index)
+function Calls:invoke(number, kind, bytes, deadline_us, ...)
+  local wait_us = ({ ... })[2]
   local client = self.clients[number]
   local _, value = assert(core.decode(bytes))
   local call, message, code = begin(client, kind, value,
-    deadline_us or DEADLINE_US, max_age_us, wait_us, index)
+    deadline_us or DEADLINE_US, ...)
   if not call then
     return nil, message, code
   end

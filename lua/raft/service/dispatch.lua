@@ -187,8 +187,9 @@ end
 local function run(self, entry, body, argument)
   dispatch.begin(entry)
   local ok, result = pcall(body, self, argument)
-  for i = 1, self._service.lines.count > 0 and #woken or 0 do
-    for j = 1, #self._guarded do
+  local own = self._service.lines
+  for i = 1, own.count > 0 and #woken or 0 do
+    for j = 1, own.topics[woken[i]] and #self._guarded or 0 do
       offer(self, lines.name(self._guarded[j], woken[i]))
     end
   end

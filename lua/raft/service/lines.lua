@@ -13,13 +13,14 @@ local lines = {}
 ---@class raft.service.Lines
 ---@field commands table<string, table> by line and ticket
 ---@field tickets table<string, string> the line of each ticket
+---@field topics table<string, integer> how many wait for each topic
 ---@field count integer
 ---@field last integer the number of the latest ticket
 
 ---@return raft.service.Lines
 function lines.new()
   return { commands = ordered.compact {}, tickets = ordered.compact {},
-    count = 0, last = 0 }
+    topics = ordered.compact {}, count = 0, last = 0 }
 end
 
 --- Returns the name of a line. No such name begins with another one.
@@ -35,6 +36,23 @@ end
 ---@return string
 function lines.topic(line)
   return line:sub(#line + 1 - tonumber(line:match "^%d+ (%d+)"))
+end
+
+local function count_topic(self, line, change)
+  local topic = lines.topic(line)
+  local count = (self.topics[topic] or 0) + change
+  self.topics[topic] = count > 0 and count or nil
+end
+
+--- Adds the field 'topics' to the lines of an earlier library.
+---@param self raft.service.Lines
+function lines.update(self)
+  if not self.topics then
+    self.topics = ordered.compact {}
+    for _, line in pairs(self.tickets) do
+      count_topic(self, line, 1)
+    end
+  end
 end
 
 --- Returns the first waiter of a line.
@@ -61,6 +79,7 @@ function lines.join(self, line, command, time)
   local ticket = values.sortable(self.last)
   self.commands[line .. ticket], self.tickets[ticket] = command, line
   self.count = self.count + 1
+  count_topic(self, line, 1)
   return ticket
 end
 
@@ -73,6 +92,7 @@ function lines.leave(self, ticket)
   if line then
     self.commands[line .. ticket], self.tickets[ticket] = nil, nil
     self.count = self.count - 1
+    count_topic(self, line, -1)
   end
   return line
 end
