@@ -258,8 +258,8 @@ local function run_seed(io, subject, seed, given)
       io.text(one.result.traceback .. "\n")
     end
     local kept = one.run and keep(io, subject, one, given)
-    local saved = kept and replay.save(io, { subject = subject, dir = dir,
-      result = one.result, kept = kept --[[@as string]],
+    local saved = kept and replay.save(io, { subject = subject,
+      dir = dir --[[@as string]], result = one.result, kept = kept,
       level = level_of(subject, given) }, given)
     if one.run and not kept and verdict ~= FAILED then
       name, text = "cannot run", "the files of the run could not be kept"
