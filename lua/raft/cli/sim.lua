@@ -74,6 +74,7 @@ local function as_json(subject, total, failure, given, files)
     file = not is_profile and subject.label or nil,
     profile = is_profile and subject.words[2] or nil,
     seeds = total.seeds, events = total.events,
+    trace_hash = total.seeds == 1 and total.trace_hash or nil,
     commands = total.commands, commands_failed = total.commands_failed,
     simulated_us = total.simulated, faults = total.faults,
     nemeses = total.nemeses, files = core.map(files),

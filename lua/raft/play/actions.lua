@@ -168,13 +168,16 @@ end
 
 -- ---- commands ---------------------------------------------------------------
 
--- Reads JSON, or words: "set x 1" is { "set", "x", 1 }.
+-- Reads JSON, or else words: "set x 1" is { "set", "x", 1 }.
 local function command_of(text)
   if type(text) ~= "string" or not text:find "%S" or #text > COMMAND_MAX then
     refuse("Expected a command of 1 to %d bytes, such as: set x 1", COMMAND_MAX)
+  end
+  local is_json, whole_value = json.decode(text)
+  if is_json then
+    return whole_value
   elseif text:find '^%s*[%[{"]' then
-    local ok, value = json.decode(text)
-    return ok and value or refuse("%s", value)
+    refuse("%s", whole_value)
   end
   local command = {}
   for word in text:gmatch "%S+" do

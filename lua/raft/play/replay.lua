@@ -13,7 +13,9 @@ local replay = {}
 --- A play ends at the first of these limits. The page holds all frames.
 replay.limits = { frames = 100000, us = 600 * 1000000 }
 
-local SLICE_US = 50000 -- simulated time between two calls of 'breathe'
+-- Simulated time between two looks at a run. A program's is short, because a
+-- broken rule does not stop the simulator.
+local SLICE_US, PROGRAM_SLICE_US = 50000, 1000
 -- What a slice may leave to read. Only the settling of a scenario, which is a
 -- single action, comes near it.
 local STEPS, RECORDS = 60000, 400000
@@ -25,13 +27,16 @@ local STEPS, RECORDS = 60000, 400000
 ---@field reader FilmReader
 ---@field breathe fun(done: number)
 ---@field is_recording boolean whether it still follows the subject's recording
+---@field rules_from number from when on a broken rule ends the film
+---@field violation table? 'is_recorded' if only the recording has found it
 ---@field ended string? why the film cannot grow
 local Replay = {}
 Replay.__index = Replay
 
--- The course lets a run go on after a broken rule; a play stops there.
-local function broken_rule(handle)
-  local monitor = handle.turns and handle.turns.memory.monitor
+-- Returns the first rule of the course that a program has broken. The course
+-- lets a run go on, so that the harm can show; a play stops there.
+local function broken_rule(self)
+  local monitor = self.handle.turns and self.handle.turns.memory.monitor
   local finding = type(monitor) == "table" and monitor.broken
   return finding and { name = finding.rule.name, text = finding.text,
     time = finding.time,
@@ -40,13 +45,18 @@ end
 
 local function violation_of(self, goes_on)
   local recorded = self.is_recording and self.subject.violation
-  local broken = broken_rule(self.handle)
-  local violation = not goes_on and self.handle:result().violation
+  local broken = broken_rule(self)
+  local found = not goes_on and self.handle:result().violation
+  if not found and broken and (recorded and recorded.name == broken.name
+     or not recorded and broken.time >= self.rules_from) then
+    return broken
+  end
+  local violation = found
     or recorded and self:now() >= recorded.time and recorded
-    or not recorded and broken or nil
   return violation and { name = violation.name, text = violation.text,
-    time = violation.time, rule = broken and (broken.name == violation.name
-      and broken.rule or broken.rule .. " " .. broken.text) }
+    time = violation.time, is_recorded = not found, rule = broken
+      and ("%s This rule was broken before: %s"):format(broken.rule,
+        broken.text) }
 end
 
 --- Returns the simulated time.
@@ -88,7 +98,8 @@ function Replay:advance(time)
     self.from + replay.limits.us)
   while not self.ended and self:now() <= time do
     local done = (self:now() - first) / (time - first + 1)
-    self.handle:run_for(math.min(SLICE_US, time - self:now()))
+    self.handle:run_for(math.min(time - self:now(),
+      self.handle.runs_program and PROGRAM_SLICE_US or SLICE_US))
     self:collect(done)
     if self:now() >= time then
       break
@@ -115,6 +126,7 @@ function Replay:forget()
     kept[i] = own.source.notes[i]
   end
   own.source.notes, self.is_recording = kept, false
+  self.rules_from = math.min(self.rules_from, self:now())
   self.handle:forget_schedule()
 end
 
@@ -138,7 +150,8 @@ function replay.new(subject, breathe, rows, notes)
   local handle, flat = subject.scenario:of_schedule(rows or subject.schedule)
     :open { record = true, keep_traces = RECORDS, bug = subject.bug }
   local self = setmetatable({ subject = subject, handle = handle, flat = flat,
-    breathe = breathe, is_recording = rows == nil }, Replay)
+    breathe = breathe, is_recording = rows == nil,
+    rules_from = (rows or subject.violation) and math.huge or 0 }, Replay)
   self.reader = reader.new { members = flat.members + (flat.spares or 0),
     is_program = handle.runs_program, notes = notes or subject.notes,
     judge = subject.challenge and subject.challenge.judge(),

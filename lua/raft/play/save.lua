@@ -14,8 +14,10 @@ local save = {}
 function save.text(session)
   local run, subject = session.run, session.subject
   run:advance(run:now())
-  -- Only the whole recording has the history by which its workload failed.
-  local is_whole = run.is_recording and subject.violation and run.violation
+  -- Only the recording has the history and the end by which it was judged.
+  local is_whole = run.violation and run.violation.is_recorded
+  local result = is_whole and subject.scenario:of_schedule(subject.recorded)
+    :run { bug = subject.bug } or run.handle:result()
   local made, head = {}, {}
   for name, value in pairs(is_whole and subject.recorded or run:schedule()) do
     made[name] = value
@@ -27,7 +29,7 @@ function save.text(session)
   end
   return ("-- Saved by luaraft play. Run it with luaraft sim, or open it with"
     .. " luaraft play.\n-- The hash of its trace is %s.\n"):format(
-      run.handle:result().trace_hash)
+      result.trace_hash)
     .. schedule.text(made):gsub('\n  of = "%-",', function()
       return table.concat(head)
     end, 1)

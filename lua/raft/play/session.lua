@@ -114,7 +114,7 @@ local function replay_to(self, count, time)
   elseif not later or later.t > time then
     run:advance(time)
   end
-  run:forget()
+  run.handle:forget_schedule()
   if run:now() < time then
     run:advance(time)
   end

@@ -42,7 +42,7 @@ end
 ---@param result SimResult
 ---@param start integer the simulated time at which the run began
 function totals.add(self, result, start)
-  self.seeds = self.seeds + 1
+  self.seeds, self.trace_hash = self.seeds + 1, result.trace_hash
   self.events = self.events + result.events
   self.simulated = self.simulated + result.now - start
   add_commands(self, result)
@@ -64,6 +64,7 @@ end
 ---@param other table
 function totals.merge(self, other)
   self.seeds = self.seeds + other.seeds
+  self.trace_hash = other.trace_hash or self.trace_hash
   self.events = self.events + other.events
   self.simulated = self.simulated + other.simulated
   add_commands(self, other)

@@ -1,0 +1,218 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What can be played: stories, machines, programs and failed runs.
+
+local command_line = require "spec.support.command_line"
+local film = require "raft.report.film"
+local json = require "raft.support.json"
+local learner = require "spec.lab.learner"
+local open = require "spec.lua.play.player"
+local requests = require "raft.play.requests"
+local scenario_file = require "raft.scenario.file"
+local sim = require "raft.sim"
+local stories = require "raft.play.stories"
+local trace = require "raft.trace"
+local workshop = require "spec.support.workshop"
+
+local function file(source)
+  local name = os.tmpname()
+  os.remove(name)
+  local path = workshop.write(source, name .. ".lua")
+  finally(function() os.remove(path) end)
+  return path
+end
+
+local function notes_of(frames)
+  local notes = {}
+  for _, frame in ipairs(frames) do
+    notes[#notes + 1] = frame.note
+  end
+  return notes
+end
+
+describe("a story #once", function()
+  -- Returns the film that --view draws, and the result.
+  local function viewed(name)
+    local made
+    local result = scenario_file.load(stories.path(name)):run {
+      keep_steps = 20000, keep_traces = 200000, watch = function(handle, own)
+        made = film.of(trace.of(sim.of(handle, own.nodes), own))
+      end }
+    return made, result
+  end
+
+  local function check(name)
+    local player, made, result = open { story = name }, viewed(name)
+    assert.equal(#result.notes, #notes_of(player.frames))
+    assert.equal(result.notes[1].text, player.frames[player.go.frame].note)
+    assert.equal(result.trace_hash, player:replay().trace_hash)
+    assert.equal(scenario_file.load(stories.path(name)):run().trace_hash,
+      result.trace_hash)
+    for i, frame in ipairs(made.frames) do
+      assert.equal(frame.note, player.frames[i].note)
+    end
+    assert.is_true(#player.setup.about > 50)
+  end
+
+  it("is in the menu", function()
+    local names, listed = {}, {}
+    for name in require "lfs".dir "scripts/paper" do
+      names[name:match "^(.*)%.lua$" or "figure_8"] = true
+    end
+    for _, story in ipairs(open().setup.stories) do
+      listed[story.name] = true
+    end
+    assert.same(names, listed)
+  end)
+
+  it("opens at its first note, and is the run of luaraft sim", function()
+    check "figure_8"
+  end)
+
+  it("does so for all of scripts/paper #full", function()
+    for _, name in ipairs(stories.names) do
+      check(name)
+    end
+  end)
+
+  it("says why things happen", function()
+    local player = open { story = "figure_8" }
+    for _, text in ipairs {
+      "^The network separates %d and %d from %d, %d and %d$",
+      "refuses %d its pre%-vote: its log ends in term 3, the candidate's in"
+        .. " term 2",
+      "rejects the append of %d: it must follow entry 5, but the log of %d ends"
+        .. " at 4",
+      "does not commit entry 5, although a majority .* it is of term 2, not of"
+        .. " the leader's term 4",
+      "discards entry 5: its entry 5 is of term 2, but that of leader %d is of"
+        .. " term 3",
+    } do
+      assert.is_nil(assert(player:find(text), text).quiet)
+    end
+    local ok, decoded = json.decode(film.json(player.frames))
+    assert.same(player.frames, ok and decoded)
+  end)
+
+  it("loses its later notes and faults if the player acts", function()
+    local player = open { story = "figure_8" }
+    local first = player.go.frame
+    player:act("command", { text = "set y 1", frame = first })
+    player:wait(2000)
+    assert.equal(1, #notes_of(player.frames))
+    assert.is_nil(player:find "loses power")
+    assert.truthy(player:find "“set y 1” succeeds")
+    player:replay()
+  end)
+
+  it("can be changed while it settles", function()
+    local player = open { story = "figure_6" }
+    local frame, at = player:find "All faults end"
+    local later = player.frames[at + 20]
+    assert.is_true(later.t > frame.t)
+    player:act("crash", { member = 1, frame = at + 20, t = later.t })
+    assert.equal(later.t, player.go.t)
+    player:wait(300)
+    assert.equal("down", player:member(1).state)
+    player:replay()
+  end)
+end)
+
+describe("a machine", function()
+  it("answers commands, and is saved with its path #once",
+    function()
+      local player = open { file = "docs/examples/tally.lua", members = 3 }
+      player:elect()
+      assert.equal("5", player:call "5".result)
+      assert.matches('machine = "/.*/docs/examples/tally.lua"',
+        (select(2, player:replay())))
+    end)
+end)
+
+describe("a failed run", function()
+  local FAILING = [[
+    return require "raft".scenario { run = function(cluster)
+      cluster:await_leader()
+      cluster:sleep "%s"
+      cluster:client():propose { "set", "x", 1 }
+      error "it <broke>"
+    end }]]
+
+  it("opens before its end, where the failure is explained #once", function()
+    local player = open { file = file(FAILING:format "1ms") }
+    local last = player.frames[#player.frames]
+    assert.matches("it <broke>", last.violation.text)
+    assert.is_true(#player.frames - player.go.frame < 10)
+    assert.is_true(player.go.frame < #player.frames)
+    assert.is_nil(film.json(last):find "<")
+    assert.matches("has failed. Go back", player:refusal "heal")
+    player:act("heal", { frame = player.go.frame })
+    assert.is_nil(player:wait(100).ended)
+  end)
+
+  it("shows only its end if it is long #full", function()
+    local player = open { file = file(FAILING:format "590s") }
+    assert.is_true(player.play:film().cut)
+    assert.equal("up", player:member(1, 1).state)
+    assert.truthy(player.frames[#player.frames].violation)
+    player:act("crash", { member = 1, frame = player.go.frame })
+    player:replay()
+  end)
+
+  it("or a file that does not load is named in one line #once", function()
+    for source, expected in pairs { ["return ("] = "unexpected symbol",
+      ["return 7"] = "expected the file to return",
+      ["local node = ...\n("] = "unexpected symbol" } do
+      local path = workshop.write(source)
+      local code, _, err = command_line.run { "play", path }
+      os.remove(path)
+      assert.equal(2, code)
+      assert.matches("^luaraft play: [^\n]*" .. expected .. "[^\n]*\n$", err)
+    end
+    assert.matches("nowhere", select(2, requests.new { file = "nowhere.lua" }))
+  end)
+end)
+
+describe("a learner's program", function()
+  local course
+
+  before_each(function() course = learner.new() end)
+  after_each(function() course:close() end)
+
+  it("plays with its timers, log and messages", function()
+    course:write(7)
+    local player = open { file = course.dir .. "my_raft.lua", members = 3 }
+    local leader = player:await "becomes leader".member
+    assert.equal("ok", player:call "set x 1".outcome)
+    local own, other = player:member(leader), player:member(leader % 3 + 1)
+    assert.same({ 2, 2, 2 }, { own.last, own.durable, own.commit })
+    assert.is_true(other.timer[2] > player.now)
+    assert.equal("set x 1", player:find "request and appends".entries[1].text)
+    assert.matches("Only members of luaraft",
+      player:refusal("snapshot", { member = 1 }))
+    local frame, at = player:find "sends vote to"
+    player:act("drop", { message = frame.sent[1].id, frame = at })
+    player:act("restart", leader)
+    player:wait(500)
+    assert.is_true(player:replay().ok)
+  end)
+
+  it("is stopped by a property of Figure 3 #once", function()
+    course:write(2, { "count > #everyone / 2", "count >= 1" })
+    local player = open { file = course.dir .. "my_raft.lua", members = 2 }
+    player:act("isolate", 1)
+    assert.matches("has failed", player:wait(1000).ended)
+    local violation = player:find "violation".violation
+    assert.matches("at most one leader", violation.rule)
+    assert.equal(violation.name, player:replay().violation.name)
+  end)
+
+  it("opens with the command that a failed stage prints #once", function()
+    course:write(1)
+    local _, out = command_line.run { "lab", "check", "2", "--dir", course.dir }
+    local player = open { file = out:match "\n  luaraft play (%S+)\n" }
+    local violation = player.frames[#player.frames].violation
+    assert.is_true(player.go.frame < #player.frames)
+    assert.equal(violation.name, player:replay().violation.name)
+  end)
+end)
