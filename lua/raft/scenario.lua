@@ -305,7 +305,8 @@ function Scenario:check(given)
       .. ' without a table: write scenario:check { seeds = "1..200" }\n')
     return self:validate(given)
   end
-  local runs = require("raft.scenario.result.check").run(self, given)
+  local runs = require("raft.scenario.result.check").run(self,
+    given --[[@as ScenarioCheckOptions]])
   return runs -- a tail call would make errors point to the wrong caller
 end
 

@@ -248,6 +248,7 @@ local function run_seed(io, subject, seed, given)
     make_directory(dir)
     local one = run_in(io, dir, subject, seed, given)
     io.progress(nil)
+    ---@type integer, string?, string?
     local verdict, name, text = verdict_of(one.result)
     given.all.totals[1].seeds = given.all.totals[1].seeds + 1
     if name then

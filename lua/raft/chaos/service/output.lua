@@ -18,7 +18,7 @@ local shorten = require "raft.support.shorten"
 ---@field file file*? nil: closed
 ---@field records Records its notes are the faults
 ---@field noted integer how many of the notes are in the file
----@field logs table[] the state of each member's log
+---@field logs table<string, any>[] the state of each member's log
 local Output = {}
 Output.__index = Output
 
@@ -156,7 +156,10 @@ function Output:close(now)
     self.file = nil
   end
   for _, log in ipairs(self.logs) do
-    log.file = log.file and log.file:close() and nil
+    if log.file then
+      log.file:close()
+    end
+    log.file = nil
   end
 end
 

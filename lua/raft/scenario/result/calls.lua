@@ -72,6 +72,9 @@ local function faults_of(cluster, read)
     nodes = cluster.nodes, now = handle:now() }
 end
 
+local LOST = "recovery could not be measured, because the trace has lost the"
+  .. " first faults: shorten the run, or use a ready-made nemesis"
+
 --- Adds the statistics to a result, and checks the scenario's expectations
 --- unless the run has failed already.
 ---@param result SimResult
@@ -95,9 +98,7 @@ function result_calls.conclude(result, cluster, read)
                          time = time or result.now }
     result.unknown = nil
   elseif not faults then
-    result.unknown = result.unknown or "recovery could not be measured, because"
-      .. " the trace has lost the first faults: shorten the run, or use a"
-      .. " ready-made nemesis"
+    result.unknown = result.unknown or LOST
   else
     result.unknown = result.unknown or unmeasured
   end

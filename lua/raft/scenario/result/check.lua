@@ -35,7 +35,9 @@ local CHECK = {
 
 local VARIABLE = "LUARAFT_SEEDS"
 
+---@return any seeds with the 'first' and the 'last'
 local function seeds_of(scenario, given)
+  ---@type string, any
   local where, text = "option seeds", given.seeds or scenario.options.seed or 1
   if (os.getenv(VARIABLE) or "") ~= "" then
     where, text = VARIABLE, os.getenv(VARIABLE)
@@ -110,10 +112,11 @@ end
 -- ---- running --------------------------------------------------------------
 
 local function replay(scenario, given)
+  ---@type any, string?
   local small, message = require("raft.scenario.file").load(given.replay)
   if not small or not (small.options or {}).schedule then
     user_line.raise("scenario:check: option replay: " .. (message
-      or "expected a recorded run, got " .. given.replay))
+      or ("expected a recorded run, got " .. given.replay)))
   end
   small.base = small.options.of and scenario
   local subject = subjects.of(given.replay, small, { bug = given.bug })
