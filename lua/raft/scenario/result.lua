@@ -62,7 +62,7 @@ end
 
 --- Gives a result its methods. They are not among its fields, so that results
 --- can still be compared and copied as plain data.
----@param result SimResult|table
+---@param result table a SimResult; one that has not run lacks some fields
 ---@param name string of the scenario
 ---@param collect fun(title: string): Run?, string? returns what the page shows,
 --- or nil and a message
