@@ -87,12 +87,12 @@ describe("a driver #once", function()
   it("loses only what its service writes after it is ready", function()
     local made = service(":", { faults = { disk = true } })
     function made.start(place)
-      return { "sh", "-c", [[cd "$0"; echo a >> log; touch up
-        until [ -e go ]; do sleep 0.02; done; echo b >> log; touch done
+      return { "sh", "-c", [[cd "$0"; mkfifo go; echo a >> log; : > up
+        read -r line < go; echo b >> log; : > done
         exec sleep 1000]], place.dir }
     end
     run(made, 2, function(cluster)
-      Cluster.sh(("touch %s/1/go"):format(runs.dir))
+      Cluster.sh(("echo > %s/1/go"):format(runs.dir))
       assert(cluster:wait_until(function() return runs:read "1/done" end))
       for id = 1, 2 do
         cluster:crash(id)
