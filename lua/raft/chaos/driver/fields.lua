@@ -49,7 +49,7 @@ local RETURNS = {
   decode_role = { "nil, false, true or a term", is_term },
   promote = { "a table of { id = …, bytes = … }", function(requests)
     for _, request in ipairs(is_table(requests) and requests or { 0 }) do
-      if not is_table(request) or type(request.id) ~= "number"
+      if type(request) ~= "table" or type(request.id) ~= "number"
          or type(request.bytes) ~= "string" then
         return false
       end

@@ -39,7 +39,7 @@ end
 ---@param path string
 ---@param body string?
 ---@param headers table<string, string>?
----@return integer status
+---@return number status
 ---@return string body
 ---@return table<string, string> headers with names in lower case
 function http.request(conn, method, path, body, headers)
@@ -54,7 +54,7 @@ function http.request(conn, method, path, body, headers)
       .. " and no space in the path", 2)
   end
   conn:send(table.concat(lines, "\r\n") .. "\r\n\r\n" .. (body or ""))
-  local status, got
+  local status, got ---@type any, any
   repeat
     local line = conn:line()
     status = tonumber(line:match "^HTTP/1%.%d (%d%d%d)" or "")

@@ -68,6 +68,7 @@ local function read(conn, convert)
   end
 end
 
+---@return any
 local function ask(conn, words, convert)
   local parts = { ("*%d\r\n"):format(#words) }
   for _, word in ipairs(words) do
