@@ -216,9 +216,10 @@ function labelLane(id) {
   drawCuts(id, y);
   haloed = false;
   text("member " + id, 14, y - 2, colours.ink, 13, "left", true);
-  /* The moment before a member first starts says nothing about it. */
+  /* The moment before a member starts says nothing about it. */
   const shown = states.parts.find((p, i) => i >= first && p.t0 <= view.to
-    && (i > 0 || p.role !== "down")) || states.parts[first];
+    && (p.role !== "down" || i > 0 && X(p.t1) > GUTTER + 40))
+    || states.parts[first];
   if (shown) {
     text(nameOf(shown), 14, y + 13, colours.soft, 11);
   }
