@@ -2,22 +2,22 @@
 --
 -- html.lua - renders a run as one HTML file that works without a network.
 --
--- The page contains the data of the run as JSON. It also contains the scripts
--- of lua/raft/report, which draw the run; the script in report/data.lua reads
--- the JSON. All text of a run is escaped, so that it cannot become markup or
--- code.
+-- A simulated run begins with the stage (report/stage.lua). Below it, the other
+-- scripts of lua/raft/report draw the run as lanes, from JSON that
+-- report/data.lua reads. All text of a run is escaped, so that it cannot become
+-- markup or code.
 
+local film = require "raft.report.film"
 local json = require "raft.support.json"
 local report_calls = require "raft.report.calls"
+local report_logs = require "raft.report.logs"
 local report_output = require "raft.report.output"
+local stage = require "raft.report.stage"
 local trace = require "raft.trace"
 
 local report_html = {}
 
-local function escape(text)
-  return (tostring(text):gsub("[&<>\"]", {
-    ["&"] = "&amp;", ["<"] = "&lt;", [">"] = "&gt;", ['"'] = "&quot;" }))
-end
+local escape = stage.escape
 
 -- Most strings of a run occur many times, so each is encoded once.
 local function encoder()
@@ -130,35 +130,20 @@ end
 
 -- ---- the HTML page --------------------------------------------------------
 
-local FRAME = [==[
-<!DOCTYPE html>
-<html lang="en" data-theme="light">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy"
- content="default-src 'none'; style-src 'unsafe-inline'; @
-script-src 'unsafe-inline'">
-<title>$title</title>
-<style>
-$style</style>
-</head>
-<body>
-<header><h1>$title</h1><div id="sum"></div>$violation
+local BODY = [==[
+$stage
+<header>$heading<div id="sum"></div>$violation
 <ol id="marked" class="story" aria-label="operations of the counterexample"
  hidden></ol>
 <ol id="story" class="story" aria-label="notes" hidden></ol></header>
 <nav aria-label="view and filters" id="tools"></nav>
-<div id="stage">
+<div id="lanes">
 <canvas id="view" tabindex="0" role="img" aria-describedby="about"
  aria-label="message diagram"></canvas>
 <canvas id="map" aria-hidden="true"></canvas>
+<div id="playhead" hidden></div>
 <div id="tip" hidden></div>
 </div>
-<section class="box" id="logs" aria-labelledby="logshead" hidden>
-<h2 id="logshead">Logs <small>The terms of the latest entries of each member, at
-each note. Underlined: committed, as far as the member knows. Pale: the member
-is down.</small></h2><div id="panels"></div></section>
 $calls
 $output
 <p id="about" class="away">Members are lanes, time goes to the right; messages
@@ -176,38 +161,38 @@ are arrows between lanes. The table below shows the same events as text.</p>
 <div id="keys"></div>
 </aside>
 </main>
-<noscript><p>The diagram needs JavaScript. To read the run as text, use
-<code>luaraft sim --trace text</code>.</p></noscript>
 <script type="application/json" id="data">
 $data</script>
 <script>
 "use strict";
 $script</script>
-</body>
-</html>
 ]==]
 
 --- Makes the HTML page of a run.
 ---@param run Run see lua/raft/trace.lua
 ---@return string
 function report_html.page(run)
-  local violation = run.violation
+  local violation, title = run.violation, run.title or "run"
+  local frames = film.of(run) or report_logs.film(run)
   local values = {
-    title = escape(run.title or "run"),
+    stage = frames and stage.ELEMENT or "",
+    heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",
     calls = report_calls.section(run), output = report_output.section,
-    style = report_calls.style .. report_output.style
-      .. require "raft.report.style",
     violation = violation and ('<button id="bad" type="button"><b>&#9873; '
       .. escape(violation.name) .. "</b><span>" .. escape(violation.text)
       .. "</span></button>") or "",
     data = data_json(run),
     script = require "raft.report.data" .. require "raft.report.draw"
       .. require "raft.report.arrow" .. require "raft.report.notes"
-      .. require "raft.report.logs" .. require "raft.report.list"
+      .. require "raft.report.list"
       .. report_calls.script .. report_output.script
       .. require "raft.report.view",
   }
-  return (FRAME:gsub("@\n", ""):gsub("%$(%l+)", values))
+  return stage.page { title = title, film = frames,
+    body = BODY:gsub("%$(%l+)", values),
+    style = report_calls.style .. report_output.style
+      .. require "raft.report.style",
+    script = frames and stage.read(stage.DIRECTORY, { "lanes.js" }) }
 end
 
 return report_html

@@ -78,6 +78,7 @@ function pick(item) {
     dl.append(element("dt", name), element("dd", value));
   }
   box.append(bold, dl);
+  playhead.seek(timeOf(item));
   show(timeOf(item));
 }
 function element(name, what) {

@@ -35,7 +35,9 @@ function listMarked() {
   }
   list.hidden = !MARKED.length;
 }
+/* The stage, if there is one, shows the notes as steps. */
 function listNotes() {
+  if (byId("stage")) return;
   const list = byId("story");
   for (const n of D.notes) {
     const item = document.createElement("li");

@@ -9,7 +9,8 @@
 
 local stage = {}
 
-local HERE = debug.getinfo(1, "S").source:match "^@(.*/)"
+--- Where the scripts and style sheets are installed.
+stage.DIRECTORY = debug.getinfo(1, "S").source:match "^@(.*/)" .. "stage/"
 
 local STYLES = { "theme.css", "layout.css", "shapes.css" }
 local SCRIPTS = { "dom.js", "film.js", "player.js", "ring.js", "logs.js",
@@ -93,10 +94,10 @@ function stage.page(page)
   return (FRAME:gsub("%$(%l+)", {
     title = stage.escape(page.title),
     policy = POLICY .. (page.connects and "; connect-src 'self'" or ""),
-    style = stage.read(HERE .. "stage/", STYLES) .. (page.style or ""),
+    style = stage.read(stage.DIRECTORY, STYLES) .. (page.style or ""),
     body = page.body or stage.ELEMENT,
     film = page.film and require("raft.report.film").json(page.film) or "null",
-    script = page.script and stage.read(HERE .. "stage/", SCRIPTS)
+    script = page.script and stage.read(stage.DIRECTORY, SCRIPTS)
       .. page.script or "",
   }))
 end

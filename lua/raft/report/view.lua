@@ -31,6 +31,7 @@ function paint() {
   waiting = 0;
   draw();
   drawMap();
+  drawPlayhead();
   markCharts();
 }
 function zoom(factor, at) {
@@ -48,6 +49,20 @@ function show(t) {
   } else refresh();
 }
 const fit = () => setView(-Infinity, Infinity);
+
+/* ---- the time that the stage shows (see stage/lanes.js) ---- */
+const playhead = { t: null, follows: false, seek: () => {} };
+function drawPlayhead() {
+  const t = playhead.t, mark = byId("playhead");
+  mark.hidden = t === null || t < view.from || t > view.to;
+  mark.style.left = X(t) - 1 + "px";
+}
+function movePlayhead(t) {
+  const leaves = t !== playhead.t && (t < view.from || t > view.to);
+  playhead.t = t;
+  if (leaves && playhead.follows) show(t);
+  drawPlayhead();
+}
 
 /* ---- overview ---- */
 function countDots() {
@@ -144,9 +159,9 @@ function lostOnly() {
 function theme() {
   const root = document.documentElement;
   root.dataset.theme = root.dataset.theme === "dark" ? "light" : "dark";
-  readColours();
-  refresh();
 }
+new MutationObserver(() => { readColours(); refresh(); })
+  .observe(document.documentElement, { attributes: true });
 function makeTools() {
   const present = new Set(A.map(a => a.family));
   group("", [button("\u2212", "zoom out (-)", () => zoom(1.6)),
@@ -214,7 +229,11 @@ canvas.addEventListener("pointermove", e => {
   hover(...placeIn(e, canvas));
 });
 canvas.addEventListener("pointerup", e => {
-  if (dragging && !dragging.moved) pick(at(...placeIn(e, canvas)));
+  if (dragging && !dragging.moved) {
+    const [x, y] = placeIn(e, canvas);
+    playhead.seek(T(x));
+    pick(at(x, y));
+  }
   dragging = null;
 });
 canvas.addEventListener("pointerleave", () => { byId("tip").hidden = true; });
@@ -252,6 +271,8 @@ function timeFrom(text) {
   if (!found) return null;
   return Number(found[1]) * { us: 1, ms: 1e3, s: 1e6 }[found[2] || "s"];
 }
+const linkedTime = timeFrom(
+  new URLSearchParams(location.hash.slice(1)).get("t"));
 function readLink() {
   const given = new URLSearchParams(location.hash.slice(1));
   const t = timeFrom(given.get("t")), w = timeFrom(given.get("w"));
@@ -290,8 +311,6 @@ function firstView() {
   setView(Math.min(from, t) - pad, Math.max(to, t) + pad);
 }
 function begin() {
-  const dark = matchMedia("(prefers-color-scheme: dark)").matches;
-  document.documentElement.dataset.theme = dark ? "dark" : "light";
   const lost = D.messages.filter(m => m[8] !== null).length;
   byId("sum").textContent = D.nodes + " members, " + ms(D.to - D.from)
     + " ms, " + R.length + " events, " + D.messages.length + " messages ("
@@ -313,7 +332,6 @@ function begin() {
   makeTools();
   listMarked();
   listNotes();
-  listLogs();
   layOut();
   pick(null);
   if (!readLink()) firstView();

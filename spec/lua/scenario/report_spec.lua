@@ -146,8 +146,9 @@ describe("report.html", function()
     run.operations[1].value = HOSTILE
     run.records[1].fields.reason = HOSTILE
     local _, page = report.html(run)
-    local _, scripts = page:gsub("</script>", "")
-    assert.equal(2, scripts)
+    local _, plain = report.html(small_run())
+    assert.equal(select(2, plain:gsub("</script>", "")),
+      select(2, page:gsub("</script>", "")))
     assert.is_nil(page:find("<b>\"", 1, true))
     local data = page:match('id="data">\n(.-)</script>')
     local ok, object = json.decode(data)

@@ -46,8 +46,10 @@ describe("the HTML report in a browser #once", function()
     file:write(page)
     file:close()
     local status, dom = Cluster.sh(("timeout 100 "
-      .. "chromium-headless-shell --no-sandbox --disable-dev-shm-usage "
-      .. "--disable-background-networking --no-first-run "
+      .. "chromium-headless-shell $([ $(id -u) != 0 ] || echo --no-sandbox) "
+      .. "--disable-dev-shm-usage --disable-gpu --disable-quic --no-first-run "
+      .. "--disable-background-networking --disable-component-update "
+      .. "--disable-sync "
       .. "--user-data-dir=%s/profile --window-size=1300,900 "
       .. "--virtual-time-budget=20000 --enable-logging=stderr --dump-dom "
       .. "'file://%s/page.html%s' 2> %s/log"):format(dir, dir, hash or "",
@@ -107,7 +109,8 @@ describe("the HTML report in a browser #once", function()
       assert.is_true(all > 50)
       assert.same({ all, all }, { found.arrows, found.messages })
       assert.matches("a leader is cut off</h1>", dom, 1, true)
-      local rows = select(2, dom:match("<tbody.-</tbody>"):gsub("<tr", ""))
+      local rows = select(2, dom:match('id="rows".-</tbody>')
+        :gsub("<tr", ""))
       assert.equal(200, rows)
       assert.matches("becomes leader: a majority voted", dom, 1, true)
     end)
@@ -195,7 +198,7 @@ describe("the HTML report in a browser #once", function()
     assert.equal("running down/down running", open(run, roles).roles)
   end)
 
-  it("logs are drawn as boxes with terms, for each note and the violation",
+  it("a run without steps has the logs of its notes and its violation",
   function()
     local run = story()
     local logs = {
@@ -210,14 +213,42 @@ describe("the HTML report in a browser #once", function()
                   { time = 1500000, text = "then", logs = logs } }
     run.violation = { name = "x", text = "y", time = 1600000, logs = logs }
     local found, complaints = open(run, [[
-      const panels = [...document.querySelectorAll("#panels figure")];
-      out.hidden = byId("logs").hidden; out.count = panels.length;
-      out.rows = [...panels[0].children].map(r => [...r.children].map(
-        c => c.textContent).join(" ")).join("/");
-      out.known = panels[0].querySelectorAll(".done").length;]])
+      const rows = part => [...document.querySelectorAll(part + " .log")].map(
+        row => [...row.querySelectorAll("[data-term]")].map(box =>
+          box.dataset.term + (box.matches(".committed") ? "!" : "")).join(" "));
+      out.rows = rows(".logs").join("/"); out.small = rows(".step").join("/");
+      out.said = document.querySelector(".sentence").textContent;]])
     assert.same({}, complaints)
-    assert.same({ "false", 2, 3 }, { found.hidden, found.count, found.known })
-    assert.equal("2 3 4 5/1 2 2 4/2 · 2 /3 ends at 1", found.rows)
+    assert.same({ "2! 2! 4/2/", "2! 2! 4/2/" }, { found.rows, found.small })
+    assert.equal("Violation: x y", found.said)
+  end)
+
+  it("the stage has Figure 8's logs on the first screen, and moves with the"
+    .. " lanes", function()
+    local run
+    dofile("scripts/paper/figure_8.lua"):run { seed = 1, keep_steps = 20000,
+      watch = function(handle, result)
+        run = trace.of(sim.of(handle, result.nodes), { notes = result.notes })
+      end }
+    local found, complaints = open(run, [[
+      const all = selector => [...document.querySelectorAll(selector)];
+      out.below = all(".logs, .step svg").filter(logs => {
+        const box = logs.getBoundingClientRect();
+        return box.bottom > innerHeight || box.right > innerWidth; }).length;
+      out.fifth = all(".step").map(step => [...step.querySelectorAll(".log")]
+        .map(log => log.querySelectorAll("[data-term]")[4]).filter(Boolean)
+        .map(box => box.dataset.term).sort().join("")).join(" ");
+      out.step = document.querySelector(".above b").textContent;
+      const before = byId("playhead").offsetLeft;
+      all(".step")[3].click();
+      out.moved = byId("playhead").offsetLeft > before;
+      pick(R.find(r => r.kind === "raft.truncate"));
+      out.cut = document.querySelector(".events").textContent;]])
+    assert.same({}, complaints)
+    assert.same({ 0, "Step 1 of 6", "true" },
+      { found.below, found.step, found.moved })
+    assert.matches("^223 223 2223 2223 %d+ 33333$", found.fifth)
+    assert.matches("^[%d.]+ s%d discards entry 5", found.cut)
   end)
 
   it("a link leads to its moment, and moving renews the link", function()

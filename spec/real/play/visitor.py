@@ -32,6 +32,18 @@ IDLE = """new Promise(resolve => {
   check();
 })"""
 
+# Presses the button for one event forward until the sentence matches.
+UNTIL = """(async pattern => {
+  for (let i = 0; i < 500; i++) {
+    document.querySelector("[data-key=ArrowRight]").click();
+    await %s;
+    const found = document.querySelector(".sentence").textContent
+      .match(pattern);
+    if (found) return found;
+  }
+  throw new Error(document.querySelector(".events").innerText);
+})(%%s)""" % IDLE
+
 
 class Visitor(Browser):
     def __init__(self, folder):
@@ -56,13 +68,15 @@ class Visitor(Browser):
             {"name": "prefers-color-scheme", "value": scheme},
             {"name": "prefers-reduced-motion", "value": motion}])
 
-    def play(self, *arguments):
-        """Starts luaraft play, and opens its page."""
+    def play(self, *arguments, first=""):
+        """Runs the Lua code 'first' and luaraft play, and opens its page."""
         self.stop()
         self.server = subprocess.Popen(
-            [ROOT / "scripts/luaraft", "play", "--no-open", *arguments],
-            stdout=subprocess.PIPE, text=True)
+            [ROOT / "scripts/lua", "-e", first, ROOT / "scripts/luaraft",
+             "play", "--no-open", *arguments],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.url = self.server.stdout.readline().strip()
+        assert self.url.startswith("http://127.0.0.1:"), self.url
         self.visit(self.url)
 
     def stop(self):
@@ -78,7 +92,7 @@ class Visitor(Browser):
     def value(self, expression):
         answer = self.call("Runtime.evaluate", expression=expression,
                            returnByValue=True, awaitPromise=True)
-        assert "exceptionDetails" not in answer, (expression, answer)
+        assert "exceptionDetails" not in answer, (expression, answer["result"])
         return answer["result"].get("value")
 
     def idle(self):
@@ -105,6 +119,11 @@ class Visitor(Browser):
             text = "\r" if key == "Enter" else key if len(key) == 1 else ""
             self.press(key, CODES.get(key, 0), text)
             self.idle()
+
+    def until(self, pattern):
+        """Steps to a sentence. Returns the number that 'pattern' captures."""
+        found = self.value(UNTIL % json.dumps(pattern))
+        return int(found[1]) if found[1:] else None
 
     def type(self, text):
         """Replaces the text of the field that has the focus."""

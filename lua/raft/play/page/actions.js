@@ -11,7 +11,9 @@ const ACTING_KEYS = [["c", "crash or start the member"],
   ["i", "isolate or reconnect the member"],
   ["l 1 … 9", "cut or mend its link to another member"],
   ["t z", "make the member leader; take a snapshot"],
-  ["x w", "drop the message; make it wait"], ["h", "mend all links"],
+  ["x w", "drop the message; make it wait"],
+  ["x f g", "cut or mend the link: both ways; one way"],
+  ["h", "mend all links"],
   ["/", "type a command"], ["a", "send the command"],
   ["v", "change the members"], ["o", "open a story or a challenge"],
   ["s S", "save a scenario; share a page"]];
@@ -57,9 +59,9 @@ function linkActions(stage, { from, to }) {
   const button = (name, key, isCut, request) => actionButton(stage,
     (isCut ? "Mend " : "Cut ") + name, key,
     { do: isCut ? "mend" : "cut", ...request });
-  const oneWay = (a, b) => button(`${a} → ${b}`, undefined, moment.isCut(a, b),
+  const oneWay = (a, b, key) => button(`${a} → ${b}`, key, moment.isCut(a, b),
     { from: a, to: b, both: false });
-  return h("div.buttons", oneWay(from, to), oneWay(to, from),
+  return h("div.buttons", oneWay(from, to, "f"), oneWay(to, from, "g"),
     button("both", "x", moment.isCut(from, to) && moment.isCut(to, from),
       { from, to }));
 }

@@ -3,7 +3,7 @@
 // live.js - the stage of luaraft play: its film grows as it plays, and actions
 // at the playhead replace the film's future.
 
-/* global ACTING_KEYS, drawBrief, drawBugMenu, drawCalls, drawChoiceActions,
+/* global ACTING_KEYS, drawBugMenu, drawCalls, drawChallenge, drawChoiceActions,
    drawClusterActions, drawCommandForm, drawLibrary, drawMembersForm, Film, h,
    keyButton, listOf, prefersStill, Server, Stage, textOf */
 
@@ -144,7 +144,7 @@ class LiveStage extends Stage {
 
   // ---- drawing ----
 
-  keys() { return [...super.keys(), ...ACTING_KEYS]; }
+  keyLists() { return [...super.keyLists(), ACTING_KEYS]; }
 
   drawTools() {
     const { bugs, bug } = this.player.film.setup;
@@ -189,9 +189,9 @@ class LiveStage extends Stage {
   }
 
   drawSide() {
-    return [drawBrief(this), this.drawChoice(),
+    return [drawChallenge(this), this.drawChoice(),
       h("section.card", drawCommandForm(this), drawCalls(this.player.moment())),
-      drawClusterActions(this), this.drawStatus()];
+      drawClusterActions(this), this.drawAbout(), this.drawStatus()];
   }
 
   drawDialogs() {

@@ -3,7 +3,7 @@
 // menus.js - choosing what to play: stories, challenges and known bugs.
 
 /* global h, keyButton, listOf, textOf */
-/* exported drawLibrary, drawBugMenu, drawBrief */
+/* exported drawLibrary, drawBugMenu, drawChallenge */
 
 function drawLibrary(stage) {
   const { setup } = stage.player.film;
@@ -40,15 +40,12 @@ function drawBugMenu(stage) {
         } }, h("span", name || "No bug"), h("small", textOf(text))))];
 }
 
-/** The goal of the challenge with its hint, or what the story is about. */
-function drawBrief(stage) {
+/** The goal of the challenge, with its hint. */
+function drawChallenge(stage) {
   const { film } = stage.player, { setup } = film;
   const challenges = listOf(setup.challenges);
   const place = challenges.findIndex(({ name }) => name === setup.challenge);
-  if (place < 0) {
-    return setup.about && h("details.card.about", { key: setup },
-      h("summary", "About this run"), h("p", textOf(setup.about)));
-  }
+  if (place < 0) return null;
   const { name, goal, hint } = challenges[place], next = challenges[place + 1];
   const begin = challenge => () => stage.open({ do: "open", challenge });
   return h("section.card.challenge",

@@ -2,8 +2,8 @@
 //
 // details.js - describes in words what was clicked, and the clients' calls.
 
-/* global entryStatus, facts, h, listOf, messageName, roleName, termAt,
-   termClass, textOf */
+/* global entryStatus, facts, h, listOf, messageName, roleName, shorten,
+   termAt, textOf */
 /* exported describeChoice, drawCalls, milliseconds */
 
 const milliseconds = us => (us / 1000).toFixed(1) + " ms";
@@ -34,10 +34,10 @@ function describeMessage(player, { id }) {
   const entries = listOf(m.entries).slice(0, 8).map(({ index, term }) => {
     const entry = player.film.entry(index, term);
     return ["entry " + index,
-      `term ${term} ${textOf(entry.text || entry.kind)}`];
+      `term ${term}: ${textOf(entry.text || entry.kind)}`];
   });
   return { title: `${m.from} → ${m.to}: ${messageName(m)}`, pairs: [
-    ["kind", m.kind], m.term > 0 && ["term", m.term], ...listOf(m.fields),
+    ["kind", m.kind], ...listOf(m.fields),
     ...entries, m.lost ? ["lost", m.lost] : ["arrives", m.due >= player.t
       ? "in " + milliseconds(m.due - player.t) : "when the member resumes"]] };
 }
@@ -61,7 +61,7 @@ function describeEntry(player, { id, index }) {
       durable: "durable; not known to be committed" }[
       entryStatus(member, index)];
   return { title, pairs: [["term", term], ["kind", entry.kind],
-    ["content", entry.text], ["state", status],
+    ["content", entry.text !== entry.kind && entry.text], ["state", status],
     ["in the logs of", holders.join(" ")]] };
 }
 
@@ -69,20 +69,22 @@ function describeEntry(player, { id, index }) {
 function describeChoice(player, choice) {
   const { title, pairs } = { member: describeMember, message: describeMessage,
     link: describeLink, entry: describeEntry }[choice.type](player, choice);
-  const term = choice.type === "member"
-    ? player.moment().member(choice.id).term : 0;
-  return { title: h("h2", { class: termClass(term) }, title),
-    facts: facts(pairs) };
+  return { title: h("h2", title), facts: facts(pairs) };
+}
+
+function outcomeOf({ kind, outcome, result }) {
+  const text = textOf(result);
+  if (outcome === "ok") {
+    return !text || kind === "write" && text === "null" ? "ok" : "→ " + text;
+  }
+  const word = { open: "waiting", fail: "failed" }[outcome] || outcome;
+  return text && text !== word ? word + ": " + text : word;
 }
 
 function drawCalls(moment) {
-  const words = new Map([["open", "waiting"], ["fail", "failed"]]);
   return h("ul.calls", [...moment.calls].reverse().map(call => h("li",
-    h("span", textOf(call.text), h("small",
+    h("span", shorten(call.text, 24), h("small",
       call.kind === "write" ? "" : " " + textOf(call.kind),
       call.member ? " to " + call.member : "")),
-    h("b", { class: call.outcome },
-      call.outcome === "ok" && call.result ? "→ " + textOf(call.result)
-        : words.get(call.outcome) || call.outcome,
-      call.outcome !== "ok" && call.result && ": " + textOf(call.result)))));
+    h("b", { class: call.outcome }, outcomeOf(call)))));
 }

@@ -201,6 +201,8 @@ class Film {
 
   entry(index, term) { return this.entries.get(index + " " + term) || {}; }
 
+  isRaft() { return !this.setup.program || this.hasLogs; }
+
   /** All ids, with those of spare members. */
   allIds() {
     return Array.from({ length: this.setup.members || 0 }, (_, i) => i + 1);
@@ -211,9 +213,9 @@ class Film {
     return this.allIds().filter(id => !this.used.size || this.used.has(id));
   }
 
-  /** Where the step of a story ends: just before the following note. */
+  /** Where the step of a story ends: before the next note or the violation. */
   stepEnd(number) {
     return number + 1 < this.notes.length ? this.notes[number + 1] - 1
-      : this.frames.length;
+      : this.frames.length - Number(this.violated > this.notes[number]);
   }
 }

@@ -8,7 +8,7 @@
 
 const LOGS = { width: 540, left: 44, top: 20, row: 47, box: 34, fewest: 8,
   most: 14 };
-const SMALL_LOGS = { columns: 8, box: 15 };
+const SMALL_LOGS = { columns: 6, box: 15 };
 const KIND_LABELS = new Map([["noop", "no-op"], ["configuration", "members"]]);
 
 function entryStatus(member, index) {
@@ -16,9 +16,8 @@ function entryStatus(member, index) {
   return index <= member.durable ? "durable" : "volatile";
 }
 
-/** The indexes to draw: the ends of the logs, unless 'anchor' is earlier. */
-function logRange(members, columns, anchor) {
-  const end = Math.max(0, ...members.map(m => m.last));
+/** The indexes to draw: those up to 'end', unless 'anchor' is earlier. */
+function logRange(end, columns, anchor) {
   const first = Math.max(1, Math.min(end - columns + 1, anchor || Infinity));
   return Array.from({ length: columns }, (_, i) => first + i);
 }
@@ -91,7 +90,7 @@ function drawLogs(stage) {
   const columns = end < LOGS.fewest || stage.anchor ? LOGS.fewest
     : Math.min(LOGS.most, end + 1);
   // One more column than entries, for the leader's next index.
-  const indexes = logRange([{ last: end + 1 }], columns, stage.anchor);
+  const indexes = logRange(end + 1, columns, stage.anchor);
   const width = (LOGS.width - LOGS.left - 4) / columns;
   const picked = chosen && chosen.type === "member" && moment.member(chosen.id);
   const leader = picked && listOf(picked.peers).length ? picked
@@ -109,8 +108,8 @@ function drawLogs(stage) {
 /** The logs of one moment in little space, for the steps of a story. */
 function drawSmallLogs(moment, ids) {
   const members = ids.map(id => moment.member(id)), { box } = SMALL_LOGS;
-  const end = Math.max(1, ...members.map(m => m.last));
-  const indexes = logRange(members, Math.min(end, SMALL_LOGS.columns));
+  const end = Math.max(0, ...members.map(m => m.last));
+  const indexes = logRange(end, SMALL_LOGS.columns);
   return h("svg.small", { "aria-hidden": "true",
     viewBox: `0 0 ${(indexes.length + 1) * box} ${members.length * box}` },
   members.map((member, row) => h("g.log",

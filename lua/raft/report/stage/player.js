@@ -101,8 +101,8 @@ class Player {
     if (this.goal) return this.seek(this.goal.count);
     const film = this.film;
     let step = Math.max(0, this.storyStep());
-    if (this.count === film.stepEnd(step)) step++;
-    if (step >= film.notes.length) return;
+    if (this.count >= film.stepEnd(step)) step++;
+    if (step >= film.notes.length) return this.seekTime(film.to);
     const count = film.stepEnd(step);
     if (prefersStill()) return this.seek(count);
     if (this.count < film.notes[step]) this.place(film.notes[step]);

@@ -32,7 +32,7 @@ function roleName(member, moment) {
   return member.state === "paused" ? ("paused " + role).trim() : role;
 }
 
-/** Where each member stands, and the radius of a member. */
+/** Where each member stands, its radius, and the scale of messages. */
 function ringLayout(ids) {
   const places = new Map(), radius = ids.length > 1 ? RING.radius : 0;
   // An even ring has a member at the very bottom, which needs room below.
@@ -43,7 +43,8 @@ function ringLayout(ids) {
     places.set(id, { x: RING.x + radius * Math.sin(angle),
       y: y - radius * tall * Math.cos(angle) });
   });
-  return { places, size: Math.min(35, 215 / ids.length) };
+  return { places, size: Math.min(35, 215 / ids.length),
+    scale: Math.min(1, 7 / ids.length) };
 }
 
 /** A point between two members, 'aside' to the right of the direct line. */
@@ -83,11 +84,12 @@ function drawTimer(member, t, radius) {
 }
 
 /** One dot per voter, filled if the candidate has its vote. */
-function drawVotes(member, ids, y) {
+function drawVotes(member, { places, scale }, y) {
   if (!/candidate$/.test(member.role) || member.state === "down") return null;
-  const voters = listOf(member.voters).length ? member.voters : ids;
-  return h("g.votes", voters.map((id, i) => h("circle", { r: 4, cy: y,
-    cx: (i - (voters.length - 1) / 2) * 11,
+  const voters = listOf(member.voters).length ? member.voters
+    : [...places.keys()];
+  return h("g.votes", voters.map((id, i) => h("circle", { r: 4 * scale, cy: y,
+    cx: (i - (voters.length - 1) / 2) * 11 * scale,
     class: listOf(member.votes).includes(id) && "granted" })));
 }
 
@@ -114,9 +116,9 @@ function drawMember(stage, layout, id) {
   member.state === "paused" && h("g.badge",
     { transform: shiftTo({ x: size * 0.85, y: -size * 0.7 }) },
     h("circle", { r: 11 }), h("path", { d: "M-3-5v10M3-5v10" })),
-  h("text.role", { y: isAbove ? -size - 17 : size + 28 }, shorten(role, 16)),
-  drawVotes(member, [...layout.places.keys()],
-    isAbove ? size + 18 : -size - 18));
+  h("text.role", { y: isAbove ? -size - 17 : size + 28 },
+    (layout.scale === 1 || role !== "follower") && shorten(role, 16)),
+  drawVotes(member, layout, isAbove ? size + 18 : -size - 18));
 }
 
 /** The shape of a message: entries are a box, as in the logs. */
@@ -175,9 +177,9 @@ function drawMessages(stage, layout) {
   for (const message of shown) {
     const spot = aside => between(layout.places.get(message.from),
       layout.places.get(message.to), messagePart(message, stage.player),
-      layout.size + 30, aside);
+      layout.size + 30 * layout.scale, aside * layout.scale);
     const isFree = p => placed.every(({ at }) =>
-      Math.hypot(at.x - p.x, at.y - p.y) > 17);
+      Math.hypot(at.x - p.x, at.y - p.y) > 17 * layout.scale);
     placed.push({ message,
       at: [6, 26, -14, 46].map(spot).find(isFree) || spot(6) });
   }
@@ -188,17 +190,17 @@ function drawMessages(stage, layout) {
   return placed.map(({ message, at }) => {
     const choice = { type: "message", id: message.id };
     const side = shown.length <= MOST_LABELS
-      && [24, -24].find(by => hasRoom(at, at.y + by));
+      && [29, -29].find(by => hasRoom(at, at.y + by));
     // A moving target may be gone before a click ends.
-    return h("g.message", { transform: shiftTo(at), "data-message": message.id,
-      "data-way": message.from + "-" + message.to,
+    return h("g.message", { "data-message": message.id,
+      transform: `${shiftTo(at)} scale(${layout.scale})`,
       class: messageClass(message) + stage.chosenClass(choice),
       onpointerdown: () => stage.choose(choice) },
     h("circle.halo", { r: 20 }),
     !message.lost && h("path.nose",
-      { transform: `rotate(${at.angle})`, d: "M13-5l8 5-8 5z" }),
+      { transform: `rotate(${at.angle})`, d: "M16-5l8 5-8 5z" }),
     messageShape(message),
-    side && h("text.label", { y: side + 4 }, messageLabel(message)));
+    side && h("text.label", { y: side + 4.5 }, messageLabel(message)));
   });
 }
 

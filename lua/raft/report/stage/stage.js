@@ -14,7 +14,8 @@ const VIEWING_KEYS = [["Space", "play or pause"],
   ["← →", "one event back or forward"], ["Home End", "the start or the end"],
   ["< >", "back or forward by a twentieth of the run"],
   ["+ −", "faster or slower"], ["n b", "next or previous step of a story"],
-  ["1 … 9", "select a member"], ["m", "select the next message in flight"],
+  ["1 … 9", "select a member"],
+  ["0 k m", "select the next member, link, or message"],
   ["e", "select an entry of the member, from the last"],
   ["[ ]", "earlier or later entries"], ["Esc", "clear the selection"],
   ["q", "show heartbeats and other routine events"], ["d", "light or dark"]];
@@ -60,8 +61,8 @@ class Stage {
   focus() { this.root.focus({ preventScroll: true }); }
 
   clock(t) {
-    const { origin = this.player.film.from } = this.options;
-    return ((t - origin) / 1e6).toFixed(3) + " s";
+    const { film } = this.player, { origin = film.from } = this.options;
+    return ((t - origin) / 1e6).toFixed(film.delay < 5000 ? 4 : 3) + " s";
   }
 
   // ---- selecting ----
@@ -77,10 +78,15 @@ class Stage {
       ? " chosen" : "";
   }
 
-  chooseNextMessage() {
-    this.player.pause();
-    const choices = this.player.messages()
-      .map(({ id }) => ({ type: "message", id }));
+  /** Selects the next member, link or message. */
+  chooseNext(type) {
+    const { player } = this, ids = player.film.ids();
+    if (type === "message") player.pause();
+    const choices = {
+      member: player.film.allIds().map(id => ({ type, id })),
+      link: ids.flatMap(from => ids.filter(to => to > from)
+        .map(to => ({ type, from, to }))),
+      message: player.messages().map(({ id }) => ({ type, id })) }[type];
     const now = choices.findIndex(choice => this.chosenClass(choice));
     if (choices.length) this.choose(choices[(now + 1) % choices.length]);
   }
@@ -151,7 +157,8 @@ class Stage {
       : { Home: () => player.seek(0), End: () => player.seekTime(film.to),
         "+": () => faster(1), "=": () => faster(1), "-": () => faster(-1),
         "<": () => skip(-1), ">": () => skip(1),
-        m: () => this.chooseNextMessage(), e: () => this.chooseEarlierEntry(),
+        0: () => this.chooseNext("member"), k: () => this.chooseNext("link"),
+        m: () => this.chooseNext("message"), e: () => this.chooseEarlierEntry(),
         Escape: () => this.choose(null) }[key];
     if (action) action();
     return Boolean(action);
@@ -201,12 +208,13 @@ class Stage {
     this.root.querySelector("dialog." + name).showModal();
   }
 
-  keys() { return VIEWING_KEYS; }
+  keyLists() { return [VIEWING_KEYS]; }
 
   drawDialogs() {
-    return [this.dialog("help", "Keys", h("dl", this.keys()
-      .map(([keys, effect]) => [h("dt", keys.split(" ")
-        .map(key => key === "…" ? key : h("kbd", key))), h("dd", effect)])))];
+    const row = ([keys, effect]) => [h("dt", keys.split(" ")
+      .map(key => key === "…" ? key : h("kbd", key))), h("dd", effect)];
+    return [this.dialog("help", "Keys",
+      h("div.lists", this.keyLists().map(list => h("dl", list.map(row)))))];
   }
 
   drawTools() { return []; }
@@ -229,12 +237,20 @@ class Stage {
   drawSide() {
     const moment = this.player.moment();
     return [this.drawChoice(), moment.calls.length > 0
-      && h("section.card", h("h2", "Clients"), drawCalls(moment))];
+      && h("section.card", h("h2", "Clients"), drawCalls(moment)),
+    this.drawAbout()];
+  }
+
+  /** What a story is about; in a shared page, also a challenge's goal. */
+  drawAbout() {
+    const { about, challenge } = this.player.film.setup;
+    const text = textOf(about || challenge && challenge.goal);
+    return text && !this.chosen
+      && h("section.card.about", h("h2", "About this run"), h("p", text));
   }
 
   drawRecords() {
-    const { film } = this.player;
-    if (film.setup.program && !film.hasLogs) {
+    if (!this.player.film.isRaft()) {
       return h("section.card.records", h("h2", "States"), drawStates(this));
     }
     const scroll = (label, key, by) =>
@@ -262,7 +278,8 @@ class Stage {
     const { player, root } = this;
     patch(root, [this.drawTop(),
       h("div.scene",
-        h("section.card.cluster", drawRing(this), this.legends.ring),
+        h("section.card.cluster", drawRing(this),
+          player.film.isRaft() && this.legends.ring),
         h("div.middle", this.drawRecords(), drawEvents(this)),
         h("div.side", this.drawSide())),
       drawSentence(this), drawSteps(this), drawTransport(this),

@@ -66,7 +66,7 @@ function drawStep(player, step) {
   return h("button.step", { type: "button", title: note,
     "aria-current": step === player.storyStep() && "step",
     onclick: () => player.seek(end) },
-  film.hasLogs && smallLogs.get(last), h("span", h("b", step + 1), " ", note));
+  film.hasLogs && smallLogs.get(last), h("span", note));
 }
 
 /** A card for each step, with the logs as that step leaves them. */

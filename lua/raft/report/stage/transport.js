@@ -27,6 +27,7 @@ function drawMarks(film, span) {
   const marks = (sort, counts) => thinned(counts.filter(Boolean)
     .map(count => film.timeAt(count)), slot)
     .map(t => h("i", { class: sort, style: "left:" + percent(t) }));
+  const isRequest = count => film.frames[count - 1].calls;
   const reigns = thinned(film.reigns, reign => slot(reign.t));
   return h("div.marks", { "aria-hidden": "true" },
     h("i.known", { style: "width:" + percent(film.to) }),
@@ -36,7 +37,9 @@ function drawMarks(film, span) {
         style: `left:${percent(t)};width:${percent(film.from + end - t)}` },
       (end - t) / span > 0.07 && id + " leads");
     }),
-    marks("action", film.actions), marks("note", film.notes),
+    marks("action request", film.actions.filter(isRequest)),
+    marks("action", film.actions.filter(count => !isRequest(count))),
+    marks("note", film.notes),
     marks("violation", [film.violated]), marks("solved", [film.solved]));
 }
 

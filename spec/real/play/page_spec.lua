@@ -1,0 +1,129 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the pages of luaraft play in headless Chromium. visits.py clicks and
+-- types, and reports what it has seen.
+
+local Cluster = require "spec.real.cluster"
+local json = require "raft.support.json"
+local shell = require "raft.support.shell"
+local source = require "raft.support.source"
+
+local function run(format, ...)
+  local _, text = shell.finish(format .. " 2>&1", ...)
+  local ok, value = json.decode(text)
+  assert(ok, text)
+  return value
+end
+
+local function has(text, ...)
+  for _, pattern in ipairs { ... } do
+    assert.matches(pattern, text)
+  end
+end
+
+describe("the page of luaraft play #once", function()
+  local dir
+
+  local function visit(...)
+    local visits = run("timeout 600 /usr/bin/python3 -B"
+      .. " spec/real/play/visits.py %s %s", dir, { ... })
+    for _, seen in pairs(visits) do
+      assert.same({}, seen.complaints)
+    end
+    return visits
+  end
+
+  lazy_setup(function()
+    dir = Cluster.folder()
+  end)
+
+  lazy_teardown(function()
+    shell.finish("rm -rf %s", dir)
+  end)
+
+  describe("with Figure 8 played by clicks", function()
+    local seen
+
+    lazy_setup(function()
+      seen = visit "figure_8".figure_8
+    end)
+
+    it("shows the hint on request, and judges the challenge", function()
+      assert.is_nil(seen.hidden:find("only one follower", 1, true))
+      has(seen.hint, "only one follower")
+      assert.same({ { 2, 2, 2, 3 }, { 3, 3 } }, { seen.before, seen.after })
+      has(seen.solved, "Solved")
+    end)
+
+    it("saves a scenario that replays with the same hash", function()
+      local hash = source.read(seen.saved):match "hash of its trace is (%x+)"
+      local _, text = shell.finish("scripts/luaraft sim %s --json", seen.saved)
+      has(text, '"trace_hash":"' .. hash .. '"')
+    end)
+
+    it("shares a page that draws the same without the server", function()
+      assert.is_true(#seen.live > 100)
+      assert.same(seen.live, seen.shared)
+      assert.same({ "file://" }, seen.shared_origins)
+      assert.same({}, seen.shared_actions)
+      assert.is_false(seen.has_token)
+    end)
+
+    it("asks only its own server, and says when that is gone", function()
+      assert.same({ true }, seen.origins)
+      has(seen.gone, "luaraft play does not answer")
+    end)
+  end)
+
+  describe("otherwise", function()
+    local visits
+
+    lazy_setup(function()
+      visits = visit("keyboard", "hostile")
+    end)
+
+    it("acts on members, links and messages by keyboard", function()
+      local seen = visits.keyboard
+      assert.same({ "paused follower", "follower", "down" }, seen.roles)
+      has(seen.restart, "^[^\n]*\n%d starts[^\n]*\n[^\n]*\n%d loses power")
+      assert.same({ 2, 0, 1, 0 }, seen.cuts)
+      has(seen.link, "→ %d%s+cut%s+%d → %d%s+works")
+      has(seen.message, "append", "term 2: set colour red")
+      has(seen.delayed, "is delayed by 50 ms")
+      has(seen.dropped, "is dropped")
+      has(seen.members, "voters%s+1 2 3%s+learners%s+4")
+      has(seen.entry, "Entry 4", "configuration")
+      assert.same({ "true", "2", "Keys" }, seen.modes)
+    end)
+
+    it("warns of the past, and an action there discards the future", function()
+      local seen = visits.keyboard
+      has(seen.past, "discards what follows")
+      assert.is_true(seen.ends[2] < seen.ends[1])
+    end)
+
+    it("opens a failed run before its violation, and explains that", function()
+      assert.same({}, visits.hostile.opens)
+      has(visits.hostile.violation, "^Violation: scenario", "story.lua:8:")
+    end)
+
+    it("keeps the text of stories and programs as text", function()
+      local seen = visits.hostile
+      assert.equal(0, seen.images)
+      assert.equal(seen.markup, seen.title)
+      for _, text in ipairs { seen.live, seen.shared } do
+        assert.matches(":8: " .. seen.markup, text, 1, true)
+      end
+      has(seen.program, '<img> "<img src=x>"', "1 → 2: __proto__")
+    end)
+  end)
+
+  it("plays by itself, is dragged, shows progress, and fits #full", function()
+    local seen = visit "motion".motion
+    assert.same({ "follower", "follower", "follower" }, seen.dragged)
+    assert.same({ { true, {} }, "down" }, { seen.progress, seen.crashed })
+    assert.equal("This build has no such bug.", seen.bug)
+    has(seen.step, "^Step 4 of 6 x = 1 is on S1, S2 and S3")
+    assert.same({ { 2, 2, 2, 3 }, {} }, { seen.copies, seen.overflows })
+  end)
+end)
