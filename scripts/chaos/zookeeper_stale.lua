@@ -10,9 +10,9 @@ return raft.scenario {
   name = "plain reads in ZooKeeper", members = 3,
   driver = { "zookeeper", options = { reads = "local" },
              faults = { network = true } },
-  duration = "6s", concurrency = 6,
+  duration = "15s", concurrency = 6,
   workload = raft.workload.register { keys = 1, pause = "10ms",
-    mix = { read = 8, write = 1 } },
+    mix = { read = 4, write = 1 } },
   nemesis = raft.nemesis.partition { kind = "isolate", target = "follower",
-    every = "1s", lasts = "600ms" },
+    every = "2s", lasts = "800ms" },
 }

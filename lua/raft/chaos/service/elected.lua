@@ -14,6 +14,7 @@ local core = require "raft.core"
 local ServiceCluster = {}
 
 local ASK_US = 40 * 1000 -- from an answer to the next request
+local BUSY_US = 400 * 1000 -- the same, at most
 local ANSWER_US = 2 * 1000 * 1000 -- then a request is dropped
 local FRESH_US = 1000 * 1000 -- an older answer does not count
 local ELECTION_US = 10 * 1000 * 1000 -- longest wait for a leader
@@ -29,8 +30,11 @@ end
 local function ask(self, member)
   member.role = member.role or { conn = self:connection_to(member.id) }
   local role = member.role
-  local outcome, term = connection.poll(role.conn, self.driver.leads, ASK_US,
-    ANSWER_US)
+  -- A member that answers slowly is asked less often, since that costs it time.
+  local task = role.conn.task
+  local pause = math.min(task and 4 * (core.now() - task.began) or 0, BUSY_US)
+  local outcome, term = connection.poll(role.conn, self.driver.leads,
+    math.max(pause, ASK_US), ANSWER_US)
   if outcome then
     role.time = self:now()
     role.term = outcome == "ok" and (term == true and 0 or term)
