@@ -49,7 +49,11 @@ static void start_all (struct simulation *sim, void *argument) {
   (void)argument;
   for (unsigned id = 1; id <= sim->member_count; id++) {
     if (sim->options.starts > 0) {
-      sim_step_begins (sim); /* the recorded run may have had an action here */
+      /* A recorded run had an action for each of these starts. Its schedule
+      ** keeps only those of the spares. */
+      if (id <= sim->options.members) {
+        sim_step_begins (sim);
+      }
       sim_member_start (sim->members[id]);
     }
   }

@@ -67,6 +67,7 @@ describe("a story #once", function()
 
   it("opens at its first note, and is the run of luaraft sim", function()
     check "figure_8"
+    check "membership_bug" -- it has spares
   end)
 
   it("does so for all of scripts/paper #full", function()
