@@ -99,14 +99,17 @@ local function serve(console, play, given)
   core.sim_interrupt(true, true)
   console.out(url .. "\n")
   console.err "Open this URL in a browser. Ctrl-C ends the play.\n"
-  local ok, problem = true, nil
-  while ok and not core.sim_interrupted() do
-    ok, problem = pcall(server.serve, server, handler, WAIT_MS)
+  while not core.sim_interrupted() do
+    -- The server goes on after an error, so that the play can still be saved.
+    local ok, problem = pcall(server.serve, server, handler, WAIT_MS)
+    if not (ok or core.sim_interrupted()) then
+      console.err(("luaraft play: internal error: %s\n"):format(
+        tostring(problem)))
+    end
   end
-  ok = ok or core.sim_interrupted()
   core.sim_interrupt(false)
   server:close()
-  return ok and OK or error(problem, 0)
+  return OK
 end
 
 --- Runs luaraft play.

@@ -3,6 +3,7 @@
 -- subjects.lua - what can be played: the engine, a machine, a program, a story,
 -- a scenario or a challenge. Each becomes a scenario and a schedule.
 
+local limits = require "raft.support.limits"
 local program = require "raft.program"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
@@ -239,7 +240,9 @@ end
 ---@return string? message
 function subjects.of(choice)
   local ok, subject = pcall(of_choice, choice)
-  if not ok then
+  if limits.is_interrupt(subject) then
+    error(subject, 0)
+  elseif not ok then
     return nil, (tostring(subject):gsub("[\r\n]+", " "))
   end
   return subject

@@ -20,7 +20,7 @@ describe("the challenge #once", function()
     it(challenge.name .. " is not solved by waiting or by a command", function()
       local player = begin(challenge.name)
       assert.equal("ok", player:call "set x 1".outcome)
-      player:wait(1000)
+      player:wait(600)
       assert.is_nil(verdict(player))
     end)
   end

@@ -22,10 +22,12 @@ local function file(source)
   return path
 end
 
+-- Lists each note with the time and the sentence of the frame before it.
 local function notes_of(frames)
   local notes = {}
-  for _, frame in ipairs(frames) do
-    notes[#notes + 1] = frame.note
+  for i, frame in ipairs(frames) do
+    notes[#notes + 1] = frame.note and { frame.note, frames[i - 1].t,
+      frames[i - 1].t > frames[1].t and frames[i - 1].text }
   end
   return notes
 end
@@ -48,9 +50,7 @@ describe("a story #once", function()
     assert.equal(result.trace_hash, player:replay().trace_hash)
     assert.equal(scenario_file.load(stories.path(name)):run().trace_hash,
       result.trace_hash)
-    for i, frame in ipairs(made.frames) do
-      assert.equal(frame.note, player.frames[i].note)
-    end
+    assert.same(notes_of(made.frames), notes_of(player.frames))
     assert.is_true(#player.setup.about > 50)
   end
 
