@@ -159,7 +159,7 @@ end
 
 function ACTIONS.delay(run, request, session)
   local id = message_of(run, request)
-  local by = whole(request.by or 5 * session.subject.delay_us,
+  local by = whole(request.by or (5 * session.subject.delay_us),
     "a delay in microseconds", 1, DELAY_MAX)
   return function()
     run.handle:delay_message(id, by)

@@ -27,6 +27,7 @@ local STEPS, RECORDS = 60000, 400000
 ---@field reader FilmReader
 ---@field breathe fun(done: number)
 ---@field is_recording boolean whether it still follows the subject's recording
+---@field from integer when the film begins
 ---@field rules_from number from when on a broken rule ends the film
 ---@field violation table? 'is_recorded' if only the recording has found it
 ---@field ended string? why the film cannot grow
@@ -56,7 +57,7 @@ local function violation_of(self, goes_on)
   return violation and { name = violation.name, text = violation.text,
     time = violation.time, is_recorded = not found, rule = broken
       and ("%s This rule was broken before: %s"):format(broken.rule,
-        broken.text) }
+        broken.text) } or nil
 end
 
 --- Returns the simulated time.

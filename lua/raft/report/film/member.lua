@@ -65,7 +65,7 @@ end
 ---@param now integer
 ---@return FilmMember
 function member.after(before, item, now)
-  local after = { id = before.id }
+  local after = { id = before.id } ---@type table<string, any>
   for name in pairs(FIRST) do
     after[name] = item[name] or before[name]
   end

@@ -102,6 +102,7 @@ function ITEMS.entry(_, event, item)
       or words.value(item.command) })
 end
 
+---@param self FilmReader
 function ITEMS.cuts(self, event, item)
   local frame, ids = event.frame, words.ids(item.to)
   if words.list(ids) ~= words.list(self.cuts[item.from]) then
