@@ -22,19 +22,20 @@ local function has(text, ...)
 end
 
 describe("the page of luaraft play #once", function()
-  local dir
+  local dir, visits
 
   local function visit(...)
-    local visits = run("timeout 600 /usr/bin/python3 -B"
+    local all = run("timeout 600 /usr/bin/python3 -B"
       .. " spec/real/play/visits.py %s %s", dir, { ... })
-    for _, seen in pairs(visits) do
+    for _, seen in pairs(all) do
       assert.same({}, seen.complaints)
     end
-    return visits
+    return all
   end
 
   lazy_setup(function()
     dir = Cluster.folder()
+    visits = visit("figure_8", "keyboard", "hostile")
   end)
 
   lazy_teardown(function()
@@ -45,7 +46,7 @@ describe("the page of luaraft play #once", function()
     local seen
 
     lazy_setup(function()
-      seen = visit "figure_8".figure_8
+      seen = visits.figure_8
     end)
 
     it("shows the hint on request, and judges the challenge", function()
@@ -75,13 +76,7 @@ describe("the page of luaraft play #once", function()
     end)
   end)
 
-  describe("otherwise", function()
-    local visits
-
-    lazy_setup(function()
-      visits = visit("keyboard", "hostile")
-    end)
-
+  describe("with keys, and with hostile text", function()
     it("acts on members, links and messages by keyboard", function()
       local seen = visits.keyboard
       assert.same({ "paused follower", "follower", "down" }, seen.roles)
@@ -100,6 +95,7 @@ describe("the page of luaraft play #once", function()
       local seen = visits.keyboard
       has(seen.past, "discards what follows")
       assert.is_true(seen.ends[2] < seen.ends[1])
+      assert.same({}, seen.reigns)
     end)
 
     it("opens a failed run before its violation, and explains that", function()

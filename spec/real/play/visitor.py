@@ -33,13 +33,18 @@ IDLE = """new Promise(resolve => {
 })"""
 
 # Presses the button for one event forward until the sentence matches.
+# The page is hidden meanwhile, because painting it is slow.
 UNTIL = """(async pattern => {
+  document.body.hidden = true;
   for (let i = 0; i < 500; i++) {
     document.querySelector("[data-key=ArrowRight]").click();
     await %s;
     const found = document.querySelector(".sentence").textContent
       .match(pattern);
-    if (found) return found;
+    if (!found) continue;
+    document.body.hidden = false;
+    stage.focus();
+    return found;
   }
   throw new Error(document.querySelector(".events").innerText);
 })(%%s)""" % IDLE
@@ -162,6 +167,6 @@ class Visitor(Browser):
 
     def origins(self):
         """Where the browser has sent requests."""
-        return sorted({"/".join(event["params"]["request"]["url"].split("/")[:3])
-                       for event in self.events
-                       if event["method"] == "Network.requestWillBeSent"})
+        urls = [event["params"]["request"]["url"] for event in self.events
+                if event["method"] == "Network.requestWillBeSent"]
+        return sorted({"/".join(url.split("/")[:3]) for url in urls})

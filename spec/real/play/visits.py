@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""visits.py FOLDER VISIT... - makes these visits to luaraft play in one browser,
-and prints what each has seen."""
+"""visits.py FOLDER VISIT... - makes these visits to luaraft play in one
+browser, and prints what each has seen."""
 
 import json
 import sys
@@ -131,6 +131,7 @@ def keyboard(page):
     seen["past"] = page.text(".status")
     page.keys(other, "c", "End")
     seen["ends"] = [end, page.text(".transport time")]
+    seen["reigns"] = page.all(".reign")
     page.keys("q", "+", "?")
     seen["modes"] = [page.all("[data-key=q]", "e.ariaPressed")[0],
                      page.all(".speed", "e.value")[0],

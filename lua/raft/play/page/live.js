@@ -147,10 +147,11 @@ class LiveStage extends Stage {
   keyLists() { return [...super.keyLists(), ACTING_KEYS]; }
 
   drawTools() {
-    const { bugs, bug } = this.player.film.setup;
+    const { bugs, bug, challenge } = this.player.film.setup;
     return [keyButton("Stories and challenges", "o",
       () => this.openDialog("library")),
-    listOf(bugs).length > 0 && keyButton(bug ? "Bug: " + bug : "Bugs", "u",
+    listOf(bugs).length > 0 && !challenge && keyButton(
+      bug ? "Bug: " + bug : "Bugs", "u",
       () => this.openDialog("bugs"), { class: bug && "bugged" }),
     keyButton("Save", "s", () => this.download("save", name =>
       `Saved. To replay it: luaraft sim ${name}`),

@@ -23,7 +23,7 @@ function drawLibrary(stage) {
       listOf(setup.challenges).map(({ name, title, goal }) =>
         item({ challenge: name }, name === setup.challenge, title, goal))),
     h("div", h("h2", "Stories ", h("small", "from the paper, step by step")),
-      h("div.stories", listOf(setup.stories).map(({ name, title }) =>
+      h("div.columns", listOf(setup.stories).map(({ name, title }) =>
         item({ story: name }, name === setup.story, title)))));
 }
 
@@ -31,13 +31,14 @@ function drawLibrary(stage) {
 function drawBugMenu(stage) {
   const { bugs, bug } = stage.player.film.setup;
   return [h("p.soft", "The run starts again, with this mistake in the engine."),
-    [{ name: "", text: "the correct engine" }, ...listOf(bugs)]
+    h("div.columns", [{ name: "", text: "the correct engine" }, ...listOf(bugs)]
+      .sort((a, b) => a.name < b.name ? -1 : 1)
       .map(({ name, text }) => h("button.item", { type: "button",
         "data-bug": name, "aria-current": name === (bug || "") && "true",
         onclick: event => {
           event.target.closest("dialog").close();
           stage.open({ do: "bug", name });
-        } }, h("span", name || "No bug"), h("small", textOf(text))))];
+        } }, h("span", name || "No bug"), h("small", textOf(text)))))];
 }
 
 /** The goal of the challenge, with its hint. */

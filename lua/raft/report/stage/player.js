@@ -11,6 +11,7 @@
 const SPEEDS = [0.25, 0.5, 1, 2, 4, 8, 16];
 const FLIGHT_MS = 1100; // how long a usual message is seen, at speed 1
 const IDLE_FACTOR = 20, IDLE_US_PER_MS = 200; // the speed between events
+const STORY_FACTOR = 2; // a step of a story may span several elections
 const GLIDE_MS = 280; // how long one step takes
 
 const prefersStill = () =>
@@ -126,7 +127,8 @@ class Player {
   isEventful() {
     const { delay } = this.film;
     return this.t - this.latest().t < delay / 2
-      || this.messages().some(m => !m.held && this.t - m.sent < 2 * delay);
+      || this.messages().some(m => !m.held && !m.lost
+        && this.t - m.sent < 2 * delay);
   }
 
   /** Simulated microseconds per real millisecond. */
@@ -139,7 +141,8 @@ class Player {
   /** Moves on by 'elapsed' real milliseconds, at most to the film's end. */
   advance(elapsed) {
     const { film, goal } = this;
-    let t = this.t + elapsed * (goal && goal.rate || this.rate());
+    let t = this.t + elapsed
+      * (goal ? goal.rate || this.rate() * STORY_FACTOR : this.rate());
     const next = this.nextStop();
     if (next && !this.isEventful()) t = Math.min(t, film.timeAt(next));
     if (goal && t >= goal.t) return this.seek(goal.count);

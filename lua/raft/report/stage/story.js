@@ -10,7 +10,7 @@ const MOST_EVENTS = 14, MOST_STEPS = 24;
 
 function sentenceOf(frame) {
   return textOf(frame.violation ? frame.violation.text
-    : frame.solved || frame.text || frame.note);
+    : frame.text || frame.solved || frame.note);
 }
 
 /** The positions of the latest events, newest first. */
@@ -22,7 +22,6 @@ function latestEvents(player) {
 
 function drawSentence(stage) {
   const { player } = stage, { film } = player, step = player.storyStep();
-  const frames = latestEvents(player).map(count => film.frames[count - 1]);
   const frame = player.latest(), { violation, solved } = frame;
   const isWaiting = player.t === film.from && !player.isPlaying;
   let above = null, text = isWaiting && !violation ? "" : sentenceOf(frame);
@@ -30,11 +29,12 @@ function drawSentence(stage) {
     above = [h("b", "Violation: ", textOf(violation.name)), " ",
       textOf(violation.rule)];
   } else if (solved) {
-    above = h("b", "Solved");
+    above = [h("b", "Solved"), " ", textOf(solved)];
+    text = textOf(frame.text);
   } else if (step >= 0) {
     above = [h("b", `Step ${step + 1} of ${film.notes.length}`), " ",
       textOf(film.frames[film.notes[step] - 1].note)];
-    text = textOf((frames.find(other => other.text) || {}).text);
+    text = textOf(frame.text);
   }
   return h("div.sentence", { role: "status",
     "aria-live": player.isPlaying ? "off" : "polite",
