@@ -167,9 +167,11 @@ end
 ---@return string? code
 ---@return table? detail 'removes' lists the ids to be removed, as strings
 local function check_removal(self, wanted)
-  local ok, now = self:members()
-  if not ok or now.role ~= "leader" or now.changing or not wanted.voters[1]
-  then
+  local ok, now, code, detail = self:members()
+  if not ok and self.forward then -- the change could still reach a leader
+    return nil, now --[[@as string]], code, detail
+  elseif not ok or now.role ~= "leader" or now.changing
+     or not wanted.voters[1] then
     return true
   end
   local removed = removed_by(now, wanted)

@@ -58,17 +58,16 @@ local function await_members(ask, wanted)
   until not ok or core.now() >= ends
 end
 
---- The leader ends its connection to a member that it removes, so that member
---- would never get the answer.
----@param ask raft.admin.Ask
+--- Returns whether the request removes the leader, and can be the cause if the
+--- wanted members appear. Only then may a confirmation replace the caller's
+--- guard 'expected'.
+---@param before raft.admin.Members
 ---@param wanted table
----@return string? refusal
-local function check_stays(ask, wanted)
-  local ok, now = ask("members", {}, ANSWER_US)
-  if ok and now.role ~= "leader" and not roles_of(wanted)[now.id] then
-    return ("member %.0f cannot pass on its own removal: use the directory of"
-      .. " another member, or --to"):format(now.id)
-  end
+---@return boolean
+local function may_confirm(before, wanted)
+  return not roles_of(wanted)[before.leader]
+    and not has_members(before, wanted)
+    and before.index <= (wanted.expected or math.huge)
 end
 
 --- Sends a request through a member to the leader. If one of the two runs an
@@ -83,20 +82,30 @@ end
 ---@return table? detail
 function forward.send(ask, method, params, timeout_us)
   local wanted = method == "set_members" and params[1].voters and params[1]
-  local refusal = wanted and check_stays(ask, wanted)
-  if refusal then
-    return nil, refusal, "not_leader"
+  local is_known, before = false, nil
+  if wanted then
+    is_known, before = ask("members", {}, ANSWER_US)
+  end
+  -- The leader ends its connection to a member that it removes, so that member
+  -- would never get the answer.
+  if is_known and before.role ~= "leader" and not roles_of(wanted)[before.id]
+  then
+    return nil, ("member %.0f cannot pass on its own removal: use the directory"
+      .. " of another member, or --to"):format(before.id), "not_leader"
   end
   local ends, was_sent = core.now() + math.min(ELECTION_US, timeout_us), false
+  local may_repeat = method == "members" -- it changes nothing
   while true do
     local ok, answer, code, detail = ask("forward", { method, params },
       timeout_us)
     -- A leader that removes itself gets no answer through. The next leader
     -- confirms the change when it is asked for the same members.
-    local index = code == "unknown" and wanted and not was_sent
-      and await_members(ask, wanted)
+    local index = code == "unknown" and is_known and not was_sent
+      and may_confirm(before, wanted) and await_members(ask, wanted)
     if index then
       params[1].expected, ends, was_sent = index, core.now() + ELECTION_US, true
+    elseif code == "unknown" and may_repeat then
+      ends, may_repeat = core.now() + ELECTION_US, false
     elseif code == "not_leader" and core.now() < ends then
       core.poll({}, {}, PAUSE_US)
     elseif was_sent and not ok then

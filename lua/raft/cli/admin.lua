@@ -152,17 +152,17 @@ local function add_member(raft, console, given, failed)
   local operator = raft.admin { dir = given.admin, forward = true }
   local ends = core.now() + quantity.duration(given.timeout)
   while true do
-    local ok, now, code = operator:members()
-    if not ok then
-      return failed(console, "join", now, code)
+    local ok, result, code, detail = operator:members()
+    if ok then
+      local now = result --[[@as raft.admin.Members]]
+      local sets = with_new(now, given)
+      local left = math.max(ends - core.now(), 1)
+      ok, result, code, detail = operator:set {
+        voters = sets.voters, learners = sets.learners, expected = now.index,
+        timeout = ("%.0fus"):format(left) }
     end
-    local sets = with_new(now, given)
-    local left = math.max(ends - core.now(), 1)
-    local added, result, why, detail = operator:set {
-      voters = sets.voters, learners = sets.learners, expected = now.index,
-      timeout = ("%.0fus"):format(left) }
-    if added or not IS_TEMPORARY[why] or core.now() + RETRY_US > ends then
-      return finish(console, failed, "join", added, result, why, detail)
+    if ok or not IS_TEMPORARY[code] or core.now() + RETRY_US > ends then
+      return finish(console, failed, "join", ok, result, code, detail)
     end
     core.poll({}, {}, RETRY_US)
   end
