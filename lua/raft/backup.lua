@@ -10,6 +10,7 @@
 
 local bounds = require "raft.node.limits"
 local core = require "raft.core"
+local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 local output = require "raft.support.output"
 
@@ -281,6 +282,7 @@ end
 ---@return string? code "exists": the file exists and is not a backup;
 --- "no_method": the machine takes no snapshots; "denied", "not_leader",
 --- "unreachable", …
+---@return table? detail 'missing_dir' is set if 'dir' does not exist
 function backup.save(given)
   local is_local = type(given) == "table" and given.dir and not given.to
   local o = options.check("raft.backup.save", given,
@@ -292,6 +294,8 @@ function backup.save(given)
      or o.file ~= "-" and core.file_look(o.file) == "directory" then
     return nil, why or o.file .. ": expected the name of a regular file",
       "exists"
+  elseif o.dir and not core.file_look(o.dir) then
+    return missing_dir.failure(o.dir, nil, "not_found")
   end
   local target = output.target(o.file)
   return with_temporary(target, function (path)

@@ -22,6 +22,8 @@ describe("a data directory that does not exist", function ()
     ["raft.move"] = { "not_initialised", raft.move,
       { dir = DIR, addresses = "1=127.0.0.1:1" } },
     ["raft.inspect"] = { "not_found", raft.inspect, DIR },
+    ["raft.backup.save"] = { "not_found", raft.backup.save,
+      { dir = DIR, file = DIR .. "/backup" } },
     ["admin:members"] = { "not_found", admin.members, admin },
     ["admin:set"] = { "not_found", admin.set, admin, { voters = { 1 } } },
     ["admin:transfer"] = { "not_found", admin.transfer, admin },
