@@ -43,4 +43,14 @@ describe("a restored cluster with TLS", function ()
     assert.equal(1, (luaraft("cert", "authority", "--tls", tls, "--from",
       site.tls, "--name", "again")))
   end)
+
+  it("leaves its name behind when its folder gets a new authority", function ()
+    local tls = site.dir .. "/new"
+    assert(raft.cert.authority { tls = tls, from = site.tls, name = "other" })
+    assert(os.remove(tls .. "/ca.key"))
+    assert(os.remove(tls .. "/ca.crt"))
+    assert(raft.cert.authority { tls = tls, name = "spec" })
+    assert(raft.cert.member { tls = tls, id = 1 })
+    assert(site:start(1, { tls = tls }))
+  end)
 end)
