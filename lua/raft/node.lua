@@ -26,6 +26,7 @@ local node = {}
 ---@field on_leadership fun(is_leader: boolean, term: integer)?
 ---@field levels integer bit mask of the levels that on_log gets
 ---@field led_term integer? the term in which on_leadership heard that it leads
+---@field has_news boolean? records have come since on_leadership was up to date
 ---@field tls string? the option of that name, as an absolute path
 ---@field tasks raft.node.Task[]
 local Node = {}
@@ -145,10 +146,9 @@ local function open_handle(self, name)
 end
 
 -- Passes all queued log records to on_log.
----@return boolean has_records
 local function take_records(self, handle)
   local record = handle:take()
-  local has_records = record ~= nil
+  self.has_news = self.has_news or record ~= nil
   while record do
     if self.on_log and LEVELS[record.level] <= self.levels then
       self.on_log(record)
@@ -158,7 +158,6 @@ local function take_records(self, handle)
     end
     record = handle:take()
   end
-  return has_records
 end
 
 -- Tells on_leadership what has changed. The status decides, not the records: a
@@ -204,11 +203,13 @@ function Node:step(timeout)
       { timeout = { "duration" } }).timeout
     handle:wait(us)
   end
-  local has_news = take_records(self, handle)
+  take_records(self, handle)
   if self.on_leadership and self.handle then
     local is_open = handle:phase() == "open"
-    if has_news or not is_open then
-      tell_leadership(self, is_open and handle:status() or nil)
+    if self.has_news or not is_open then
+      local status = is_open and handle:status() or nil
+      tell_leadership(self, status)
+      self.has_news = not status
     end
   end
   tasks.step(self.tasks, self.handle)

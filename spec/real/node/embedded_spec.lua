@@ -64,6 +64,18 @@ describe("the program of a member", function ()
         { 1, true, term + 2 } }, heard)
     end)
 
+  it("hears of it although on_log raises errors", function ()
+    start(1, { on_log = function () error "broken" end })
+    start(2)
+    assert(client_of(2):propose "who")
+    local node = site.nodes[1]
+    repeat
+      local is_drained = pcall(node.step, node)
+    until is_drained
+    node.on_log = nil
+    assert.same({ { 1, true, site:status(1).term } }, heard)
+  end)
+
   it("calls the cluster with a follower's own certificate", function ()
     start_all()
     local client = client_of(3)
