@@ -14,13 +14,14 @@ local lines = {}
 ---@field commands table<string, table> by line and ticket
 ---@field tickets table<string, string> the line of each ticket
 ---@field topics table<string, integer> how many wait for each topic
+---@field counted integer the latest ticket that 'topics' includes
 ---@field count integer
 ---@field last integer the number of the latest ticket
 
 ---@return raft.service.Lines
 function lines.new()
   return { commands = ordered.compact {}, tickets = ordered.compact {},
-    topics = ordered.compact {}, count = 0, last = 0 }
+    topics = ordered.compact {}, counted = 0, count = 0, last = 0 }
 end
 
 --- Returns the name of a line. No such name begins with another one.
@@ -44,11 +45,12 @@ local function count_topic(self, line, change)
   self.topics[topic] = count > 0 and count or nil
 end
 
---- Adds the field 'topics' to the lines of an earlier library.
+--- Counts the waiters by topic if an earlier library has added some, because it
+-- does not count them. An upgrade may go back to such a library, and on again.
 ---@param self raft.service.Lines
 function lines.update(self)
-  if not self.topics then
-    self.topics = ordered.compact {}
+  if self.counted ~= self.last then
+    self.topics, self.counted = ordered.compact {}, self.last
     for _, line in pairs(self.tickets) do
       count_topic(self, line, 1)
     end
@@ -78,7 +80,7 @@ function lines.join(self, line, command, time)
   self.last = math.max(self.last + 1, time)
   local ticket = values.sortable(self.last)
   self.commands[line .. ticket], self.tickets[ticket] = command, line
-  self.count = self.count + 1
+  self.count, self.counted = self.count + 1, self.last
   count_topic(self, line, 1)
   return ticket
 end
