@@ -28,6 +28,12 @@ void foreground_take_terminal (void) {
   (void)signal (SIGTTOU, before);
 }
 
+void foreground_ignore_stops (void) {
+  (void)signal (SIGTSTP, SIG_IGN);
+  (void)signal (SIGTTIN, SIG_IGN);
+  (void)signal (SIGTTOU, SIG_IGN);
+}
+
 /* The guard must outlast the signals that its group receives. */
 static void run_guard (const int link[2], int unused) {
   sigset_t all;

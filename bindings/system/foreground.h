@@ -16,6 +16,10 @@ RAFT_HIDDEN_BEGIN
 /* Gives the terminal on standard input to this process's group. */
 void foreground_take_terminal (void);
 
+/* Keeps a terminal from stopping this process. Ctrl-Z, or a pager that reads in
+** the same job, would stop it, while the command's own group ran on. */
+void foreground_ignore_stops (void);
+
 /* Between fork and exec: starts a process in this process's group, which kills
 ** the group when the parent's end of the socket pair 'link' closes. That
 ** process closes 'unused'. Returns false and sets errno if it cannot start. */

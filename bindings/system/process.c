@@ -40,7 +40,8 @@
 **
 ** With the field 'is_foreground', the child runs as a shell would run it: it
 ** reads this process's standard input, and gets the terminal until it ends. If
-** this process ends in any way, the child's whole group is killed. */
+** this process ends in any way, the child's whole group is killed. A terminal
+** can no longer stop this process. */
 
 #include "bindings/system/process.h"
 
@@ -209,6 +210,9 @@ static int start (struct process_box *box, struct process_plan *plan) {
   }
   if (box->pid == 0) {
     run_child (plan);
+  }
+  if (plan->is_foreground) {
+    foreground_ignore_stops ();
   }
   (void)close (plan->failure[1]);
   plan->failure[1] = -1;

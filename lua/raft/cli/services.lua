@@ -4,6 +4,7 @@
 
 local core = require "raft.core"
 local json = require "raft.support.json"
+local line = require "raft.client.line"
 
 local cli_services = {}
 
@@ -46,6 +47,17 @@ function cli_services.add(parser, read)
     :args(1):argname("TEXT")
 end
 
+-- Both subcommands outlast an outage, so a wrong address would only be silent.
+local function warn_unless_answered(console, client, given, question)
+  client:query(question, { read = "follower", timeout = given.timeout },
+    function(ok, message, code, detail)
+      if not ok and line.may_ask_again(code, detail) then
+        console.err(("luaraft %s: %s; still trying\n"):format(given.command,
+          message))
+      end
+    end)
+end
+
 --- Runs luaraft watch.
 ---@param console raft.cli.Console
 ---@param client raft.Client
@@ -60,6 +72,7 @@ function cli_services.watch(console, client, given, failed)
       call:cancel()
     end
   end)
+  warn_unless_answered(console, client, given, { "events", given.topic })
   local _, message, code = call:wait()
   return code == "cancelled" and 1 or failed(console, "watch", message, code)
 end
@@ -70,6 +83,7 @@ local function acquire(console, client, given, failed)
   local call = require("raft.client.lock").start(client, given.name,
     { ttl = given.ttl, wait = given.wait, owner = given.owner,
       timeout = given.timeout }, function(lock) held = lock end)
+  warn_unless_answered(console, client, given, { "holder", given.name })
   repeat
     client:step(STEP)
     signal = select(2, core.take_signal())

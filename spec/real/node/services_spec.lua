@@ -141,6 +141,33 @@ describe("real services", function ()
     end)
   end
 
+  it("keep luaraft lock running if its terminal would stop it", function ()
+    local child = spawn(("lock %s stop -- sh -c %s"):format(to, shell.quoted(
+      ("trap 'exit 9' TERM; sleep 99 & echo > %s/stop; wait"):format(
+        cluster.dir))))
+    finally(function () child:close() end)
+    cluster:wait("the command", function () return read "stop" end)
+    for _, signal in ipairs { "TSTP", "TTIN", "TTOU", "TERM" } do
+      shell.run("kill -%s %d", signal, child:pid())
+    end
+    assert.equal(9, exit_of(child))
+  end)
+
+  it("say why lock and watch wait if no member answers #once", function ()
+    stop(3)
+    finally(function () cluster:start(3) end)
+    for _, words in ipairs { "watch changes %s", "lock %s a -- true" } do
+      local child = spawn(words:format(("--to %s --tls %s --timeout 50ms")
+        :format(cluster.addresses[3], cluster.own)))
+      cluster:wait("the warning", function ()
+        return (read "out" or ""):find(words:match "^%a+"
+          .. ": [^\n]*; still trying")
+      end)
+      assert.is_nil(child:ended())
+      child:close()
+    end
+  end)
+
   it("let a reader watch a learner across its restart", function ()
     local reader = assert(raft.client { cluster.addresses[3],
       tls = cluster.member.tls .. "/client-reader.crt" })
