@@ -21,6 +21,7 @@ local messages = require "raft.support.messages"
 ---@field taken table<any, integer> counts of faults that are limited per run,
 --- see ActiveFaults:take
 ---@field bands table[] the time spans of faults
+---@field has_unnamed boolean? a schedule has had a fault without a time span
 ---@field healed integer? when the end of the workload ended all faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults

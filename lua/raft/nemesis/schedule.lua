@@ -119,9 +119,10 @@ end
 
 local function begin(cluster, about, ids)
   local targets = about.targets and renamed(about.targets, ids)
+  local active = active_faults.of(cluster)
+  active.has_unnamed = active.has_unnamed or not about.name
   return { left = about.count,
-    band = about.name and active_faults.of(cluster):open(cluster, about.name,
-      targets or {}) or {},
+    band = about.name and active:open(cluster, about.name, targets or {}) or {},
     record = (about.count > 1 or about.name) and { name = about.name,
       targets = targets, open = about.open,
       leader = about.leader and (ids[about.leader] or 0) } }

@@ -129,6 +129,16 @@ describe("the option expect", function()
     assert.is_true(result.statistics.outage_us > 1000000)
   end)
 
+  it("knows the unnamed faults of a schedule beside named ones", function()
+    local result = run({ recovery = "900ms" }, raft.nemesis.schedule {
+      { name = "pause", { at = "1ms", "pause", 3 },
+        { at = "2ms", "resume", 3 } },
+      { at = "500ms", "partition", { 1 }, { 2 }, { 3 } },
+      { at = "1700ms", "heal" } })
+    assert.is_true(result.ok, tostring(result))
+    assert.is_true(result.statistics.outage_us > 1000000)
+  end)
+
   it("is checked before the run", function()
     for text, expect in pairs {
       ['"90%", got the number 90'] = { acknowledged = 90 },

@@ -3,6 +3,7 @@
 -- calls.lua - notes each call of a scenario's clients, for the statistics of
 -- the run (trace/statistics.lua) and for its expectations.
 
+local active_faults = require "raft.nemesis.active"
 local expect = require "raft.scenario.result.expect"
 local nemesis = require "raft.nemesis"
 local recorded = require "raft.sim.recorded"
@@ -54,22 +55,30 @@ local TRACES = 200000 -- records that are kept to find the faults
 ---@param asked integer? how many the caller wants
 ---@return integer?
 function result_calls.traces(read, asked)
-  local needs_trace = read.expect and read.expect.recovery
-    and not (read.nemesis and read.nemesis.lack)
-  return asked and needs_trace and math.max(asked, TRACES) or asked
+  return asked and read.expect and read.expect.recovery
+    and math.max(asked, TRACES) or asked
 end
 
--- Lists the faults of a run. Those that no ready-made nemesis has caused are
--- known only from the trace. Returns nil if its beginning is lost.
+-- Lists the faults of a run. Those that no ready-made nemesis has named are
+-- known only from the trace. Returns nil if there are no others, and the
+-- beginning of the trace is lost.
 local function faults_of(cluster, read)
   local bands, handle = nemesis.bands(cluster), cluster.handle
-  if bands[1] or not (read.expect and read.expect.recovery) then
+  local are_all_named = bands[1] and read.nemesis and read.nemesis.lack
+    and not active_faults.of(cluster).has_unnamed
+  if are_all_named or not (read.expect and read.expect.recovery) then
     return bands
   end
   local records = type(handle.records) == "table" and handle.records.notes
     or handle:trace_span() <= 1 and recorded.records(handle)
-  return records and trace_fault.bands { records = records,
-    nodes = cluster.nodes, now = handle:now() }
+  if not records then
+    return bands[1] and bands or nil
+  end
+  for _, band in ipairs(trace_fault.bands { records = records,
+      nodes = cluster.nodes, now = handle:now() }) do
+    bands[#bands + 1] = band
+  end
+  return bands
 end
 
 local LOST = "recovery could not be measured, because the trace has lost the"
