@@ -86,6 +86,31 @@ echo "$name"
     assert.equal(0, code, said)
   end)
 
+  -- Like Redis and nginx, this daemon has lost its environment.
+  local DAEMON = [[
+return raft.scenario { nodes = 1, run = function(cluster)
+  while cluster:is_running() do cluster:sleep "10ms" end
+end, driver = require "raft.chaos.driver.command" { get = "true", set = "true",
+  start = "(env -i setsid sh -c 'echo $$ > daemon; exec sleep 99' &);"
+    .. " exec sleep 99" } }
+]]
+
+  for _, signal in ipairs { "INT", "KILL" } do
+    it("ends the daemons of a service after SIG" .. signal, function ()
+      local pid = runs:start(runs:scenario("daemon", DAEMON),
+        "env --default-signal=INT")
+      local daemon = Runs.wait("the daemon", function ()
+        return (runs:read "daemon" or ""):match "^(%d+)\n"
+      end)
+      Cluster.sh(("kill -%s %s"):format(signal, pid))
+      runs:finish()
+      Runs.wait("the end of the daemon", function ()
+        return Cluster.sh(("grep -qs sleep /proc/%s/cmdline"):format(daemon))
+          ~= 0
+      end)
+    end)
+  end
+
   -- Occupies a local port. @return the port, and a function that releases it
   local function take_port()
     while true do

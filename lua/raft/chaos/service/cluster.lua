@@ -246,6 +246,10 @@ function ServiceCluster:close()
       clean_up(self, member, "down")
     end
   end
+  if self.sweeper then
+    self.sweeper:close()
+    self.sweeper = nil
+  end
   self.output:close(self:now())
   self.calls:close()
   if self.proxy then

@@ -7,6 +7,9 @@
 -- if it descends from one that does, or if its environment has the member's
 -- mark, which also finds daemons whose parent has exited. The information comes
 -- from /proc; without it, only the process group is signalled.
+--
+-- A daemon that overwrites its environment, as Redis and nginx do, belongs to
+-- no member. The sweeper still ends it with the run.
 
 local core = require "raft.core"
 local shell = require "raft.support.shell"
@@ -136,6 +139,45 @@ function Suspended:kill()
       core.poll({}, {}, POLL_US)
     end
   end
+end
+
+-- ---- the end of a run ------------------------------------------------------
+
+--- A shell that kills all processes of a run when it is closed, or when this
+--- process ends in any way.
+---
+--- It knows them by their limit on file locks, which every child inherits,
+--- and which Linux shows in /proc but does not enforce. The value has 18 digits
+--- that name this process and the time, so no other process has it.
+---@class Sweeper
+---@field process any
+---@field tag string a shell command that marks its shell for this sweeper
+local Sweeper = {}
+Sweeper.__index = Sweeper
+
+-- A process may start another just before it is killed.
+local SWEEP = [[trap "" INT TERM HUP; read -r line; exec 2> /dev/null
+grep -q "^NSpid:.[0-9]*$" /proc/self/status && for pass in 1 2 3; do
+  found=$(grep -l "^Max file locks  *$0 " /proc/[0-9]*/limits | cut -d/ -f3)
+  [ -n "$found" ] || break
+  kill -s KILL $found
+done]]
+
+---@return Sweeper
+function family.new_sweeper()
+  local limit = ("1%07d%010.0f"):format(
+    tonumber(read("self", "stat"):match "^%d+" or 0), core.now() % 1e10)
+  local process, message = core.process_start { "/bin/sh", "-c", SWEEP, limit,
+    outlives = true }
+  return setmetatable({ process = process or error(message, 0),
+    tag = ("{ ulimit -S -w %s || ulimit -S -x %s; } 2> /dev/null"):format(limit,
+      limit) }, Sweeper) -- dash calls the limit -w, and other shells -x
+end
+
+function Sweeper:close()
+  self.process:write "done\n"
+  self.process:ended(math.huge)
+  self.process:close()
 end
 
 return family

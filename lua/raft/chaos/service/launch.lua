@@ -15,6 +15,7 @@ local shorten = require "raft.support.shorten"
 
 ---@class ServiceCluster
 ---@field account { words: string[], owner: string? }? how to become the user
+---@field sweeper Sweeper?
 ---@field is_set_up boolean?
 local ServiceCluster = {}
 
@@ -204,12 +205,14 @@ end
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
   .. 'grep -qs "^NSpid:.[0-9]*$" /proc/self/status &&'
   .. ' grep -lszxF "$0" /proc/[0-9]*/environ | cut -d/ -f3) 0) &);'
-  .. ' exec 3<&-; export "$0"; exec "$@"'
+  .. ' exec 3<&-; export "$0"; %s; exec "$@"'
 
 local function start_process(self, id, given)
   local member = self.members[id]
   member.mark = family.new_mark()
-  local words = { "/bin/sh", "-c", WATCHED, member.mark, log = member.log }
+  self.sweeper = self.sweeper or family.new_sweeper()
+  local words = { "/bin/sh", "-c", WATCHED:format(self.sweeper.tag),
+    member.mark, log = member.log }
   for _, word in ipairs(given) do
     words[#words + 1] = word
   end
