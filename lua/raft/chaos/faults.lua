@@ -52,6 +52,7 @@ function RealCluster:cut(from, to)
   if self.cuts[key] == 1 then
     send_link(self, from, to)
   end
+  self.counts.partitions = (self.counts.partitions or 0) + 1
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 

@@ -64,7 +64,7 @@ end
 local FAULTS = { "crashes", "kills", "pauses", "resets", "wipes",
   "set_backs", "rots",
   "jumps", "drifts", "slow_disks", "disk_failures", "disk_fulls",
-  "slow_links", "renewed_certificates" }
+  "slow_links", "partitions", "renewed_certificates" }
 
 local function of_calls(calls)
   local total, others = 0, {}

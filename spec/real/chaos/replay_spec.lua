@@ -41,6 +41,16 @@ return raft.scenario { members = 1, duration = "400ms", concurrency = 1,
     assert.equal("", (runs:left()))
   end)
 
+  it("counts cut links among the faults of a run", function()
+    local code, said = runs:run(runs:scenario("cut", [[
+return raft.scenario { members = 1, run = function(cluster)
+  cluster:cut("clients", 1)
+end }
+]]))
+    assert.equal(0, code, said)
+    assert.matches("  faults: partitions 1\n", said, 1, true)
+  end)
+
   it("lists the faults of a driver, and starts nothing", function()
     local path = runs:scenario("listed", [[
 return raft.scenario { run = error, driver = { start = error, encode = error,
@@ -49,6 +59,8 @@ return raft.scenario { run = error, driver = { start = error, encode = error,
     local code, said = runs:run(path .. " --faults")
     assert.equal(0, code, said)
     assert.matches("\n  partition +yes +yes +halves, ", said)
+    assert.matches("\n  partition +no +no +ring: needs at least 4 members", said)
+    assert.matches("\n  clock +no +no +drift: needs members of luaraft\n", said)
     assert.matches("\n  network +no +no +loss, .*bandwidth: needs a driver"
       .. " without faults = { network = false }\n", said)
     assert.matches("\n  snapshot +no +no +needs members of luaraft\n", said)

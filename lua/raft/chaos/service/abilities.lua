@@ -6,8 +6,10 @@
 local chaos_hosts = require "raft.chaos.hosts"
 local driver = require "raft.chaos.driver"
 local kinds = require "raft.nemesis.kinds"
+local nemesis_needs = require "raft.nemesis.needs"
 local scenario = require "raft.scenario"
 local service_cluster = require "raft.chaos.service.cluster"
+local sim = require "raft.sim"
 
 local abilities = {}
 
@@ -28,21 +30,32 @@ local function need_in(message)
     :gsub(" to be part of a mix$", "")
 end
 
+local function ids_up_to(count)
+  local ids = {}
+  for id = 1, count do
+    ids[id] = id
+  end
+  return ids
+end
+
 -- Returns a function that says what a fault needs, alone and in a mix.
 local function asker(read, folder, given)
-  if not read.driver then
-    return function(_, o)
-      local need = o.kind == "bandwidth" and (chaos_hosts.obstacle()
-        or not given.namespaces and "--namespaces") or nil
-      return need, need
-    end
-  end
-  local service = service_cluster.described { nodes = given.members
-    or read.nodes, driver = driver.load(read.driver, folder),
-    namespaces = given.namespaces, owns_process = true }
+  local flat = sim.read_options(sim.mix(read.options or {},
+    { members = given.members or read.nodes }), 1)
+  local nodes, spares = flat.members, flat.spares or 0
+  local cluster = {
+    handle = read.driver and service_cluster.described { nodes = nodes,
+      driver = driver.load(read.driver, folder), namespaces = given.namespaces,
+      owns_process = true },
+    members = function() return ids_up_to(nodes + spares) end,
+    spares = function() return ids_up_to(spares) end }
   return function(name, o)
-    local need = need_in((service:lacks(name, o)))
-    return need, need or need_in((service:lacks(name, o, true)))
+    local need = need_in(nemesis_needs.lack(name, o, cluster))
+    if o.kind == "bandwidth" and not read.driver then
+      need = chaos_hosts.obstacle()
+        or not given.namespaces and "--namespaces" or nil
+    end
+    return need, need or need_in(nemesis_needs.lack(name, o, cluster, true))
   end
 end
 

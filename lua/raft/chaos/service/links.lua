@@ -48,6 +48,7 @@ function ServiceCluster:cut(from, to)
     self.has_cut = (self.proxy or self:hosts_for "cut") ~= nil
   end
   change(self, from, to, 1)
+  self.counts.partitions = (self.counts.partitions or 0) + 1
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 

@@ -42,8 +42,8 @@ end
 -- For each fault that a service can have, says what the driver lacks for it.
 local NEEDS = {
   clock = function(self, o)
-    return self:device_need "clock"
-      or o.kind == "drift" and 'another kind than "drift"'
+    return o.kind == "drift" and "members of luaraft"
+      or self:device_need "clock"
   end,
   crash = power_need,
   crash_all = power_need,
