@@ -269,6 +269,9 @@ local function run_seed(io, subject, seed, given)
     if given.json then
       io.out(as_json(subject, one.result, seed, kept or nil, saved))
     end
+    if saved and saved.small and saved.small.interrupted then
+      error("interrupted", 0) -- only now, so that the reports have the failure
+    end
     return one.run and not kept and math.max(verdict, FAILED) or verdict
   end)
   guard:write("done\n")

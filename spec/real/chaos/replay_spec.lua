@@ -2,6 +2,7 @@
 --
 -- Tests the replay of a run's faults, --shrink and --faults of luaraft chaos.
 
+local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local json = require "raft.support.json"
 
@@ -27,18 +28,35 @@ return raft.scenario { members = 1, duration = "400ms", concurrency = 1,
       assert(cluster:leader(), "down")
       cluster:sleep "1ms"
     end
+    error "another failure"
   end } }
 ]])
-    local code, said = runs:run "down.lua --shrink 8"
+    local code, said = runs:run "down.lua --shrink 8 --tls"
     assert.equal(1, code, said)
-    assert.matches("same faults: luaraft chaos down-1-chaos/replay.lua\n  made"
-      .. " smaller: down-1-chaos/replay-small.lua, 1 of 2 faults", said, 1,
-      true)
+    assert.matches("same faults: luaraft chaos down-1-chaos/replay.lua --tls\n"
+      .. "  made smaller: down-1-chaos/replay-small.lua, 1 of 2 faults", said,
+      1, true)
     assert.matches("it fails again in 2 of 2 runs", said)
     code, said = runs:run "down-1-chaos/replay-small.lua"
     assert.equal(1, code, said)
     assert.matches("down.lua:8: down.*nemeses: kill 1\n", said)
     assert.equal("", (runs:left()))
+  end)
+
+  it("reports a failure whose shrinking is interrupted", function()
+    local pid = runs:start(runs:scenario("fails", [[
+return raft.scenario { members = 1, duration = "100ms",
+  nemesis = raft.nemesis.pause {}, workload = { client = error } }
+]]) .. " --shrink 1000 --tap out.tap --json")
+    Runs.wait("the replay", function()
+      return runs:read "fails-1-chaos/replay.lua"
+    end)
+    Cluster.sh("kill -TERM " .. pid)
+    local code, said = runs:finish()
+    assert.equal(3, code, said)
+    assert.matches('"kept":"fails-1-chaos"', said, 1, true)
+    assert.matches("\nnot ok 1 %- [^\n]*fails.lua, seed 1\n.*\nnot ok 2 %- the",
+      runs:read "out.tap")
   end)
 
   it("counts cut links among the faults of a run", function()

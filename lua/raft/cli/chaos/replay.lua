@@ -51,12 +51,18 @@ end
 
 local function shrink(io, run, given)
   local plan, path = run.result.fault_schedule, nil
-  local found = shorten.run(plan, { runs = given.shrink,
+  local ok, found = pcall(shorten.run, plan, { runs = given.shrink,
     fails = runner(io, run, given),
     on_better = function(better) -- at once, in case of Ctrl-C
       path = better ~= plan and write(run, SMALL, better) or nil
     end })
   io.progress(nil)
+  if not ok and core.sim_interrupted() then
+    io.text(path and ("  made smaller so far: %s\n"):format(path) or "")
+    return { file = path, interrupted = true }
+  elseif not ok then
+    error(found, 0)
+  end
   local rate = ("fails again in %d of %d runs"):format(found.failed,
     found.measured)
   io.text(path and ("  made smaller: %s, %d of %d faults, %.1f s of %.1f s, in"
