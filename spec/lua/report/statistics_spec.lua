@@ -3,8 +3,10 @@
 -- Tests the statistics of calls, their charts, and the option 'expect'.
 
 local charts = require "raft.report.charts"
+local expectations = require "raft.scenario.result.expect"
 local raft = require "raft"
 local report = require "raft.report"
+local result_calls = require "raft.scenario.result.calls"
 local statistics = require "raft.trace.statistics"
 
 local function write(from, to, outcome, message)
@@ -43,6 +45,14 @@ describe("statistics", function()
         { from = 150, to = 200 } })
     assert.same({ 910, 200, true },
       { made.outage_us, made.recovery_us, made.has_recovered })
+  end)
+
+  it("count a write as failed only if that is certain", function()
+    for code, outcome in pairs { timeout = "unknown", not_leader = "fail" } do
+      local call = write(0, nil, "unknown")
+      result_calls.finish(call, 1, { false, "no", code, {} })
+      assert.equal(outcome, call.outcome)
+    end
   end)
 
   it("and charts stay small however many calls there are #once", function()
@@ -116,6 +126,14 @@ describe("the option expect", function()
     local result = run { recovery = "1s" }
     assert.is_false(result.ok)
     assert.matches("could not be measured: recovery", result.unknown)
+  end)
+
+  it("does not take the end of the run for a recovery", function()
+    local missed, unmeasured = expectations.check(
+      expectations.read({ recovery = "1s" }, 1),
+      statistics.of({ write(0, 300, "fail") }, { { from = 100, to = 200 } }))
+    assert.is_nil(missed)
+    assert.matches("no write succeeded after", unmeasured)
   end)
 
   it("finds the faults of a scenario's own code in the trace", function()

@@ -81,6 +81,12 @@ describe("--junit and --tap #once", function()
     assert.equal("luaraft sim has not finished", xml()[2][3])
   end)
 
+  it("fail the command if the last write fails", function()
+    local code, _, err = folder:sim "good.lua --junit /dev/full"
+    assert.equal(1, code)
+    assert.matches("--junit: cannot write", err, 1, true)
+  end)
+
   it("are refused before the run if they cannot be written", function()
     for words, text in pairs { ["--junit read.py"] = "is not a JUnit report",
       ["--tap good.lua"] = "this command reads it",

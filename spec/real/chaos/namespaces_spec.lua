@@ -70,15 +70,15 @@ end }
     assert.equal("", (runs:left()))
   end)
 
-  it_with_namespaces("does what docs/chaos.md says", function ()
+  it_with_namespaces("does what docs/chaos.md says, with TLS", function ()
     local file = assert(io.open("docs/chaos.md", "rb"))
     local page = file:read "*a"
     file:close()
     local path = assert(io.open(runs.dir .. "/majority.lua", "w"))
     path:write((page:match "```lua\n(.-)```"))
     path:close()
-    local code, said = runs:run((page:match
-      "```sh\nluaraft chaos ([^\n]+ %-%-namespaces)\n```"))
+    local code, said = runs:run(page:match
+      "```sh\nluaraft chaos ([^\n]+ %-%-namespaces)\n```" .. " --tls")
     assert.equal(0, code, said)
   end)
 end)
