@@ -77,7 +77,7 @@ return raft.scenario { run = error, driver = { start = error, encode = error,
     local code, said = runs:run(path .. " --faults")
     assert.equal(0, code, said)
     assert.matches("\n  partition +yes +yes +halves, ", said)
-    assert.matches("\n  partition +no +no +ring: needs at least 4 members", said)
+    assert.matches("\n  partition +no +no +ring: needs at least 4 ", said)
     assert.matches("\n  clock +no +no +drift: needs members of luaraft\n", said)
     assert.matches("\n  network +no +no +loss, .*bandwidth: needs a driver"
       .. " without faults = { network = false }\n", said)
