@@ -74,8 +74,10 @@ return raft.scenario { driver = %s, members = %d, timeout = "30min",
     for _, id in ipairs(cluster:members()) do cluster:crash(id) end
     for _, id in ipairs(cluster:members()) do cluster:restart(id) end
     for key = 1, 3 do
-      assert((until_done(reader, { "get", round .. "k" .. key }) or 0)
-        >= acknowledged[key], "an acknowledged write is lost")
+      -- A writer's last call may still succeed, at the same time as the read.
+      local least = acknowledged[key]
+      assert((until_done(reader, { "get", round .. "k" .. key }) or 0) >= least,
+        "an acknowledged write is lost")
     end
   end
 end }
