@@ -15,7 +15,7 @@ local o, n, zero = "o", "n", "\0"
 local SURVIVES = {
   never = "", overwrite = "old", append = o:rep(4096), writev = o:rep(4096),
   sync_file_range = "", mmap = "old", sendfile = "", fallocate = zero:rep(8),
-  link = "old", after_rename = "old",
+  link = "old", after_rename = "old", mmap_syncfs = "old", mmap_rename = "old",
   fsync = "new", fdatasync = "new", other_descriptor = "new", syncfs = "new",
   o_sync = "new", o_dsync = "new", rwf_dsync = "new", msync = "new",
   mmap_fsync = "new", rename = "new", replace = "new",

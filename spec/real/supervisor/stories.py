@@ -20,7 +20,10 @@ def new(name, synced=b"", flags=0):
 # This comes first, since it makes all earlier writes durable.
 fd = new("syncfs")
 os.write(fd, b"new")
+memory = mmap.mmap(new("mmap_syncfs", b"???"), 3)
+memory[:] = b"old"
 libc.syncfs(fd)
+memory[:] = b"new"
 
 os.write(new("never"), b"new")
 new("overwrite", b"old")
@@ -65,6 +68,10 @@ os.rename("rename.tmp", "rename")
 fd = new("after_rename.tmp", b"old")
 os.rename("after_rename.tmp", "after_rename", src_dir_fd=os.open(".", 0))
 os.pwrite(fd, b"new", 0)
+
+memory = mmap.mmap(new("mmap_rename.tmp", b"old"), 3)
+os.rename("mmap_rename.tmp", "mmap_rename")
+memory[:] = b"new"
 
 fd = new("link.tmp", b"old")
 os.link("link.tmp", "link")

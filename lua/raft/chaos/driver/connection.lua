@@ -37,6 +37,8 @@ Connection.__index = Connection
 
 local connection = {}
 
+connection.NO_ANSWER = "no answer in time" -- from connection.poll
+
 local OPENING_US = 1500 * 1000 -- lets TCP repeat a lost SYN once
 local UNREAD_MAX = 64 * 1024 * 1024 -- bytes
 
@@ -337,7 +339,7 @@ function connection.poll(self, fn, pause_us, limit_us)
   local outcome, result = connection.step(self)
   if not outcome and core.now() - self.task.began > limit_us then
     connection.close(self)
-    outcome, result = "ended", "no answer in time"
+    outcome, result = "ended", connection.NO_ANSWER
   end
   self.due = core.now() + pause_us
   return outcome, result

@@ -9,9 +9,11 @@ local core = require "raft.core"
 ---@class ServiceCluster
 local ServiceCluster = {}
 
+-- An attempt without an answer is repeated, each time with twice the time.
+ServiceCluster.attempts = { first_us = 3 * 1000 * 1000 }
+
 local OPENING_US = 60 * 1000 * 1000 -- longest wait for each step of the start
 local RECOVERY_US = 30 * 1000 * 1000 -- longest wait after the faults
-local ANSWER_US = 3 * 1000 * 1000 -- then a check is repeated
 local RETRY_US = 50 * 1000
 
 local function is_over(self)
@@ -21,15 +23,20 @@ end
 -- Repeats a task on each member until it returns a true value, the member ends,
 -- or the member's time in 'limits' has passed. Returns the first member whose
 -- time has passed, and why its last attempt failed.
-local function await(self, limits, task, answer_us, handshake)
+local function await(self, limits, task, handshake)
   local began, conns, reasons, late = self:now(), {}, {}, nil
+  local allowed = {}
   for id in pairs(limits) do
     conns[id] = connection.new(self:place_of(id), handshake)
+    allowed[id] = self.attempts.first_us
   end
   repeat
     self:run_once(RETRY_US)
     for id, conn in pairs(conns) do
-      local outcome, result = connection.poll(conn, task, RETRY_US, answer_us)
+      local outcome, result = connection.poll(conn, task, RETRY_US, allowed[id])
+      if result == connection.NO_ANSWER then
+        allowed[id] = 2 * allowed[id]
+      end
       if outcome then
         reasons[id] = outcome == "ok" and "the check says no" or result
       end
@@ -69,7 +76,7 @@ end
 local function flush(self)
   for _, member in ipairs(self.members) do
     if member.devices and member.process then
-      member.devices:flush()
+      member.devices:flush(member.process)
     end
   end
 end
@@ -82,20 +89,20 @@ function ServiceCluster:await_start()
     all[id] = OPENING_US
   end
   if not driver.ready and not driver.connect then
-    demand(self, "does not listen", await(self, all, listens, ANSWER_US))
+    demand(self, "does not listen", await(self, all, listens))
   end
   if driver.bootstrap then
     demand(self, "has not ended its bootstrap", await(self, { OPENING_US },
       function(conn, place)
         driver.bootstrap(conn, place)
         return true
-      end, OPENING_US, driver.handshake))
+      end, driver.handshake))
   end
   if driver.ready then
     demand(self, "is not ready",
-      await(self, all, readiness(self), ANSWER_US, driver.handshake))
-    flush(self)
+      await(self, all, readiness(self), driver.handshake))
   end
+  flush(self)
   self:await_election()
 end
 
@@ -109,7 +116,7 @@ function ServiceCluster:await_recovery(blind_us)
     for id, member in ipairs(self.members) do
       limits[id] = member.is_lost and blind_us or RECOVERY_US
     end
-    await(self, limits, readiness(self), ANSWER_US, self.driver.handshake)
+    await(self, limits, readiness(self), self.driver.handshake)
     return
   end
   repeat

@@ -191,18 +191,33 @@ function Cache:sync(file, thread)
   end
 end
 
---- Makes what has been written to a file durable, without copying it now.
----@param key string
-function Cache:flush(key)
-  if self.files[key] then
-    keep(self, key, self.files[key])
+-- A store to a mapping is no call, so a mapped file needs its copy in advance.
+local function renew_mapped(self, file)
+  local entry = self.files[file.key]
+  if entry and entry.is_mapped and not entry.is_kept then
+    save(self, file, entry)
+  end
+end
+
+--- Makes what has been written to a file durable. Copies it only if it is
+--- mapped.
+---@param file SupervisedFile
+function Cache:flush(file)
+  if self.files[file.key] then
+    keep(self, file.key, self.files[file.key])
+    renew_mapped(self, file)
   end
 end
 
 --- Makes all files durable.
 function Cache:flush_all()
+  local has_mapped = false
   for key, entry in pairs(self.files) do
     keep(self, key, entry)
+    has_mapped = has_mapped or entry.is_mapped == true
+  end
+  for _, file in ipairs(has_mapped and image.files(self.image.dir) or {}) do
+    renew_mapped(self, file)
   end
 end
 

@@ -158,7 +158,7 @@ function disk.fsync(self, call)
     return after_sync(self, call, function(is_honest)
       file = supervisor.look(file.path, true) -- time may have passed
       if is_honest and file and file.key ~= call.file.key then
-        self.cache:flush(call.file.key)
+        self.cache:flush(call.file)
       elseif is_honest and file and file.is_regular then
         self.cache:sync(file, call.thread)
       end
@@ -276,7 +276,7 @@ end
 local function rename(self, call, fd, address)
   local file = named(self, call, fd, address)
   if file and self.faults.lie == 0 then
-    self.cache:flush(file.key)
+    self.cache:flush(file)
   end
 end
 

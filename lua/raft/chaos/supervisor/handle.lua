@@ -17,13 +17,14 @@ local shell = require "raft.support.shell"
 ---@field image DiskImage
 ---@field faults table<string, number> the orders that each start repeats
 ---@field versions table<string, string>? of the files, while it is down
----@field is_flushing boolean? the running program has got the order "flush"
 local Handle = {}
 Handle.__index = Handle
 
 local handle = {}
 
 local ENDING_US = 5 * 1000 * 1000 -- longest wait for killed processes to exit
+local FLUSH_US = 60 * 1000 * 1000 -- longest wait for a flush
+local POLL_US = 5 * 1000
 
 local function read(path)
   local file = io.open(path, "rb")
@@ -109,9 +110,14 @@ function Handle:order(name, value)
 end
 
 --- Makes all that the running program has written so far durable. Works once.
-function Handle:flush()
+---@param supervisor any as from core.process_start
+function Handle:flush(supervisor)
+  local ends = core.now() + FLUSH_US
   self:order("flush", 1)
-  self.faults.flush, self.is_flushing = nil, true
+  self.faults.flush = nil
+  shell.run("kill -s CHLD %d", supervisor:pid()) -- wakes it
+  repeat until self:report "flush" or supervisor:ended(POLL_US)
+    or core.now() > ends
 end
 
 --- Returns the supervisors' latest report of a kind.
@@ -131,10 +137,7 @@ function Handle:stop(supervisor)
       supervisor:pid())
     supervisor:ended(ENDING_US)
   end
-  if self.is_flushing and not self:report "flush" then -- no call has followed
-    self.image:retain {}
-  end
-  self.versions, self.is_flushing = self.image:versions(), nil
+  self.versions = self.image:versions()
 end
 
 --- Loses the unsynced writes of a program that is down.

@@ -7,7 +7,8 @@
 --
 --   copies/   the image of the disk (image.lua), which outlives the supervisor
 --   orders    lines "NAME NUMBER" that set a field of SupervisedFaults. They
---             are read before each call, so an order needs no acknowledgement
+--             are read before each call, so an order needs no acknowledgement,
+--             and after SIGCHLD
 --   reports   lines "pid NUMBER", and "disk REASON" or "clock REASON" if the
 --             supervisor cannot follow the program; "flush done" after the
 --             order "flush 1", which makes all files durable
@@ -68,7 +69,7 @@ function Supervisor:give_up(device, reason)
   end
 end
 
-local function answer(self, program, call, act)
+local function read_orders(self)
   local line = self.orders:read "*l"
   while line do
     local name, value = line:match "^(%a+) (%S+)$"
@@ -81,6 +82,10 @@ local function answer(self, program, call, act)
     end
     line = self.orders:read "*l"
   end
+end
+
+local function answer(self, program, call, act)
+  read_orders(self)
   local result = act(self, call)
   if result ~= HELD then
     program:answer(call.id, result)
@@ -136,6 +141,8 @@ function main.run(dir, shared, with_clock, words)
       self:give_up("clock", "a program whose vDSO cannot be hidden")
     elseif event == "exit" then
       os.exit(detail)
+    else
+      read_orders(self)
     end
   end
 end
