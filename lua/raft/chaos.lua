@@ -275,7 +275,7 @@ local function maker(asked, own)
       local service = new_service(asked, given)
       local warn = not own.is_repeated and asked.warn or function(_) end
       own.service, service.breaks_disks = service, own.breaks_disks
-      service.breaks_network = own.breaks_network
+      service.breaks_network, service.warn = own.breaks_network, warn
       service:check_nemesis(given.read.nemesis, warn)
       equip(service, asked, given, own)
       return service, open_network(service, flat, warn)

@@ -80,11 +80,21 @@ local function of_bytes(made, called)
   return loaded
 end
 
+-- Debian installs many servers where only root's PATH finds them.
+local function advice_on(binary)
+  for _, dir in ipairs { "/usr/local/sbin", "/usr/sbin" } do
+    if shell.run("test -x %s", dir .. "/" .. binary) then
+      return ("; add %s to PATH"):format(dir)
+    end
+  end
+  return ""
+end
+
 local function check_programs(loaded, called)
   for _, binary in ipairs(loaded.binaries or {}) do
     if not shell.run("command -v %s > /dev/null 2>&1", binary) then
-      error(("driver %s: expected the program %s on PATH, got none"):format(
-        called, binary), 0)
+      error(("driver %s: expected the program %s on PATH, got none%s"):format(
+        called, binary, advice_on(binary)), 0)
     end
   end
   local missing = loaded.lacks and loaded.lacks()

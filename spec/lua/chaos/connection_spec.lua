@@ -2,10 +2,12 @@
 --
 -- Tests the connections of drivers, with this process as the server.
 
+local base64 = require "raft.chaos.driver.base64"
 local binary = require "raft.chaos.driver.binary"
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 local http = require "raft.chaos.driver.http"
+local json = require "raft.chaos.driver.json"
 local wire = require "raft.chaos.service.wire"
 
 describe("the connection of a driver", function()
@@ -177,5 +179,23 @@ describe("the integers of drivers", function()
       assert.equal(row[1], binary.unpack(row[2]))
       assert.equal(row[1], binary.unpack("x" .. row[2] .. "y", 2, #row[2]))
     end
+  end)
+end)
+
+describe("the texts of drivers", function()
+  it("can be base 64", function()
+    for text, digits in pairs { [""] = "", f = "Zg==", fo = "Zm8=",
+                                ["\0\255\254a"] = "AP/+YQ==" } do
+      assert.equal(digits, base64.encode(text))
+      assert.equal(text, base64.decode(digits))
+    end
+    assert.equal("foobar", base64.decode "Zm9v\r\nYmFy\n")
+  end)
+
+  it("can be JSON", function()
+    assert.same({ a = { 1, "b" } }, json.decode(json.encode { a = { 1, "b" } }))
+    local value, message = json.decode "<html>"
+    assert.is_nil(value)
+    assert.matches("invalid JSON", message)
   end)
 end)

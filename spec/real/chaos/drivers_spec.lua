@@ -7,7 +7,9 @@ local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local driver = require "raft.chaos.driver"
+local elections = require("raft.chaos.service.elected").elections
 local raft = require "raft"
+local readiness = require "raft.chaos.service.readiness"
 local service_cluster = require "raft.chaos.service.cluster"
 local user = require "spec.real.supervisor.user"
 
@@ -99,6 +101,63 @@ describe("a driver #once", function()
         assert.equal("a\n", runs:read(id .. "/log"))
       end
     end)
+  end)
+
+  it("loses stores to a file that its service has mapped at its start",
+  function()
+    run({ name = "mapper", faults = { disk = true }, call = function() end,
+      start = function(place)
+        return { "python3", "-c", [[
+import mmap, os, socket, sys
+os.chdir(sys.argv[1])
+with open("data", "wb") as file:
+    file.write(b"???")
+memory = mmap.mmap(os.open("data", os.O_RDWR), 3)
+memory[:] = b"old"
+os.mkfifo("go")
+server = socket.create_server((sys.argv[2], int(sys.argv[3])))
+os.open("go", os.O_RDONLY)
+memory[:] = b"new"
+while True:
+    server.accept()]], place.dir, place.host, place.port }
+      end }, 1, function(cluster)
+      Cluster.sh((": > %s/1/go"):format(runs.dir))
+      assert(cluster:wait_until(function()
+        return runs:read "1/data" == "new"
+      end))
+      cluster:crash(1)
+      assert.equal("old", runs:read "1/data")
+      os.remove(runs.dir .. "/1/go")
+    end)
+  end)
+
+  it("gets another attempt, and more time, if its service does not answer",
+  function()
+    local usual, attempts = readiness.attempts.first_us, 0
+    finally(function() readiness.attempts.first_us = usual end)
+    readiness.attempts.first_us = 0.1e6
+    run(service(":", { bootstrap = function(conn)
+      attempts = attempts + 1
+      conn:run { "sleep", attempts == 1 and 1000 or 0.3 }
+    end }), 1)
+    assert.is_true(attempts > 1)
+  end)
+
+  it("gets a warning if no member leads at the start", function()
+    local usual, warnings = elections.limit_us, {}
+    finally(function() elections.limit_us = usual end)
+    elections.limit_us = 0.2e6
+    chaos.run(raft.scenario { members = 1, run = function() end,
+      driver = service(":", { leads = function() return false end }) },
+      { dir = runs.dir, warn = function(text) warnings[1] = text end })
+    assert.matches("^driver mine: 'leads' has found no leader", warnings[1])
+  end)
+
+  it("gets a hint if its program is for administrators", function()
+    assert.matches("the program nologin on PATH, got none; add /usr/sbin to",
+      select(2, runs:run(runs:scenario("sbin", [[return raft.scenario {
+        driver = { binaries = { "nologin" }, start = print, call = print },
+        run = print }]]), "env PATH=/usr/local/bin:/usr/bin:/bin")), 1, true)
   end)
 
   it("gets an error for a failed set-up or a stray file", function()

@@ -4,9 +4,10 @@
 --
 -- The driver supports the commands get, set and cas of raft.kv.
 
+local base64 = require "raft.chaos.driver.base64"
 local bytes = require "raft.chaos.driver.bytes"
 local http = require "raft.chaos.driver.http"
-local json = require "raft.support.json"
+local json = require "raft.chaos.driver.json"
 local ordered = require "raft.ordered"
 local values = require "raft.chaos.driver.values"
 
@@ -44,43 +45,6 @@ function etcd.start(place)
   return words
 end
 
--- ---- base 64 --------------------------------------------------------------
-
-local DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-  .. "0123456789+/"
-
-local function to_base64(text)
-  local out = {}
-  for at = 1, #text, 3 do
-    local a, b, c = text:byte(at, at + 2)
-    local bits = a * 65536 + (b or 0) * 256 + (c or 0)
-    local group = {}
-    for i = 1, 4 do
-      local digit = math.floor(bits / 64 ^ (4 - i)) % 64
-      group[i] = DIGITS:sub(digit + 1, digit + 1)
-    end
-    group[3] = b and group[3] or "="
-    group[4] = c and group[4] or "="
-    out[#out + 1] = table.concat(group)
-  end
-  return table.concat(out)
-end
-
-local function from_base64(text)
-  local out = {}
-  for group in text:gmatch("....") do
-    local bits, count = 0, 3
-    for i = 1, 4 do
-      local digit = DIGITS:find(group:sub(i, i), 1, true)
-      count = digit and count or count - 1
-      bits = bits * 64 + (digit or 1) - 1
-    end
-    out[#out + 1] = string.char(math.floor(bits / 65536),
-      math.floor(bits / 256) % 256, bits % 256):sub(1, count)
-  end
-  return table.concat(out)
-end
-
 -- ---- requests -------------------------------------------------------------
 
 local JSON = { ["Content-Type"] = "application/json" }
@@ -88,8 +52,8 @@ local JSON = { ["Content-Type"] = "application/json" }
 local function post(conn, path, request)
   local status, body = http.request(conn, "POST", "/v3/" .. path,
     request and json.encode(request) or "{}", JSON)
-  local ok, answer = json.decode(body)
-  if status ~= 200 or not ok or type(answer) ~= "table" or answer.error
+  local answer = json.decode(body)
+  if status ~= 200 or type(answer) ~= "table" or answer.error
      or answer.code then
     conn:fail(body)
   end
@@ -97,12 +61,12 @@ local function post(conn, path, request)
 end
 
 local function text_of(value)
-  return to_base64(values.encode(value))
+  return base64.encode(values.encode(value))
 end
 
 local function value_of(kv)
   if kv then
-    return values.decode(from_base64(kv.value or ""))
+    return values.decode(base64.decode(kv.value or ""))
   end
 end
 
@@ -114,7 +78,7 @@ function etcd.call(conn, command)
   if verb ~= "get" and verb ~= "set" and verb ~= "cas" then
     conn:unsupported(command)
   end
-  local key = to_base64(values.key(command[2]))
+  local key = base64.encode(values.key(command[2]))
   if verb == "get" then
     local kvs = post(conn, "kv/range", { key = key,
       serializable = conn.place.options.reads == "serializable" or nil }).kvs
@@ -143,7 +107,7 @@ end
 ---@param conn DriverConnection
 ---@return boolean
 function etcd.ready(conn)
-  return post(conn, "kv/range", { key = to_base64 "ready" }) ~= nil
+  return post(conn, "kv/range", { key = base64.encode "ready" }) ~= nil
 end
 
 bytes.offer(etcd, function(verb)

@@ -11,13 +11,16 @@ local core = require "raft.core"
 
 ---@class ServiceCluster
 ---@field led_time integer? when a member last led, or no majority was running
+---@field role_error string|false|nil why the last 'leads' has ended early
+---@field warn fun(text: string)
 local ServiceCluster = {}
 
 local ASK_US = 40 * 1000 -- from an answer to the next request
 local BUSY_US = 400 * 1000 -- the same, at most
 local ANSWER_US = 2 * 1000 * 1000 -- then a request is dropped
 local FRESH_US = 1000 * 1000 -- an older answer does not count
-local ELECTION_US = 10 * 1000 * 1000 -- longest wait for a leader
+
+ServiceCluster.elections = { limit_us = 10 * 1000 * 1000 } -- longest wait
 
 --- Forgets what a member has said, and closes the connection to it.
 function ServiceCluster:forget_role(member) -- luacheck: no self
@@ -36,7 +39,7 @@ local function ask(self, member)
   local outcome, term = connection.poll(role.conn, self.driver.leads,
     math.max(pause, ASK_US), ANSWER_US)
   if outcome then
-    role.time = self:now()
+    role.time, self.role_error = self:now(), outcome ~= "ok" and tostring(term)
     role.term = outcome == "ok" and (term == true and 0 or term)
   elseif role.term and self:now() - role.time > FRESH_US then
     role.term = nil
@@ -71,14 +74,24 @@ end
 function ServiceCluster:is_electing()
   return self.driver.leads ~= nil and not self.driver.has_leader
     and not self:elected() and has_majority(self)
-    and self:now() - (self.led_time or 0) < ELECTION_US
+    and self:now() - (self.led_time or 0) < self.elections.limit_us
+end
+
+local function is_over(self)
+  return self.violation ~= nil or core.sim_interrupted()
 end
 
 --- Waits for the first leader, if the service elects one.
 function ServiceCluster:await_election()
   self.led_time = self:now()
-  while self:is_electing() and not (self.violation or core.sim_interrupted()) do
-    self:run_once(ELECTION_US)
+  while self:is_electing() and not is_over(self) do
+    self:run_once(self.elections.limit_us)
+  end
+  if self.driver.leads and not self.leaders[1] and not is_over(self) then
+    self.warn(("driver %s: 'leads' has found no leader within %.0f s%s; faults"
+      .. " that need one come late or never"):format(self.driver.name,
+      self.elections.limit_us / 1e6, self.role_error
+        and (" (%s)"):format(self.role_error) or ""))
   end
 end
 

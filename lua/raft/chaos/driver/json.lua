@@ -1,0 +1,28 @@
+-- SPDX-License-Identifier: MIT
+--
+-- json.lua - JSON for drivers.
+
+local own = require "raft.support.json"
+
+local json = {}
+
+--- Returns a value as one line of JSON.
+---@param value any
+---@return string
+function json.encode(value)
+  return own.encode(value)
+end
+
+--- Returns the value of a JSON text. null inside a table becomes raft.null.
+---@param text string
+---@return any value nil: the text is no JSON, or only null
+---@return string? message why it is no JSON
+function json.decode(text)
+  local ok, value = own.decode(text)
+  if not ok then
+    return nil, value
+  end
+  return value
+end
+
+return json
