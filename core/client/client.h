@@ -53,7 +53,8 @@ struct client_options {
   /* If true, no session is opened, so members cannot recognise duplicates. A
   ** proposal that may have been applied is then not retried. */
   bool no_session;
-  /* Connect to addresses[0] first instead of a random address. */
+  /* Connect to addresses[0] first instead of a random address, and prefer it
+  ** for reads that any member can answer. */
   bool starts_at_first;
 };
 

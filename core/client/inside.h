@@ -108,6 +108,7 @@ struct client {
   /* the endpoint for reads that any member can answer */
   unsigned reader;
   unsigned next_reader;   /* the endpoint to try next as 'reader' */
+  raft_time return_at;    /* when 'reader' may become the first one again */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
   /* The request that opens the session. Its 'place' is CLIENT_FREE while no

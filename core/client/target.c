@@ -12,6 +12,9 @@
 #include "client/inside.h"
 #include "wire/value.h"
 
+/* Longer than a usual election, in which follower reads fail anywhere. */
+#define RETURN_US RAFT_SECOND
+
 /* Returns the pause before the next attempt. The pause is a random 50 to 100 %
 ** of an exponential backoff, so that clients that failed together do not retry
 ** together. */
@@ -160,8 +163,15 @@ unsigned client_target (struct client *client) {
 
 /* Requests that any member can answer keep going to the same endpoint, to reuse
 ** its connection. The initial endpoint is chosen at random, which spreads
-** clients over all members. */
+** clients over all members. With the option starts_at_first, the client returns
+** to the first endpoint RETURN_US after its last change of endpoint. */
 unsigned client_reader (struct client *client) {
+  if (client->options.starts_at_first && client->now >= client->return_at
+      && client->reader != 0) {
+    client->reader = CLIENT_NO_ENDPOINT;
+    client->next_reader = 0;
+    client->return_at = client->now + RETURN_US;
+  }
   if (client->reader == CLIENT_NO_ENDPOINT) {
     client->reader = choose (client, &client->next_reader);
   }
@@ -173,6 +183,7 @@ void client_reader_drop (struct client *client, unsigned endpoint) {
   if (client->reader == endpoint) {
     client->reader = CLIENT_NO_ENDPOINT;
     client->next_reader = (endpoint + 1) % client->endpoint_count;
+    client->return_at = client->now + RETURN_US;
   }
 }
 

@@ -86,6 +86,23 @@ describe("the program of a member", function ()
     assert.same({ true, "3" }, { client:propose "who" })
   end)
 
+  it("reads from its own member, again after a failure", function ()
+    start_all()
+    local client = client_of(3)
+    local function reads_at_home()
+      assert(client:query("x", { read = "stale" }))
+      return site:status(3).reads_stale > 0
+    end
+    site:wait("the machine", function ()
+      return site:status(3).machine_version > 0
+    end)
+    assert.is_true(reads_at_home())
+    site:stop(3)
+    assert(client:query("x", { read = "stale" }))
+    start(3)
+    site:wait("a read at member 3", reads_at_home)
+  end)
+
   it("gets no more rights than those of the role write", function ()
     start_all()
     local plain = assert(raft.client { site.addresses[1], tls = site:crt(3),
