@@ -143,6 +143,40 @@ describe("raft.plain", function()
     end
   end)
 
+  it("without a session repeats nothing after no_memory", function()
+    local client, seen = rig(script(refusal "no_memory", 1),
+      { session = false })
+    assert.equal("no_memory", code_of(client:propose "x"))
+    assert.same({ "a x" }, commands(seen))
+  end)
+
+  it("knows that nothing was sent while it has no session", function()
+    assert.equal("unreachable",
+      code_of(rig(function() return SILENT end):propose "x"))
+  end)
+
+  it("takes a TLS alert for a refusal only on a new connection", function()
+    for is_new, code in pairs { [true] = "denied", [false] = "unknown" } do
+      local client = rig(nil, { session = false })
+      client.sockets.connect = function()
+        return { close = function() end }, is_new
+      end
+      client.sockets.send = function()
+        return nil, "sslv3 alert certificate expired"
+      end
+      assert.equal(code, code_of(client:propose "x"))
+    end
+  end)
+
+  it("keeps a connection only after a whole response", function()
+    local client = rig(script(SILENT, { bytes = "\148\1#\192\1\147" }, 2))
+    local kept = 0
+    client.sockets.keep = function() kept = kept + 1 end
+    assert.same({ true, 1 }, { client:query "x" })
+    assert.same({ true, 2 }, { client:query "x" })
+    assert.equal(1, kept)
+  end)
+
   it("tries each member once for a fresh enough state", function()
     local client, seen = rig(script(refusal "too_stale"))
     assert.equal("too_stale",
@@ -176,6 +210,14 @@ describe("raft.plain", function()
         "a w 101 4 4" }, commands(seen))
       assert.same({ x = { true, 1 }, y = { true, 2 }, z = { true, 3 } },
         results)
+    end)
+
+    it("replaces an expired session once", function()
+      local x, y = start "x", start "y"
+      x(101); y(); x(refusal "session_expired"); x(102)
+      y(refusal "session_expired")
+      assert.same({ "a x 101 1 1", "a y 101 2 1", "a x 102 1 1",
+        "a y 102 2 1" }, commands(seen))
     end)
 
     it("goes on if calls are dropped", function()

@@ -2,6 +2,7 @@
 --
 -- Tests that a restored cluster can keep the authority of the old one.
 
+local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
 local command_line = require "spec.support.command_line"
 local raft = require "raft"
@@ -42,6 +43,16 @@ describe("a restored cluster with TLS", function ()
     assert(raft.cert.revoke { tls = tls, name = "new" })
     assert.equal(1, (luaraft("cert", "authority", "--tls", tls, "--from",
       site.tls, "--name", "again")))
+  end)
+
+  it("has a private copy of the key, and the revocations so far", function ()
+    local tls = site.dir .. "/new"
+    assert(raft.cert.revoke { tls = site.tls, name = "read" })
+    assert(raft.cert.authority { tls = tls, from = site.tls, name = "other" })
+    assert.same({ 0, "600\n" },
+      { Cluster.sh("stat -c %a " .. tls .. "/ca.key") })
+    assert.equal(Site.read(site.tls .. "/revoked.crl"),
+      Site.read(tls .. "/revoked.crl"))
   end)
 
   it("leaves its name behind when its folder gets a new authority", function ()
