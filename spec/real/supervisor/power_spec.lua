@@ -96,6 +96,21 @@ describe("a power loss under the supervisor #once", function()
     check_files(dir .. "/data", {})
   end)
 
+  it("keeps what a sync has seen after any series of changes", function()
+    assert.same({ 0, "" }, { run { "python3",
+      "spec/real/supervisor/shuffle.py", dir .. "/data" } })
+    disk:lose_power()
+    local wrong, count = {}, 0
+    for _, name in ipairs(core.file_list(dir .. "/data")) do
+      if tonumber(name) then
+        count = count + 1
+        wrong[name] = read(dir .. "/data/" .. name)
+          ~= read(dir .. "/data.synced/" .. name) or nil
+      end
+    end
+    assert.same({ 150, {} }, { count, wrong })
+  end)
+
   local it_with_loop = Cluster.sh "unshare -m losetup -f && mkfs.ext4 -V" == 0
     and it or pending
 

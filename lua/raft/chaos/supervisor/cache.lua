@@ -138,6 +138,16 @@ function Cache:knows(file)
   return self.files[file.key] ~= nil
 end
 
+--- Returns whether the cache has seen a file, or finds it in the directory now.
+---@param file SupervisedFile
+---@return boolean
+function Cache:finds(file)
+  if not self:knows(file) then
+    sweep(self)
+  end
+  return self:knows(file)
+end
+
 --- A call is about to write between two offsets.
 ---@param call SupervisedCall
 ---@param from number

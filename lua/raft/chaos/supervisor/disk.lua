@@ -266,7 +266,7 @@ end
 
 function disk.truncate(self, call)
   call.file = named(self, call, AT_FDCWD, call[1], true)
-  if call.file and self.cache:knows(call.file) then
+  if call.file and self.cache:finds(call.file) then
     self.cache:reshape(call, math.min(call[2], call.file.size))
   end
 end
