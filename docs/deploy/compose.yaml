@@ -4,6 +4,8 @@
 
 x-member: &member
   image: luaraft
+  # podman restarts without a pause, so a member that refuses to start would keep a core busy.
+  entrypoint: ["sh", "-c", '[ ! -e /tmp/ran ] || sleep 2; touch /tmp/ran; exec luaraft "$$@"', "sh"]
   command: ["serve", "raft.kv", "--dir", "/data/member", "--tls", "/etc/luaraft/tls", "--log", "json"]
   depends_on:
     setup: {condition: service_completed_successfully}

@@ -112,6 +112,7 @@ step_second_boot() {
   await "member 3 to refuse its new volume" has_logged member3 not_initialised
   read_all $((3 * KEYS)) "without member 3"
 
+  podman rm -f -t 0 deploy_member3_1
   compose down
   podman volume rm deploy_setup
   block 1 | sh
@@ -120,6 +121,7 @@ step_second_boot() {
   [ -z "$(podman run --rm -v deploy_data3:/data --entrypoint ls luaraft \
     -A /data)" ] || fail "expected the volume of member 3 to stay empty"
 
+  podman rm -f -t 0 deploy_member3_1
   compose down -v
   [ -z "$(podman volume ls -q | grep ^deploy_)" ] || fail "expected no volumes"
 }

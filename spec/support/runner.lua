@@ -179,6 +179,7 @@ for _, path in ipairs(paths) do
   end)
   restore_globals()
   restore_modules()
+  print(("%s: %d passed so far"):format(path, counts.passed))
   io.stdout:flush()
 end
 
