@@ -17,11 +17,16 @@ describe("the sandbox", function()
   for number = 1, semantics.NEWEST do
     it("has the recorded results of semantics " .. number, function()
       local recorded = {}
-      for step = 1, number do
-        for line in io.lines(("spec/fixture/semantics/%d/%s.txt"):format(step,
-            LUA)) do
+      local function read(name)
+        for line in io.lines("spec/fixture/semantics/" .. name .. ".txt") do
           recorded[line:match "^(.-) => "] = line
         end
+      end
+      for step = 1, number do
+        read(("%d/%s"):format(step, LUA))
+      end
+      if LUA == "jit" and rawget(_G, "jit").arch == "arm64" then
+        read "1/jit-arm64" -- see docs/platforms.md
       end
       local lines = calls.run(core, number)
       assert.is_true(#lines > 500)
