@@ -81,9 +81,9 @@ end
 ---@return string? code
 ---@return table? detail
 function forward.send(ask, method, params, timeout_us)
-  local wanted = method == "set_members" and params[1].voters and params[1]
-  local is_known, before = false, nil
-  if wanted then
+  local wanted = params[1]
+  local is_known, before
+  if method == "set_members" and wanted.voters then
     is_known, before = ask("members", {}, ANSWER_US)
   end
   -- The leader ends its connection to a member that it removes, so that member
@@ -103,7 +103,7 @@ function forward.send(ask, method, params, timeout_us)
     local index = code == "unknown" and is_known and not was_sent
       and may_confirm(before, wanted) and await_members(ask, wanted)
     if index then
-      params[1].expected, ends, was_sent = index, core.now() + ELECTION_US, true
+      wanted.expected, ends, was_sent = index, core.now() + ELECTION_US, true
     elseif code == "unknown" and may_repeat then
       ends, may_repeat = core.now() + ELECTION_US, false
     elseif code == "not_leader" and core.now() < ends then
