@@ -50,6 +50,7 @@ local function asker(read, folder, given)
     members = function() return ids_up_to(nodes + spares) end,
     spares = function() return ids_up_to(spares) end }
   return function(name, o)
+    ---@type string?
     local need = need_in(nemesis_needs.lack(name, o, cluster))
     if o.kind == "bandwidth" and not read.driver then
       need = chaos_hosts.obstacle()
