@@ -224,16 +224,15 @@ function ACTIONS.command(run, request, session)
   local ok, bytes = core.encode(command)
   local home = member > 0 and member or run.handle:leader()
   local number = idle_client(run, session.clients, member, home)
-  local only = subject.challenge and subject.challenge.commands
+  local rule = subject.challenge and subject.challenge.refuse
+  local objection = ok and rule and rule(kind, command)
   if not ok then
     refuse("%s", bytes)
   elseif kind ~= "write" and not is_among(subject.reads, kind) then
     refuse("Expected a write, or one of: %s.",
       table.concat(subject.reads, ", "))
-  elseif only and not (type(command) == "table" and command[1] == only[kind
-         == "write" and 1 or 2]) then
-    refuse("In this challenge, write with %s and read with %s.", only[1],
-      only[2])
+  elseif objection then
+    refuse("%s", objection)
   elseif not number and select(2, run.handle:counts()) >= CLIENTS_MAX then
     refuse("A run has at most %d clients. Wait for an answer.", CLIENTS_MAX)
   end

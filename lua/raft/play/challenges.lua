@@ -12,7 +12,8 @@ local words = require "raft.report.film.words"
 ---@field hint string
 ---@field options table? of the simulator
 ---@field has_operator true? the player may change the members and the leader
----@field commands string[]? the only write and the only read that are allowed
+---@field refuse (fun(kind: string, command: any): string?)? says why a command
+--- is not allowed
 ---@field judge fun(): fun(event: FilmEvent): string? makes the judge of a run,
 --- which sees each event, and says how the goal was met
 
@@ -104,7 +105,13 @@ add {
     .. " older value.",
   hint = "A stale read asks one member, which answers from its own state. Keep"
     .. " the write from that member.",
-  commands = { "set", "get" },
+  -- The judge compares the texts of the film, which are short.
+  refuse = function(kind, command)
+    return not words.value(command):find(kind == "write"
+      and "^set [%w_]+ [%w_.-]+$" or "^get [%w_]+$")
+      and "In this challenge, write with set KEY VALUE and read with get KEY,"
+        .. " each a short word or a number." or nil
+  end,
   judge = function()
     local calls, writes, clock = {}, {}, 0
     return function(event)
@@ -114,13 +121,12 @@ add {
         if not own then
           local key, value = call.text:match "^%a+ (%S+) ?(.*)$"
           calls[call.id] = { key = key, began = clock,
-            value = value ~= "" and (value or ""):gsub('"', "") or "null" }
+            value = value }
           writes[#writes + 1] = call.kind == "write" and calls[call.id] or nil
         elseif call.kind == "write" then
           own.ended = call.outcome == "ok" and clock or nil
           own.has_failed = call.outcome == "fail"
-        elseif call.outcome == "ok" and not call.result:find "^%(%d+ bytes%)$"
-          and not call.result:find "…$"
+        elseif call.outcome == "ok"
           and is_outdated(writes, own, (call.result:gsub('"', ""))) then
           return ("“%s” has returned %s, although a newer value had been"
             .. " acknowledged. A linear read never does."):format(call.text,

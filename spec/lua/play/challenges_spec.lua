@@ -73,8 +73,11 @@ describe("the challenge #once", function()
 
   it("stale_read counts only a value that was replaced before", function()
     local player, leader, others = begin "stale_read"
-    assert.matches("write with set", player:refusal("command",
-      { text = "delete x" }))
+    for _, text in ipairs { "delete x", "set x two words", 'set x ["a","b"]',
+      "set x " .. ("a"):rep(56) } do
+      assert.matches("write with set KEY VALUE",
+        player:refusal("command", { text = text }))
+    end
     player:call("set x 1", leader)
     player:wait(200)
     player:act("isolate", others[1])
