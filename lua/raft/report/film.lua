@@ -78,7 +78,8 @@ local reader = require "raft.report.film.reader"
 ---@field member integer the only member that the client asks; 0: any
 ---@field kind string "write", "read", "stale" and so on
 ---@field text string
----@field outcome "open"|"ok"|"fail"|"unknown"
+---@field outcome "open"|"ok"|"error"|"fail"|"unknown" "error": the machine
+--- has raised one
 ---@field result string?
 
 local film = {}

@@ -49,6 +49,23 @@ describe("a play", function()
     end
   end)
 
+  it("says whose copies count for a commit #once", function()
+    local function next_answer()
+      return player:await "hears that %d has stored entry".text
+    end
+    player:act("members", { voters = { leader, others[3], others[4] } })
+    assert.matches("majorities of the old voters %(%d, %d, %d and %d%) and of"
+      .. " the new ones %(%d and %d%) have", player:await "commits".text)
+    assert.matches("but " .. others[1] .. " is no voter", next_answer())
+  end)
+
+  it("does not promise that a majority commits an old entry #once", function()
+    player:call("set x 1", leader)
+    player:act("isolate", leader)
+    assert.matches("entry 3, but it counts copies only for entries of its own"
+      .. " term 3$", player:await "hears that %d has stored entry".text)
+  end)
+
   it("acts on the open run in the present", function()
     local run, take = player.play.session.run, player.take
     player:act("crash", { member = leader, frame = #player.frames })

@@ -101,6 +101,8 @@ describe("the page of luaraft play #once", function()
     it("opens a failed run before its violation, and explains that", function()
       assert.same({}, visits.hostile.opens)
       has(visits.hostile.violation, "^Violation: scenario", "story.lua:8:")
+      local clock = visits.hostile.clock
+      assert.near(clock[2] / 1e6, tonumber(clock[1]:match "^%S+"), 0.001)
     end)
 
     it("keeps the text of stories and programs as text", function()

@@ -193,6 +193,8 @@ def hostile(page):
     seen["opens"] = page.all(".sentence.violation")
     page.keys("End")
     seen["violation"] = page.text(".sentence.violation")
+    seen["clock"] = [page.text(".transport time"),
+                     page.value("stage.player.t")]
     seen["live"] = look()
     page.visit(page.download(lambda: page.keys("S"), "play.html").as_uri())
     seen["shared"] = look()

@@ -19,6 +19,7 @@ return {
   election_safety = "A term has at most one leader (Paper 5.2).",
   exactly_once = "A command that a client repeats must be applied only once"
     .. " (Diss. 6.3).",
+  expectation = "The run must meet the expectations of its scenario.",
   late_message = "An answer from an earlier term must have no effect"
     .. " (Paper 5.1).",
   leader_append_only = "A leader never removes or overwrites entries of its"
@@ -40,10 +41,13 @@ return {
   monotone = "A member's term, commit index and applied index never decrease.",
   own_term = "A leader may count copies only for entries of its own term"
     .. " (Paper 5.4.2, Figure 8).",
+  scenario = "The scenario's own code must run without an error or a failed"
+    .. " assertion.",
   state_machine_safety = "All members apply the same command at an index, with"
     .. " the same result (Paper 5.4.3).",
   states_equal = "Members that have applied the same commands must have the"
     .. " same state: a machine must be deterministic.",
   vote_once = "A member votes at most once in a term, also after a restart"
     .. " (Paper 5.2).",
+  workload = "The workload's judge must accept the history of its clients.",
 }

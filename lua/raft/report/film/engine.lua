@@ -176,22 +176,38 @@ local function peer_of(leader, id)
 end
 
 -- Lists the voters of which a leader knows that they have stored an entry.
-local function holders(leader, index)
+local function holders(leader, index, voters)
   local ids = {}
-  for _, id in ipairs(leader.voters) do
+  for _, id in ipairs(voters or leader.voters) do
     ids[#ids + 1] = (id == leader.id and leader.durable
       or peer_of(leader, id).match) >= index and id or nil
   end
   return ids
 end
 
-local function of_commit(_, before, after)
-  if after.role == "leader" and after.commit > before.commit then
-    return ("%d commits %s: a majority (%s) has stored entry %d, of term %d")
-      :format(after.id, words.entries(before.commit + 1, after.commit),
-        words.list(holders(after, after.commit)), after.commit,
-        term_at(after, after.commit) or after.term)
+local function is_voter(leader, id)
+  for _, voters in ipairs { leader.voters, leader.outgoing } do
+    for _, voter in ipairs(voters) do
+      if voter == id then
+        return true
+      end
+    end
   end
+  return false
+end
+
+-- A commit may append the next configuration, so the voters are those before.
+local function of_commit(_, before, after)
+  if after.role ~= "leader" or after.commit <= before.commit then
+    return nil
+  end
+  local new = words.list(holders(after, after.commit, before.voters))
+  local who = #before.outgoing == 0 and ("a majority (%s) has"):format(new)
+    or ("majorities of the old voters (%s) and of the new ones (%s) have")
+      :format(words.list(holders(after, after.commit, before.outgoing)), new)
+  return ("%d commits %s: %s stored entry %d, of term %d"):format(after.id,
+    words.entries(before.commit + 1, after.commit), who, after.commit,
+    term_at(after, after.commit) or after.term)
 end
 
 local function of_append_result(event, before, after)
@@ -211,10 +227,17 @@ local function of_append_result(event, before, after)
          or index <= math.max(after.commit, 1) then -- all begin with entry 1
     return ("%d hears that %d has stored the log up to index %d"):format(
       after.id, one.from, index), true
+  elseif not is_voter(after, one.from) then
+    return ("%d hears that %d has stored entry %d, but %d is no voter"):format(
+      after.id, one.from, index, one.from)
   elseif #ids * 2 > #after.voters and term_at(after, index) ~= after.term then
     return ("%d does not commit entry %d, although a majority (%s) has stored"
       .. " it: it is of term %d, not of the leader's term %d"):format(after.id,
       index, words.list(ids), term_at(after, index) or 0, after.term)
+  elseif term_at(after, index) ~= after.term then
+    return ("%d hears that %d has stored entry %d, but it counts copies only"
+      .. " for entries of its own term %d"):format(after.id, one.from, index,
+      after.term)
   end
   return ("%d hears that %d has stored entry %d; it is not committed before a"
     .. " majority%s has"):format(after.id, one.from, index,

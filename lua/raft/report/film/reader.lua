@@ -123,14 +123,22 @@ function ITEMS.call(self, event, item)
   add(event.frame, "calls", self.calls[item.id])
 end
 
+local function outcome_of(call, item)
+  if item.code == "ok" then
+    return "ok", words.encoded(item)
+  elseif item.code == "apply_failed" then
+    return "error", words.error(item)
+  end
+  return (call.kind ~= "write" or refusal.is_certain(item.code)) and "fail"
+    or "unknown", item.code
+end
+
 function ITEMS.answer(self, event, item)
-  local call, is_ok = self.calls[item.id], item.code == "ok"
+  local call = self.calls[item.id]
   if call then
+    local outcome, result = outcome_of(call, item)
     self.calls[item.id] = { id = call.id, member = call.member,
-      kind = call.kind, text = call.text,
-      result = is_ok and words.encoded(item) or item.code,
-      outcome = is_ok and "ok" or (call.kind ~= "write"
-        or refusal.is_certain(item.code)) and "fail" or "unknown" }
+      kind = call.kind, text = call.text, result = result, outcome = outcome }
     add(event.frame, "calls", self.calls[item.id])
   end
 end

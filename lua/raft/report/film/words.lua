@@ -27,6 +27,12 @@ function words.value(value)
   return #text > TEXT_MAX and shorten.keep_first(text, TEXT_MAX) .. "…" or text
 end
 
+local function decode(item)
+  return core.decode((item.value:gsub("..", function(digits)
+    return string.char(tonumber(digits, 16))
+  end)))
+end
+
 --- Returns the value in an item of a step (core/sim/trace/steps.h) as a text.
 ---@param item { value: string, size: integer }
 ---@return string
@@ -34,10 +40,17 @@ function words.encoded(item)
   if item.size == 0 then
     return "null"
   end
-  local ok, value = core.decode((item.value:gsub("..", function(digits)
-    return string.char(tonumber(digits, 16))
-  end)))
+  local ok, value = decode(item)
   return ok and words.value(value) or ("(%d bytes)"):format(item.size)
+end
+
+--- Returns the error message in an item of a step.
+---@param item { value: string, size: integer }
+---@return string
+function words.error(item)
+  local ok, value = decode(item)
+  return ok and type(value) == "string" and json.encode(value):sub(1, 1) == '"'
+    and value or words.encoded(item) -- too long, or not UTF-8
 end
 
 --- Joins texts or numbers: "1, 2 and 3".

@@ -5,7 +5,7 @@
 
 /* global Stage, playhead, MARKED, linkedTime, movePlayhead */
 
-const stage = window.stage = Stage.ofPage({ origin: 0, onDraw: movePlayhead });
+const stage = window.stage = Stage.ofPage({ onDraw: movePlayhead });
 playhead.seek = t => {
   stage.player.seekTime(t);
   stage.draw();

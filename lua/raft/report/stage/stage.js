@@ -24,8 +24,7 @@ class Stage {
   /**
    * @param {HTMLElement} root the element to fill
    * @param {Film} film
-   * @param {{origin: number, onDraw: function}} [options] the time that is
-   *   shown as 0, by default the film's start; a function to call after drawing
+   * @param {{onDraw: function}} [options] a function to call after drawing
    */
   constructor(root, film, options = {}) {
     this.root = root;
@@ -60,9 +59,9 @@ class Stage {
 
   focus() { this.root.focus({ preventScroll: true }); }
 
+  /** The simulator's clock, as in reports and traces. */
   clock(t) {
-    const { film } = this.player, { origin = film.from } = this.options;
-    return ((t - origin) / 1e6).toFixed(film.delay < 5000 ? 4 : 3) + " s";
+    return (t / 1e6).toFixed(this.player.film.delay < 5000 ? 4 : 3) + " s";
   }
 
   // ---- selecting ----
