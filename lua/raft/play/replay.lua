@@ -82,7 +82,9 @@ function Replay:collect(done)
   self.violation = violation_of(self, goes_on)
   if self.violation then
     own:add_violation(self.violation)
-    self.ended = ("The check %s has failed."):format(self.violation.name)
+    self.ended = ("The check “%s” has failed.%s"):format(self.violation.name,
+      self.violation.is_recorded
+        and " It judges only this recording, not what you change." or "")
   elseif #own.frames >= limits.frames or self:now() >= self.from + limits.us
   then
     self.ended = ("A play ends after %d events or %g simulated seconds. Save"

@@ -4,8 +4,29 @@
 
 local ordered = require "raft.ordered"
 local schedule = require "raft.schedule"
+local shrink = require "raft.scenario.result.shrink"
 
 local save = {}
+
+-- Returns the schedule, the head and the hash of a file for a recording that
+-- has failed a check of its scenario. An assertion or an expectation fails only
+-- if the scenario's code runs again, with the recorded random decisions.
+local function of_failure(subject)
+  local origin, read = subject.origin, subject.scenario:resolved()
+  local function replay(rows)
+    if rows.live and read.workload then -- a shrunk run may have its own
+      rows.duration = schedule.time_text(read.duration)
+      rows.concurrency = read.concurrency
+    end
+    return (origin or subject.scenario):of_schedule(rows)
+      :run { record = true, bug = subject.bug }
+  end
+  local rows, method = shrink.repeating({ replay = replay,
+    is_scenario = origin ~= nil, options = read.options }, subject.result)
+  rows = rows or subject.result.schedule
+  return rows, method ~= "simulation" and subject.origin_head or subject.head,
+    replay(rows).trace_hash
+end
 
 --- Returns the scenario of a play so far. A replay cannot end between two
 --- events of one microsecond, so the play first runs the remaining ones.
@@ -14,22 +35,24 @@ local save = {}
 function save.text(session)
   local run, subject = session.run, session.subject
   run:advance(run:now())
-  -- Only the recording has the history and the end by which it was judged.
-  local is_whole = run.violation and run.violation.is_recorded
-  local result = is_whole and subject.scenario:of_schedule(subject.recorded)
-    :run { bug = subject.bug } or run.handle:result()
+  local rows, fields, hash
+  if run.violation and run.violation.is_recorded then
+    rows, fields, hash = of_failure(subject)
+  else
+    rows, fields = run:schedule(), subject.head
+    hash = run.handle:result().trace_hash
+  end
   local made, head = {}, {}
-  for name, value in pairs(is_whole and subject.recorded or run:schedule()) do
+  for name, value in pairs(rows) do
     made[name] = value
   end
   made.name, made.bug = subject.title, subject.bug
   made.machine, made.of = nil, "-" -- the line for 'head'
-  for name, text in ordered.pairs(subject.head) do
+  for name, text in ordered.pairs(fields) do
     head[#head + 1] = ("\n  %s = %s,"):format(name, text)
   end
   return ("-- Saved by luaraft play. Run it with luaraft sim, or open it with"
-    .. " luaraft play.\n-- The hash of its trace is %s.\n"):format(
-      result.trace_hash)
+    .. " luaraft play.\n-- The hash of its trace is %s.\n"):format(hash)
     .. schedule.text(made):gsub('\n  of = "%-",', function()
       return table.concat(head)
     end, 1)

@@ -4,6 +4,7 @@
 -- a scenario or a challenge. Each becomes a scenario and a schedule.
 
 local limits = require "raft.support.limits"
+local picture = require "raft.scenario.result.picture"
 local program = require "raft.program"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
@@ -12,6 +13,7 @@ local shell = require "raft.support.shell"
 local sim = require "raft.sim"
 local source = require "raft.support.source"
 local stories = require "raft.play.stories"
+local words = require "raft.report.film.words"
 
 ---@class PlayChoice what the user has asked for; all fields are optional
 ---@field file string?
@@ -27,7 +29,8 @@ local stories = require "raft.play.stories"
 ---@field about string?
 ---@field scenario Scenario
 ---@field schedule Schedule the recording; it may have no rows
----@field recorded Schedule? the same as luaraft sim would record it
+---@field result SimResult? of the run that was recorded
+---@field origin Scenario? the scenario whose code made the recording
 ---@field notes table[]?
 ---@field violation table? how the recording ends
 ---@field ends integer? the end of a story or of a failed run
@@ -39,6 +42,8 @@ local stories = require "raft.play.stories"
 ---@field has_operator boolean whether members and leader change on request
 ---@field head table<string, string> how a saved file names what members run, as
 --- Lua source for options of raft.scenario
+---@field origin_head table<string, string>? the same for a file that needs the
+--- code of 'origin'
 
 local subjects = {}
 
@@ -147,21 +152,38 @@ local function with_settle(recorded)
   return made
 end
 
+-- A history is checked after the run, but has gone wrong at the first answer
+-- that no order explains. Its times come from the workload, and may be missing.
+local function violation_of(result, start)
+  local blocked = (picture.counterexample(result) or {}).blocked
+  local time = blocked and blocked.end_time
+  if not (result.violation and time and time > start and time <= result.now)
+  then
+    return result.violation
+  end
+  return { name = result.violation.name, time = math.floor(time),
+    text = ("%s, from this answer on: “%s” returns %s"):format(
+      result.violation.text, tostring(blocked.f),
+      words.value(blocked.output)) }
+end
+
 local function of_result(choice, loaded, result, head)
   if not result.schedule or result.not_applicable then
     error(result.not_applicable, 0)
   end
   local recorded, notes = result.schedule, result.notes or {}
-  local span = result.now - (recorded.options.start_us or START_US)
+  local start = recorded.options.start_us or START_US
+  local violation = violation_of(result, start)
   local subject = { title = loaded.name, scenario = loaded, head = head,
-    recorded = recorded, schedule = recorded, notes = notes,
-    violation = result.violation, bug = loaded:resolved().bug }
-  if result.violation or notes[1] then
+    result = result, schedule = recorded, notes = notes,
+    violation = violation, bug = loaded:resolved().bug }
+  if violation or notes[1] then
     subject.schedule, subject.ends = with_settle(recorded), result.now
   end
-  if result.violation and result.events > EVENTS_SHOWN then
+  local shown_us = (result.now - start) * EVENTS_SHOWN / result.events
+  if violation and violation.time - start > shown_us then
     subject.skipped_us = math.min(recorded.options.duration_us - 1,
-      math.floor(span * (1 - EVENTS_SHOWN / result.events)))
+      math.floor(violation.time - start - shown_us))
   end
   return complete(subject, choice)
 end
@@ -172,13 +194,15 @@ local function of_scenario(choice, loaded)
   local result = loaded:run { seed = choice.seed, members = choice.members,
     bug = choice.bug, record = true }
   local origin = loaded
-  while origin.base do -- a shrunk run is overwritten by the next one
+  -- A shrunk or saved run is overwritten by the next one.
+  while origin.base and origin.given.schedule do
     origin = origin.base
   end
-  return of_result(choice, loaded, result,
-    loaded:is_plain() and not read.workload
-      and { machine = quoted(read.machine) }
-      or { of = quoted(absolute(origin.path)) })
+  local named = { of = quoted(absolute(origin.path)) }
+  local subject = of_result(choice, loaded, result, loaded:is_plain()
+    and not read.workload and { machine = quoted(read.machine) } or named)
+  subject.origin, subject.origin_head = origin, named
+  return subject
 end
 
 -- A file may return options for sim.run, as a profile does.

@@ -128,6 +128,14 @@ describe("a machine", function()
       assert.matches('machine = "/.*/docs/examples/tally.lua"',
         (select(2, player:replay())))
     end)
+
+  it("shows the error that a command raises #once", function()
+    local player = open { members = 1 }
+    player:await "commits"
+    assert.equal("error", player:call "fly".outcome)
+    assert.matches("“fly” makes the machine raise an error: %a[ -~]*fly",
+      player.frames[#player.frames].text)
+  end)
 end)
 
 describe("a failed run", function()
@@ -146,9 +154,62 @@ describe("a failed run", function()
     assert.is_true(#player.frames - player.go.frame < 10)
     assert.is_true(player.go.frame < #player.frames)
     assert.is_nil(film.json(last):find "<")
-    assert.matches("has failed. Go back", player:refusal "heal")
+    assert.matches("judges only this recording.* Go back",
+      player:refusal "heal")
     player:act("heal", { frame = player.go.frame })
     assert.is_nil(player:wait(100).ended)
+  end)
+
+  local COUNTING = [[
+    local workload = {}
+    function workload:client(cluster, process)
+      local client, history = cluster:client(), cluster:history()
+      while cluster:is_running() do
+        local op = history:invoke(process, "add", "x", 1, cluster:now())
+        history:ok(op, client:propose { "add", "x", 1 }, cluster:now())
+        cluster:sleep "50ms"
+      end
+    end
+    function workload:judge(history)
+      return #history:events() < %d, "too many"
+    end
+    return require "raft".scenario { workload = workload, duration = "500ms",
+      concurrency = 1, expect = %s }]]
+
+  for name, source in pairs { scenario = FAILING:format "1ms",
+    workload = COUNTING:format(4, "nil"),
+    expectation = COUNTING:format(1000, "{ rate = 1000 }") } do
+    it("is saved so that the check " .. name .. " fails again #once", function()
+      local path = file(source)
+      local player = open { file = path, seed = 3, members = 2 }
+      local first = scenario_file.load(path):run { seed = 3, members = 2 }
+      assert.truthy(player:find "violation".violation.rule)
+      local result, text = player:replay()
+      assert.equal(name, result.violation.name)
+      assert.same({ first.violation, first.trace_hash },
+        { result.violation, result.trace_hash })
+      local saved = workshop.write(text)
+      player = open { file = saved }
+      os.remove(saved)
+      assert.same(first.violation, player:replay().violation)
+    end)
+  end
+
+  it("stops at the first answer that is not linearizable #once", function()
+    local player = open { members = 1, file = file [[
+      local workload = { model = "register", initial = 1 }
+      function workload.client(_, cluster)
+        local op = cluster:history():invoke(1, "read", "x", nil, cluster:now())
+        cluster:history():ok(op, cluster:client():query { "get", "x" },
+          cluster:now())
+      end
+      return require "raft".scenario { workload = workload, duration = "1s",
+        concurrency = 1 }]] }
+    local answer = player:find "“get x” returns"
+    local last = player.frames[#player.frames]
+    assert.equal(answer.t, last.t)
+    assert.matches("“read” returns null$", last.violation.text)
+    assert.equal("linearizable", player:replay().violation.name)
   end)
 
   it("shows only its end if it is long #full", function()

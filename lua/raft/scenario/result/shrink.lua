@@ -143,6 +143,16 @@ local function find_method(subject, first, watch)
   end
 end
 
+--- Returns a schedule that repeats a failed run without shrinking it.
+---@param subject table as for shrink_command.smallest
+---@param first SimResult with its schedule
+---@return Schedule? schedule nil: no method repeats the failure
+---@return string? method its name in METHODS
+function shrink_command.repeating(subject, first)
+  local method, candidate = find_method(subject, first, function() end)
+  return candidate, method and method.name
+end
+
 --- Converts a recorded schedule to the form that --record writes, in which only
 --- the faults and requests are replayed (METHODS[1]).
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)
