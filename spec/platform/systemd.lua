@@ -123,7 +123,8 @@ describe("the unit of systemd", function()
     await 'journalctl -u luaraft@1 | grep -q "killed by the OOM killer"'
     assert.equal("active " .. pid,
       property "ActiveState" .. " " .. property "MainPID")
-    assert.same({ true, 0 }, { client:propose(0) })
+    -- The member now takes the endless snapshot itself, and applies nothing.
+    assert(client:status(1))
     assert.equal(pid, property "MainPID")
   end)
 end)
