@@ -19,13 +19,16 @@ local SURVIVES = {
   fsync = "new", fdatasync = "new", other_descriptor = "new", syncfs = "new",
   o_sync = "new", o_dsync = "new", rwf_dsync = "new", msync = "new",
   mmap_fsync = "new", rename = "new", replace = "new",
+  exchange = "new", replace_mapped = "new", o_direct = n:rep(4096),
+  pwrite_append = o:rep(40000) .. "new",
   emptied = "", ftruncate = "old", regrown = n .. zero:rep(4),
   vectors = o .. n:rep(39999), copy_file_range = "new" .. o:rep(39997),
   hole = zero:rep(32768) .. o:rep(32767) .. n, threads = n:rep(500000),
 }
 
 -- ext4 starts to write these files without waiting, so either can be found.
-local RACES = { rename = "", replace = "", sync_file_range = "new" }
+local RACES = { rename = "", replace = "", sync_file_range = "new",
+                exchange = "", replace_mapped = "" }
 
 local function read(path)
   local file = assert(io.open(path, "rb"))
@@ -119,6 +122,38 @@ describe("a power loss under the supervisor #once", function()
       REAL:format(dir, STORIES)))
     assert.equal(0, code, said)
     check_files(dir .. "/found", RACES)
+  end)
+
+  it("keeps synced stores to a mapped file that has a new name", function()
+    for name, story in pairs {
+      moved = 'map(os.open("../x", NEW)); os.rename("../x", "moved")',
+      linked = 'map(os.open("x", NEW)); os.link("x", "linked"); os.unlink("x")',
+      unnamed = 'map(os.open(".", os.O_TMPFILE | os.O_RDWR)); sweep()\n'
+        .. 'os.link(f"/proc/self/fd/{fd}", "unnamed", src_dir_fd=fd); sweep()',
+    } do
+      assert.same({ 0, "" }, { run { "python3", "-c", ([[
+import mmap, os, sys
+NEW = os.O_RDWR | os.O_CREAT
+def map(opened):
+    global fd, memory
+    fd = opened
+    os.write(fd, b"o" * 40000)
+    memory = mmap.mmap(fd, 0)
+def sweep():
+    open("sweep", "w")
+    os.truncate("sweep", 0)
+    os.unlink("sweep")
+os.chdir(sys.argv[1])
+%s
+os.pwrite(fd, b"n", 0)
+os.fsync(fd)
+os.pwrite(fd, b"n", 0)
+memory[-3:] = b"new"
+memory.flush() if sys.argv[2] == "linked" else os.fsync(fd)]]):format(story),
+        dir .. "/data", name } })
+      disk:lose_power()
+      assert.equal("new", read(dir .. "/data/" .. name):sub(-3), name)
+    end
   end)
 
   it("remembers unsynced writes from before a restart", function()

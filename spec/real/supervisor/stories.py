@@ -47,6 +47,17 @@ fd = new("vectors", b"o" * 40000)
 os.pwritev(fd, [b"n" * 10000, b"n" * 29999], 1)
 os.fsync(fd)
 
+fd = new("pwrite_append", b"o" * 40000, os.O_APPEND)
+os.pwrite(fd, b"new", 0)  # Linux ignores the offset
+os.fsync(fd)
+
+page = mmap.mmap(-1, 4096)
+page[:] = b"n" * 4096
+try:
+    os.write(new("o_direct", flags=os.O_DIRECT), page)
+except OSError:  # tmpfs before Linux 6.6
+    new("o_direct", bytes(page))
+
 fd = new("sync_file_range")
 os.write(fd, b"new")
 libc.sync_file_range(fd, ctypes.c_long(0), ctypes.c_long(0), 2)
@@ -73,6 +84,10 @@ memory = mmap.mmap(new("mmap_rename.tmp", b"old"), 3)
 os.rename("mmap_rename.tmp", "mmap_rename")
 memory[:] = b"new"
 
+new("exchange", b"old")
+os.write(new("exchange.tmp"), b"new")
+libc.renameat2(-100, b"exchange", -100, b"exchange.tmp", 2)
+
 fd = new("link.tmp", b"old")
 os.link("link.tmp", "link")
 os.unlink("link.tmp")
@@ -82,6 +97,11 @@ os.close(new("replace", b"older"))
 fd = new("replace", flags=os.O_TRUNC)
 os.write(fd, b"new")
 os.close(fd)
+
+fd = new("replace_mapped")
+os.ftruncate(fd, 1)
+mmap.mmap(fd, 1).flush()
+os.write(new("replace_mapped", flags=os.O_TRUNC), b"new")
 
 new("emptied", b"old")
 new("emptied", flags=os.O_TRUNC)

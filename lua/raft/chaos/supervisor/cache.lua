@@ -122,6 +122,7 @@ local function notice_truncation(self, file, entry)
     soil(entry, 0, math.huge)
     keep(self, file.key, entry)
   end
+  entry.had_data = entry.had_data or file.size > 0
 end
 
 local function begin_change(self, call, from, to)
