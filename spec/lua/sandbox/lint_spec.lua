@@ -143,7 +143,7 @@ end)
 describe("lint: a machine that is shipped", function()
   for _, name in ipairs { "raft.kv", "lua/raft/machines/bank.lua",
       "lua/raft/machines/queue.lua", "lua/raft/machines/rooms.lua",
-      "lua/raft/machines/set.lua", "lua/raft/machines/lists.lua" } do
+      "lua/raft/machines/set.lua" } do
     it("is clean: " .. name, function()
       for _, sandbox in ipairs { true, false } do
         local report = assert(lint.run {
@@ -154,6 +154,12 @@ describe("lint: a machine that is shipped", function()
       end
     end)
   end
+
+  it("only grows, if it is that of list_append", function()
+    local report = assert(lint.run { machine = "lua/raft/machines/lists.lua",
+      commands = 120 })
+    assert.matches("^the state grows with every command", report.finding.text)
+  end)
 end)
 
 describe("lint: commands", function()

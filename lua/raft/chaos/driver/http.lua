@@ -33,6 +33,16 @@ local function read_chunks(conn)
   end
 end
 
+---@param conn any
+---@return number status
+---@return table<string, string> headers
+local function read_head(conn)
+  local line = conn:line()
+  local digits = line:match "^HTTP/1%.%d (%d%d%d)"
+    or conn:fail("expected an HTTP response, got " .. line)
+  return tonumber(digits) --[[@as number]], read_headers(conn)
+end
+
 --- Sends a request and reads the response.
 ---@param conn DriverConnection
 ---@param method string
@@ -54,13 +64,10 @@ function http.request(conn, method, path, body, headers)
       .. " and no space in the path", 2)
   end
   conn:send(table.concat(lines, "\r\n") .. "\r\n\r\n" .. (body or ""))
-  local status, got ---@type any, any
-  repeat
-    local line = conn:line()
-    status = tonumber(line:match "^HTTP/1%.%d (%d%d%d)" or "")
-      or conn:fail("expected an HTTP response, got " .. line)
-    got = read_headers(conn)
-  until status >= 200
+  local status, got = read_head(conn)
+  while status < 200 do
+    status, got = read_head(conn)
+  end
   if method == "HEAD" or status == 204 or status == 304 then
     return status, "", got
   elseif (got["transfer-encoding"] or ""):lower():find "chunked" then
