@@ -203,11 +203,10 @@ local function setup_of(self)
   for i, bug in ipairs(film.program and {} or core.bugs) do
     bugs[i] = { name = bug.name, text = bug.text or bug.name }
   end
-  self.stories = self.stories or stories.list()
   return { title = film.title, members = film.members, program = film.program,
     from = film.from, delay = subject.delay_us, about = subject.about,
     can = { members = subject.has_operator, reads = subject.reads },
-    example = "set x 1", stories = self.stories, story = self.choice.story,
+    example = "set x 1", stories = stories.list(), story = self.choice.story,
     challenges = menu, challenge = subject.challenge and subject.challenge.name,
     bugs = bugs, bug = subject.bug, has_file = self.given.file ~= nil }
 end

@@ -46,15 +46,19 @@ function stories.about(name)
     :gsub("\n%-%-", ""))
 end
 
+local menu
+
 --- Lists the stories for a menu.
 ---@return { name: string, title: string }[]
 function stories.list()
-  local list = {}
-  for _, name in ipairs(stories.names) do
-    local loaded = scenario_file.load(stories.path(name))
-    list[#list + 1] = loaded and { name = name, title = loaded.name }
+  if not menu then
+    menu = {}
+    for _, name in ipairs(stories.names) do
+      local loaded = scenario_file.load(stories.path(name))
+      menu[#menu + 1] = loaded and { name = name, title = loaded.name }
+    end
   end
-  return list
+  return menu
 end
 
 return stories

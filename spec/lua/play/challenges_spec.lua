@@ -92,6 +92,9 @@ describe("the challenge #once", function()
     player:await "“set x 3” returns"
     assert.equal("3", player:call("get x", leader, "read").result)
     assert.is_nil(verdict(player))
+    player:act("crash", others[3])
+    player:act("command", { text = "set x 1", member = others[3] })
+    player:await "“set x 1” fails"
     player:call("get x", others[1], "stale")
     assert.matches("“get x” has returned 1", verdict(player))
   end)

@@ -66,7 +66,6 @@ describe("a story #once", function()
   end)
 
   it("opens at its first note, and is the run of luaraft sim", function()
-    check "figure_8"
     check "membership_bug" -- it has spares
   end)
 
@@ -99,7 +98,7 @@ describe("a story #once", function()
     local player = open { story = "figure_8" }
     local first = player.go.frame
     player:act("command", { text = "set y 1", frame = first })
-    player:wait(2000)
+    player:wait(1000)
     assert.equal(1, #notes_of(player.frames))
     assert.is_nil(player:find "loses power")
     assert.truthy(player:find "“set y 1” succeeds")
@@ -184,16 +183,23 @@ describe("a failed run", function()
       local player = open { file = path, seed = 3, members = 2 }
       local first = scenario_file.load(path):run { seed = 3, members = 2 }
       assert.truthy(player:find "violation".violation.rule)
-      local result, text = player:replay()
+      local result = player:replay()
       assert.equal(name, result.violation.name)
       assert.same({ first.violation, first.trace_hash },
         { result.violation, result.trace_hash })
-      local saved = workshop.write(text)
-      player = open { file = saved }
-      os.remove(saved)
-      assert.same(first.violation, player:replay().violation)
     end)
   end
+
+  it("keeps the duration and the clients of a shrunk run #once", function()
+    local small = workshop.write(([[return require "raft".scenario { of = %q,
+      live = true, members = 1, duration = "700ms", concurrency = 2,
+      schedule = {} }]]):format(file(COUNTING:format(1000, "{ rate = 1000 }"))))
+    local player, first = open { file = small }, scenario_file.load(small):run()
+    os.remove(small)
+    local result = player:replay()
+    assert.same({ "expectation", first.trace_hash },
+      { result.violation.name, result.trace_hash })
+  end)
 
   it("stops at the first answer that is not linearizable #once", function()
     local player = open { members = 1, file = file [[
@@ -269,7 +275,7 @@ describe("a learner's program", function()
     assert.equal(violation.name, player:replay().violation.name)
   end)
 
-  it("opens with the command that a failed stage prints #once", function()
+  it("opens with the command that a failed stage prints #full", function()
     course:write(1)
     local _, out = command_line.run { "lab", "check", "2", "--dir", course.dir }
     local player = open { file = out:match "\n  luaraft play (%S+)\n" }

@@ -33,20 +33,21 @@ IDLE = """new Promise(resolve => {
 })"""
 
 # Presses the button for one event forward until the sentence matches.
-# The page is hidden meanwhile, because painting it is slow.
+# Only the last event is drawn, because drawing is slow.
 UNTIL = """(async pattern => {
-  document.body.hidden = true;
-  for (let i = 0; i < 500; i++) {
+  let found;
+  stage.draw = () => {};
+  for (let i = 0; i < 500 && !found; i++) {
     document.querySelector("[data-key=ArrowRight]").click();
     await %s;
-    const found = document.querySelector(".sentence").textContent
-      .match(pattern);
-    if (!found) continue;
-    document.body.hidden = false;
-    stage.focus();
-    return found;
+    const { text, solved } = stage.player.film.frames[stage.player.count - 1];
+    found = `${solved ? "Solved " : ""}${text}`.match(pattern);
   }
-  throw new Error(document.querySelector(".events").innerText);
+  delete stage.draw;
+  stage.draw();
+  stage.focus();
+  if (!found) throw new Error(document.querySelector(".events").innerText);
+  return found;
 })(%%s)""" % IDLE
 
 
