@@ -8,7 +8,7 @@
 
 #include "bindings/compat.h"
 
-#ifdef LUA_JITLIBNAME
+#if defined(LUA_JITLIBNAME) && defined(__aarch64__)
 
 /* LuaJIT's allocator knows the size of each block, and ignores the old size. */
 static void *call_allocator (struct heap_source *source, void *block,

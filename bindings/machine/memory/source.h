@@ -2,9 +2,10 @@
 **
 ** source.h - where a machine's heap (heap.h) gets its memory.
 **
-** That is malloc, except with LuaJIT. LuaJIT stores an address in 47 bits, and
-** on arm64 malloc returns addresses of 48. LuaJIT's own allocator asks the
-** system for low addresses, so the heap uses that one, on every processor. */
+** That is malloc, except with LuaJIT on arm64. LuaJIT stores an address in 47
+** bits, and there malloc returns addresses of 48. LuaJIT's own allocator asks
+** the system for low addresses. But it maps and unmaps most blocks above
+** 128 KiB one by one, which makes them several times as slow as with malloc. */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_SOURCE_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_SOURCE_H
@@ -15,7 +16,7 @@
 
 /* A zeroed struct is valid. Only one thread may use a source at a time. */
 struct heap_source {
-  /* With LuaJIT: an empty Lua state, which exists for its allocator. */
+  /* An empty Lua state, which exists for LuaJIT's allocator; or NULL. */
   struct lua_State *owner;
 };
 
