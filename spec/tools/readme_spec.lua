@@ -203,6 +203,21 @@ describe("links #once", function ()
     end
   end)
 
+  it("still lead somewhere when the rock has installed them", function ()
+    local dir = os.tmpname()
+    finally(function () run_commands("rm -rf " .. dir) end)
+    local status, output = run_commands(("rm @; printf '@/modules\\n@\\n' | "
+      .. "sh scripts/lib/install"):gsub("@", dir))
+    assert.equal("0", status, output)
+    for page in pages(("@/README.md @/docs/*.md @/lua/raft/lab/stages/*/*.md")
+      :gsub("@", dir)) do
+      local text = page:find "performance%.md$" and "" or prose_of(page)
+      for file in text:gmatch "%]%(([^:#)]+)[#)]" do
+        assert(io.open(page:match "^.*/" .. file)):close()
+      end
+    end
+  end)
+
   it("name only files and headings that exist", function ()
     for page in pages "README.md docs/*.md docs/*/*.md" do
       local directory = page:match "^.*/" or ""
