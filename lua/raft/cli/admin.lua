@@ -52,7 +52,7 @@ function cli_admin.add(parser, read)
     :args(1):argname("ADDRESSES")
     :convert(read.named("--to", address.list))
   read.tls(join)
-  join:option("--admin", "Directory of a member: also add the new member.")
+  join:option("--admin", "Directory of the leader: also add the new member.")
     :args(1):argname("DIR"):convert(read.directory)
   join:option("--listen", "With --admin: address of the new member.")
     :args(1):argname("HOST:PORT"):convert(read.address)
@@ -149,20 +149,20 @@ local IS_TEMPORARY = { busy = true, conflict = true }
 
 -- Adds the new member to the cluster.
 local function add_member(raft, console, given, failed)
-  local operator = raft.admin { dir = given.admin, forward = true }
+  local operator = raft.admin(given.admin)
   local ends = core.now() + quantity.duration(given.timeout)
   while true do
-    local ok, result, code, detail = operator:members()
-    if ok then
-      local now = result --[[@as raft.admin.Members]]
-      local sets = with_new(now, given)
-      local left = math.max(ends - core.now(), 1)
-      ok, result, code, detail = operator:set {
-        voters = sets.voters, learners = sets.learners, expected = now.index,
-        timeout = ("%.0fus"):format(left) }
+    local ok, now, code = operator:members()
+    if not ok then
+      return failed(console, "join", now, code)
     end
-    if ok or not IS_TEMPORARY[code] or core.now() + RETRY_US > ends then
-      return finish(console, failed, "join", ok, result, code, detail)
+    local sets = with_new(now, given)
+    local left = math.max(ends - core.now(), 1)
+    local added, result, why, detail = operator:set {
+      voters = sets.voters, learners = sets.learners, expected = now.index,
+      timeout = ("%.0fus"):format(left) }
+    if added or not IS_TEMPORARY[why] or core.now() + RETRY_US > ends then
+      return finish(console, failed, "join", added, result, why, detail)
     end
     core.poll({}, {}, RETRY_US)
   end

@@ -3,7 +3,6 @@
 -- Tests what raft.admin makes of the answers of a follower that forwards its
 -- requests. spec/real/cli/target_spec.lua does so with real members.
 
-local command_line = require "spec.support.command_line"
 local raft = require "raft"
 local request = require "raft.admin.request"
 
@@ -93,14 +92,6 @@ describe("a request through a follower #once", function ()
   it("removes several members only after the check", function ()
     script({ configuration(9, 1, 2, 3) }, { BUSY, DONE })
     assert.equal("busy", set { voters = "2", remove_several = false })
-  end)
-
-  it("of join waits while the follower passes on another", function ()
-    local now = configuration(9, 1, 2, 3)
-    script({ now }, { BUSY, now, now, DONE })
-    assert.same({ 0, '{"index":12}\n', "" }, { command_line.run({ "join",
-      "--id", "4", "--dir", "new", "--to", "a:1", "--admin", ".", "--listen",
-      "d:1" }, { admin = raft.admin, join = function () return true end }) })
   end)
 
   it("goes to the member itself if a release is too old", function ()

@@ -4,7 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 
-describe("scripts/bench snapshots #once", function ()
+describe("scripts/bench snapshots #once #full", function ()
   local function assert_complete(words)
     local code, out = Cluster.sh("scripts/bench snapshots " .. words)
     assert.equal(0, code, out)
@@ -21,12 +21,12 @@ describe("scripts/bench snapshots #once", function ()
     assert_complete "100 100000"
   end)
 
-  it("takes a size of segments #full", function ()
+  it("takes a size of segments", function ()
     assert_complete "100 100000 compact 2"
   end)
 end)
 
-describe("scripts/bench sim #once", function ()
+describe("scripts/bench sim #once #full", function ()
   it("prints the events per second of a dense scenario", function ()
     local code, out = Cluster.sh "scripts/bench sim"
     assert.equal(0, code, out)

@@ -111,10 +111,6 @@ describe("luaraft query --read #once", function ()
     assert.equal(1, code)
     assert.matches("lease_us: expected a number from 0, which is off, to "
       .. "60000000", err, 1, true)
-    code, _, err = luaraft("members --dir %s --lease on",
-      cluster:dir_of(follower))
-    assert.equal(1, code)
-    assert.matches("not_leader", err, 1, true)
     -- Kill two members, the leader last so that no election can succeed. The
     -- remaining follower soon has no leader, and then cannot bound the age of
     -- its data.

@@ -29,7 +29,10 @@ describe("a member in trouble #once", function ()
     local client = cluster:client()
     local ok, result = client[method](client, value)
     client:close()
-    assert(ok, result)
+    if not ok then
+      error(result .. "\n" .. select(2, Cluster.sh("tail " .. cluster.dir
+        .. "/serve.log")))
+    end
     return result
   end
 
@@ -79,9 +82,9 @@ describe("a member in trouble #once", function ()
     assert.equal(8, code, hint)
     assert.matches("luaraft members --dir LEADER --voters 2,3\n", hint, 1, true)
     local values = {}
-    for command in hint:gmatch "\n  luaraft (recover [^\n]+)" do
-      local exit_code, _, why = cluster:luaraft("%s",
-        (command:gsub("LEADER", cluster:dir_of(3))))
+    for line in hint:gmatch "\n  luaraft (recover [^\n]+)" do
+      local command = line:gsub("LEADER", cluster:dir_of(3))
+      local exit_code, _, why = cluster:luaraft("%s", command)
       assert.equal(0, exit_code, why)
       local pid = serve("--dir " .. command:match "%-%-into (%S+)")
       values[#values + 1] = call("query", { "get", "k" })
