@@ -9,14 +9,14 @@ local peers = require("lib.peers")
 local shell = require("raft.support.shell")
 
 local SECONDS, CONTENDERS, WATCHERS = 2, 50, 1000
+local MACHINE, ROUNDS = "scripts/bench.d/lib/timers.lua", 15
 local PER_CLIENT = 500 -- waiting calls; a connection may have 1,024 requests
 local PER_COMMAND = 1000 -- timers
 
 local timer_count = arguments.count(arg[2] or 1000000, "timers")
 local waiter_count = arguments.count(arg[3] or 10000, "waiters")
 assert(shell.run("scripts/setup bench"))
-local cluster = load.cluster { dir = arg[1],
-  machine = "scripts/bench.d/lib/timers.lua" }
+local cluster = load.cluster { dir = arg[1], machine = MACHINE }
 local client, program = cluster:client("60s"), arg[1] .. "/etcd_services"
 assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
   .. " -o %s scripts/bench.d/lib/etcd_services.go", program))
@@ -79,15 +79,30 @@ local function event_ms()
   return load.percentile(times, 0.5)
 end
 
--- Returns puts per second, and the members' processor time for each.
-local function puts()
-  local rates, count, before = {}, 0, load.processor_time(cluster)
-  for round = 1, 5 do
-    local figures = load.run(client, "propose", 64, 1)
-    rates[round], count = figures.rate, count + figures.count
+-- Sends puts to each of the clusters in turn, because the computer's speed
+-- varies. Returns for each the median of its puts per second ('rate'), and of
+-- the members' processor time for a put ('us').
+local function puts(clusters)
+  local rows = {}
+  for i, one in ipairs(clusters) do
+    rows[i] = { client = one:client("60s"), rates = {}, times = {} }
+    load.run(rows[i].client, "propose", 64, 3) -- fills the keys and the topic
   end
-  return load.percentile(rates, 0.5),
-    (load.processor_time(cluster) - before) / count * 1e6
+  for round = 1, ROUNDS do
+    for i, one in ipairs(clusters) do
+      local before = load.processor_time(one)
+      local figures = load.run(rows[i].client, "propose", 64, 1)
+      rows[i].rates[round] = figures.rate
+      rows[i].times[round] = (load.processor_time(one) - before)
+        / figures.count * 1e6
+    end
+  end
+  for _, one in ipairs(rows) do
+    one.client:close()
+    one.rate = load.percentile(one.rates, 0.5)
+    one.us = load.percentile(one.times, 0.5)
+  end
+  return rows[1], rows[2]
 end
 
 local function add_timers()
@@ -129,16 +144,16 @@ row("hand-overs per second, 50 contenders", rate, etcd_lock)
 row("  entries of each", entries)
 row("  syncs of each, at the leader", syncs)
 row("ms until 1,000 watchers have an event", event_ms(), etcd_watch)
-puts() -- fills the keys and the topic
-local plain_rate, plain_us = puts()
-row("puts per second, 64 under way", plain_rate)
-row("  us of the members' processor time for each", plain_us)
 add_timers()
 local waiters = add_waiters()
-local busy_rate, busy_us = puts()
+local other = load.cluster { dir = arg[1] .. "/plain", machine = MACHINE }
+local plain, busy = puts { other, cluster }
+row("puts per second, 64 under way", plain.rate)
+row("  us of the members' processor time for each", plain.us)
 row(("the same with %d timers, %d waiters"):format(timer_count, waiter_count),
-  busy_rate)
-row("  us of the members' processor time for each", busy_us)
+  busy.rate)
+row("  us of the members' processor time for each", busy.us)
+other:stop()
 for _, own in ipairs(waiters) do
   own:close()
 end
