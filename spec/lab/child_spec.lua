@@ -190,7 +190,7 @@ for line in sys.stdin:
     end
   end
 
-  it("with the Python solution passes a seed of stage 7", function()
+  it("with the Python solution passes a seed of stage 7 #full", function()
     passes(7, 1, 1)
   end)
 

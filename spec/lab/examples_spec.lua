@@ -34,7 +34,8 @@ for name, expected in pairs(EXAMPLES) do
         scenario:of_schedule(first.schedule):run().trace_hash)
     end)
 
-    it("has a bug that is found and shrunk #once", function()
+    local tags = path:find "paxos" and "#once #full" or "#once"
+    it("has a bug that is found and shrunk " .. tags, function()
       assert.is_true(#sim_command.lines(read(path):gsub("\n", " \n")) <= 80)
       command:write("it.lua", read(path))
       local code, out = command:sim "it.lua --seeds 1..100"

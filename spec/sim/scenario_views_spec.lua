@@ -162,7 +162,7 @@ describe("luaraft sim: what is shown #once", function()
     assert.equal("luaraft sim: --history: the run has none\n", err)
   end)
 
-  it("the end of a run that is longer than what is kept", function()
+  it("the end of a run that is longer than what is kept #full", function()
     command:write("long.lua", [[
 return require "raft".scenario { options = { heartbeat_us = 1000 },
   run = function(cluster)

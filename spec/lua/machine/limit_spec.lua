@@ -28,8 +28,11 @@ local SOURCE = [[
   function M:restore(list) self.list = list end
   return M]]
 
+-- Debian 12's LuaJIT can crash if compiled code reaches the limit. A limit on
+-- instructions turns its compiler off.
 local function open(mib)
-  local machine = assert(workshop.open(SOURCE, { memory = mib * MIB }))
+  local machine = assert(workshop.open(SOURCE, { memory = mib * MIB,
+    instructions = rawget(_G, "jit") and 1e9 }))
   finally(function () machine:close() end)
   return machine
 end

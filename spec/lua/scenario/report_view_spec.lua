@@ -320,7 +320,7 @@ describe("the HTML report in a browser #once", function()
       assert.matches("the &lt;same&gt; index", dom, 1, true)
     end)
 
-  it("of 100,000 records draws only what is in view", function()
+  it("of 100,000 records draws only what is in view #full", function()
     local cluster = sim.new(sim.mix(sim.profiles.everything, { seed = 5,
       members = 5, keep_traces = 100000, duration_us = 40000000 }))
     cluster:run()

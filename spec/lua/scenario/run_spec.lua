@@ -186,7 +186,7 @@ describe("raft.scenario: a mistake in run", function()
       "local t = {} while true do t[#t + 1] = {} cluster:sleep '1us'"
         .. " t[#t + 1] = ('x'):rep(99999) .. #t end",
       -- Lua 5.5 does not count these strings.
-      "local t = {} for i = 1, 99 do t[i] = ('x'):rep(2 ^ 20)"
+      "local t = {} for i = 1, 99 do t[i] = ('x'):rep(2 ^ 20 + i)"
         .. " cluster:sleep '1us' end",
     } do
       collectgarbage() -- garbage from earlier specs would count as used memory

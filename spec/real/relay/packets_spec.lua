@@ -215,7 +215,7 @@ end }
       user.give(runs)
       local pid = runs:start(path, "stdbuf -oL " .. user.prefix())
       Runs.wait("the pause", function()
-        return runs:read "run.out":find "paused"
+        return (runs:read "run.out" or ""):find "paused"
       end)
       local relays = 0
       for other in processes():gmatch "%d+" do
