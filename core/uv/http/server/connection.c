@@ -307,9 +307,9 @@ static bool is_at_end_of_file (const struct http_connection *connection) {
 /* libmicrohttpd misses an end of file that arrives together with data. So this
 ** function checks the socket for an end of file. If there is one, it shuts down
 ** the read side, which makes the library read again and notice the end of
-** file. */
+** file. A connection that idles between requests is checked only once. */
 static void probe_end_of_file (struct http_connection *connection) {
-  connection->is_probed = connection->phase == HTTP_IDLE;
+  connection->is_probed = connection->phase == HTTP_IDLE && connection->is_read;
   if (is_at_end_of_file (connection)) {
     (void)shutdown (connection->descriptor, SHUT_RD);
   }
