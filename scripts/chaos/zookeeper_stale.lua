@@ -10,9 +10,10 @@ return raft.scenario {
   name = "plain reads in ZooKeeper", members = 3,
   driver = { "zookeeper", options = { reads = "local" },
              faults = { network = true } },
-  duration = "15s", concurrency = 6,
-  workload = raft.workload.register { keys = 1, pause = "10ms",
-    mix = { read = 4, write = 1 } },
+  duration = "10s", concurrency = 9,
+  -- Writes are rare, since a client at that member waits from its first one on.
+  workload = raft.workload.register { keys = 1, pause = "20ms",
+    mix = { read = 20, write = 1 } },
   nemesis = raft.nemesis.partition { kind = "isolate", target = "follower",
     every = "2s", lasts = "800ms" },
 }
