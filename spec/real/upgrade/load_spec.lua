@@ -4,12 +4,12 @@
 -- and from the first released build to this one.
 
 local Cluster = require "spec.real.cluster"
+local earlier = require "spec.support.earlier"
 local helper = require "spec.support.helper"
 local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 
 local FIRST_RELEASE = "5fdc1c5"
-local LUA = rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d"
 
 local function restart(cluster, id, more)
   cluster:kill(id)
@@ -225,34 +225,14 @@ describe("a cluster of the first release #full #once", function ()
   local old
 
   lazy_setup(function ()
-    old = Cluster.folder()
-    local code, out = Cluster.sh((
-      "git archive %s | tar -x -C %s && cd %s && cmake -S . -B build/gcc"
-      .. " -G Ninja -DRAFT_LUA=%s -DRAFT_JOINED=ON -DCMAKE_BUILD_TYPE=Debug"
-      .. " && ninja -C build/gcc lua-%s/raft/core.so"):format(FIRST_RELEASE,
-      old, old, LUA, LUA))
-    assert.equal(0, code, out)
+    old = earlier.build(FIRST_RELEASE)
   end)
 
-  lazy_teardown(function ()
-    Cluster.sh("rm -rf " .. old)
-  end)
-
-  -- Recreates the members' directories with the old build of luaraft, and
-  -- starts the members with that build.
   local function start_old(cluster, machine)
-    local at = cluster.addresses
-    cluster.environment = ("cd %s; env -u RAFT_BUILD LUA_PATH='lua/?.lua;"
-      .. "lua/?/init.lua;;' LUA_CPATH='build/gcc/lua-%s/?.so;;' "):format(old,
-      LUA)
+    old:init(cluster)
     for id = 1, 3 do
-      local dir = cluster:dir_of(id)
-      assert.equal(0, Cluster.sh(("rm -r %s; %s%s init --id %d --dir %s"
-        .. " --members 1=%s,2=%s,3=%s"):format(dir, cluster.environment,
-        Cluster.COMMAND, id, dir, at[1], at[2], at[3])))
-      cluster:start(id, nil, { machine = machine })
+      old:start(cluster, id, { machine = machine })
     end
-    cluster.environment = ""
     assert.is_nil(select(2, cluster:leader()).machine_version)
   end
 
