@@ -37,6 +37,7 @@ local Client = {}
 Client.__index = Client
 
 ---@class raft.plain.Options: raft.client.Options
+---@field pid (fun(): any)? with LuaSocket: returns the id of this process
 ---@field pool integer? idle connections that are kept per member; default 64
 ---@field server_name string? in nginx: the host name that the certificates of
 --- all members have; default: the host of each address
@@ -44,6 +45,7 @@ Client.__index = Client
 local OPTIONS = {
   deadline = { alias = "timeout" },
   in_order = { "boolean", inner = true },
+  pid = { "function" },
   poll = { "function" },
   pool = { "whole", min = 1, max = 1024, default = 64 },
   retry = { "duration", default = "10ms", min = 1 },
@@ -52,8 +54,6 @@ local OPTIONS = {
   timeout = { "duration", default = "5s", min = 1 },
   tls = { "path" },
 }
-
-local CLOSE_US = 200 * 1000
 
 local function check_client(self, name, level)
   methods.check_self(self, Client, name, "client", level + 1)
@@ -161,12 +161,8 @@ function Client:close()
   end
   local task = tasks.new(self)
   self.is_closed, task.is_closing = true, true
-  for i, at in ipairs(self.members.list) do
-    if self.session and at == self.members.current.leader
-       and self.sockets.is_allowed() then
-      task:send("ask", i - 1, "close_session", { self.session.id }, CLOSE_US)
-      break
-    end
+  if self.sockets.is_allowed() then
+    task:send "close_session"
   end
   self.sockets:forget()
 end

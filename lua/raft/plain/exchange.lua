@@ -17,7 +17,7 @@ local exchange = {}
 -- are in microseconds. A failure's reason is "timeout", "closed" or a text.
 ---@class raft.plain.Sockets
 ---@field now fun(): number
----@field pid fun(): any changes in the child of a fork
+---@field pid fun(): any changes in the child of a fork; nil: unknown
 ---@field is_exiting fun(): boolean the host waits for watches to end
 ---@field is_allowed fun(): boolean some phases of nginx have no sockets
 ---@field sleep fun(self, us: number)
@@ -28,6 +28,8 @@ local exchange = {}
 ---@field receive fun(self, connection: any, us: number): string?, string?
 ---@field keep fun(self, at: raft.plain.Endpoint, connection: any)
 ---@field forget fun(self) closes the connections of the pool
+---@field apart fun(self): raft.plain.Sockets the same with an empty pool; only
+--- needed if the pid can be unknown
 
 ---@class raft.plain.Response
 ---@field code string? nil: a success

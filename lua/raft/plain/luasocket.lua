@@ -23,7 +23,23 @@ function Sockets.now()
   return latest
 end
 
+-- Returns getpid(2), if LuaJIT can call it. The program may have declared that
+-- name itself, so it gets another.
+local function find_getpid()
+  local ffi = require "ffi"
+  ffi.cdef 'int luaraft_getpid(void) __asm__("getpid");'
+  return ffi.C.luaraft_getpid
+end
+
+local has_getpid, getpid = pcall(find_getpid)
+local IS_WINDOWS = package.config:sub(1, 1) == "\\"
+
 function Sockets.pid()
+  if IS_WINDOWS then
+    return 0 -- there is no fork
+  elseif has_getpid then
+    return getpid()
+  end
   local file = io.open "/proc/self/stat"
   local pid = file and file:read "*n"
   if file then
@@ -179,6 +195,10 @@ function Sockets:forget()
   self.idle = {}
 end
 
+function Sockets:apart()
+  return setmetatable({ idle = {} }, { __index = self })
+end
+
 ---@param o table the checked options of raft.plain
 ---@param files raft.plain.Files?
 ---@return raft.plain.Sockets?
@@ -191,7 +211,8 @@ function luasocket.new(o, files)
       return nil, message
     end
   end
-  local self = { idle = {}, pool_size = o.pool, poll = o.poll, tls = tls }
+  local self = { idle = {}, pool_size = o.pool, poll = o.poll, tls = tls,
+    pid = o.pid }
   return (setmetatable(self, Sockets))
 end
 

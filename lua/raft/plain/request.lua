@@ -19,7 +19,7 @@ local request = {}
 
 ---@class raft.plain.Request
 ---@field task raft.plain.Task
----@field client raft.plain.Client
+---@field client raft.plain.Client the task's sender
 ---@field is_command boolean?
 ---@field may_resend boolean whether a second attempt is always safe
 ---@field role string? see raft.plain.Members
@@ -36,6 +36,7 @@ local request = {}
 local BYTES_MAX = 8 * 1024 * 1024
 local SILENCE_MIN_US, SILENCE_MAX_US = 250 * 1000, 400 * 1000
 local SLOW_US = 100 * 1000
+local CLOSE_US = 200 * 1000
 
 -- After these errors a later attempt may succeed.
 local PASSING = { busy = true, closed = true, no_memory = true,
@@ -50,7 +51,7 @@ local UNTIL_DEADLINE = {
 }
 
 local function new(task, timeout, call)
-  local client = task.client
+  local client = task.sender
   timeout = timeout or client.deadline
   call.task, call.client, call.tries, call.unresolved = task, client, 0, 0
   call.deadline, call.due = client.sockets.now() + timeout, 0
@@ -350,6 +351,20 @@ function request.query(task, question, read, timeout, ...)
       "unsupported"
   end
   return results_of(call, response, message, code)
+end
+
+--- Closes the session of the task's sender, if its leader is known. A session
+-- that stays open expires.
+---@param task raft.plain.Task
+function request.close_session(task)
+  local session, members = task.sender.session, task.sender.members
+  if session and members.current.leader then
+    local call = new(task, CLOSE_US, { only = members.current.leader,
+      may_resend = false })
+    run(call, "close_session", function()
+      return encode { session.id }
+    end)
+  end
 end
 
 --- Sends a request to one member, once.

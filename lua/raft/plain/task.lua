@@ -8,6 +8,8 @@ local request = require "raft.plain.request"
 
 ---@class raft.plain.Task: raft.client.Steps
 ---@field client raft.plain.Client
+---@field sender table has the session and the connections of the latest
+--- request: the client, unless the pid is unknown
 ---@field is_watch boolean?
 ---@field is_closing boolean? the last call of a closed client
 local Task = {}
@@ -15,9 +17,41 @@ Task.__index = Task
 
 local task = {}
 
----@param method string "propose", "query" or "ask"
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+local function pack(...)
+  return { n = select("#", ...), ... }
+end
+
+-- Without a pid, any request may be the first one after a fork. So it shares
+-- neither a session nor a connection with another, and leaves none behind.
+local function send_apart(self, method, ...)
+  local client = self.client
+  local sender = { deadline = client.deadline, members = client.members,
+    sockets = client.sockets:apart(), has_session = client.has_session,
+    opening_until = 0 }
+  self.sender = sender
+  local results = pack(request[method](self, ...))
+  request.close_session(setmetatable({ client = client, sender = sender,
+    is_closing = true }, Task))
+  sender.sockets:forget()
+  return unpack(results, 1, results.n)
+end
+
+--- In the child of a fork, the client first forgets what is the parent's: the
+-- same sequence numbers in one session would make members drop commands.
+---@param method string the name of a function of request.lua
 ---@return any ok, any result, string? code, table? detail
 function Task:send(method, ...)
+  local client = self.client
+  local pid = client.sockets.pid()
+  if not pid then
+    return send_apart(self, method, ...)
+  elseif pid ~= client.pid then
+    client.pid, client.session, client.opening_until = pid, nil, 0
+    client.sockets:forget()
+  end
+  self.sender = client
   return request[method](self, ...)
 end
 
@@ -45,17 +79,10 @@ function Task:is_over()
     or self.is_watch == true and self.client.sockets.is_exiting()
 end
 
---- In the child of a fork, the client first forgets what is the parent's: the
--- same sequence numbers in one session would make members drop commands.
 ---@param client raft.plain.Client
 ---@param is_watch boolean?
 ---@return raft.plain.Task
 function task.new(client, is_watch)
-  local pid = client.sockets.pid()
-  if pid and pid ~= client.pid then
-    client.pid, client.session, client.opening_until = pid, nil, 0
-    client.sockets:forget()
-  end
   return setmetatable({ client = client, is_watch = is_watch }, Task)
 end
 

@@ -256,6 +256,27 @@ describe("raft.plain", function()
     assert.same({ "a x 101 1 1", "a x 102 1 1" }, commands(seen))
   end)
 
+  it("shares nothing between requests while the pid is unknown", function()
+    local client, seen = rig(script(1))
+    client:propose "x"
+    seen.pid = nil
+    client.sockets.keep = error
+    client.sockets.apart = function(sockets)
+      return setmetatable({ keep = function() end }, { __index = sockets })
+    end
+    assert.same({ true, 1 }, { client:propose "y" })
+    assert.same({ true, 1 }, { client:propose "z" })
+    client:close()
+    assert.same({ "a x 101 1 1", "a y 102 1 1", "a z 103 1 1" }, commands(seen))
+    local closed = {}
+    for _, request in ipairs(seen) do
+      if request.method == "close_session" then
+        closed[#closed + 1] = request.params[1]
+      end
+    end
+    assert.same({ 102, 103 }, closed)
+  end)
+
   it("ends a watch when its worker exits", function()
     local client, seen = rig(script(DROPPED,
       { events = { { value = 1 }, { value = 2 } }, position = "1-2" }))

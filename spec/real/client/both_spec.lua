@@ -138,6 +138,20 @@ describe("a client of a service, with TLS", function()
     end)
   end
 
+  it("raft.plain leaves no session open if it has no pid", function()
+    local client = cluster:client({ pid = function() end }, "raft.plain")
+    finally(function() client:close() end)
+    local before = select(2, assert(client:status(1))).sessions
+    for i = 1, 5 do
+      assert(client:propose { "set", "apart", i })
+    end
+    assert.equal(5, select(2, client:query { "get", "apart" }).value)
+    assert.is_nil(next(client.sockets.idle))
+    cluster:wait("the sessions to close", function()
+      return select(2, assert(client:status(1))).sessions <= before
+    end)
+  end)
+
   it("raft.plain needs no C module of luaraft #once", function()
     local file = workshop.write(([[
       local plain = require "raft.plain"
