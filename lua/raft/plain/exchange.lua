@@ -13,6 +13,9 @@ local errors = require "raft.plain.errors"
 
 local exchange = {}
 
+--- The timeout of a socket may end this much too early.
+exchange.EARLY_US = 1000
+
 --- The sockets of nginx (cosocket.lua) or of LuaSocket (luasocket.lua). Times
 -- are in microseconds. A failure's reason is "timeout", "closed" or a text.
 ---@class raft.plain.Sockets
@@ -148,7 +151,8 @@ function exchange.run(call, at, method, params_of)
   if response then
     call.sent_at = nil
     members:answered(at, response.message)
-  elseif more == "timeout" and sockets.now() + 1000 >= call.deadline then
+  elseif more == "timeout"
+     and sockets.now() + exchange.EARLY_US >= call.deadline then
     at.reason, at.is_down = WORDS.timeout, false
   elseif type(more) == "string" then
     -- With TLS 1.3 a client learns only now that its certificate is refused.

@@ -148,6 +148,15 @@ local function move_on(call, at, response)
   return members:pause(call.tries, (retry_ms_of(response) or 0) * 1000)
 end
 
+-- A member may send keep-alives and yet never answer, so the next call goes to
+-- another. But a leader that got only the rest of a call's time is kept: the
+-- detour to find it again could use up the time of every later call as well.
+local function on_deadline(call, at)
+  if call.role == "reader" or call.role == "leader" and call.tries == 1 then
+    call.client.members:leave(call.role, at)
+  end
+end
+
 -- Waits for at most one pause, or makes one attempt. Returns nothing if the
 -- call goes on; else the final response, or false, the message and the code.
 local function advance(call, method, params_of)
@@ -163,6 +172,9 @@ local function advance(call, method, params_of)
   end
   call.tries = call.tries + 1
   local response = exchange.run(call, at, method, params_of)
+  if not response and sockets.now() + exchange.EARLY_US >= call.deadline then
+    on_deadline(call, at)
+  end
   if response then
     if errors.is_refusal[response.code] then
       call.unresolved, call.refusal = call.unresolved - 1, response

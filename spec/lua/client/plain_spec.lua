@@ -186,6 +186,31 @@ describe("raft.plain", function()
     assert.same({ "x", "stale", { index = 5 } }, seen[3].params)
   end)
 
+  it("asks another member after a timeout", function()
+    for _, read in ipairs { "follower", "linear" } do
+      for _, timeout in ipairs { "50ms", "5s" } do
+        local client
+        client = rig(function(request)
+          if request.to ~= "a" then
+            return 7
+          end
+          client.sockets:sleep(100 * 1000)
+          return { bytes = "\147\2\165alive\144" }
+        end, { timeout = timeout })
+        assert.equal("timeout", code_of(client:query("x", { read = read })))
+        assert.same({ true, 7 }, { client:query("x", { read = read }) })
+      end
+    end
+  end)
+
+  it("stays with a leader that it found too late", function()
+    local client, seen = rig(script(refusal("not_leader",
+      { leader = 3, address = "c:1" }), SILENT, 7), { timeout = "50ms" })
+    assert.equal("timeout", code_of(client:query "x"))
+    assert.same({ true, 7 }, { client:query "x" })
+    assert.same({ "a", "c", "c" }, { seen[1].to, seen[2].to, seen[3].to })
+  end)
+
   describe("with concurrent calls", function()
     local client, seen, results
 
