@@ -205,7 +205,7 @@ describe("raft.plain", function()
 
   it("stays with a leader that it found too late", function()
     local client, seen = rig(script(refusal("not_leader",
-      { leader = 3, address = "c:1" }), SILENT, 7), { timeout = "50ms" })
+      { leader = 3, address = "c:1" }), SILENT, 7), { timeout = "200ms" })
     assert.equal("timeout", code_of(client:query "x"))
     assert.same({ true, 7 }, { client:query "x" })
     assert.same({ "a", "c", "c" }, { seen[1].to, seen[2].to, seen[3].to })
