@@ -294,7 +294,7 @@ static void lose_sent (struct client *client, unsigned endpoint) {
   }
 }
 
-static void hang_up (struct client *client, unsigned endpoint,
+void client_hang_up (struct client *client, unsigned endpoint,
                      const char *reason) {
   client->options.dial->disconnect (client->options.dial, endpoint);
   client_endpoint_failed (client, endpoint, reason);
@@ -369,142 +369,12 @@ void client_on_message (struct client *client, unsigned endpoint,
     client_on_answer (client, endpoint, &rpc);
   } else if (status == RAFT_EMALFORMED
              || (status == RAFT_OK && rpc.type == WIRE_REQUEST)) {
-    hang_up (client, endpoint, "invalid response");
+    client_hang_up (client, endpoint, "invalid response");
   }
   client_leave (client);
 }
 
-/* ---- deadlines and timeouts ------------------------------------------- */
-
-raft_time client_silence_end (const struct client *client,
-                              const struct client_call *request) {
-  const struct client_endpoint *at = &client->endpoints[request->endpoint];
-  raft_time since = at->last_received > request->sent_at ? at->last_received
-                                                 : request->sent_at;
-  return since + request->silence_us + 2 * at->connect_us;
-}
-
-/* Returns whether the client may close the connection. The connection must stay
-** open if it carries an unanswered request that cannot be sent again, because
-** the response may still arrive. */
-static bool may_hang_up (const struct client *client, unsigned endpoint) {
-  const struct client_call *request = client_first (client, CLIENT_SENT);
-  while (request != NULL && (request->endpoint != endpoint
-                             || client_may_resend (client, request))) {
-    request = client_next (client, request);
-  }
-  return request == NULL
-         && client->endpoints[endpoint].state == ENDPOINT_CONNECTED;
-}
-
-/* Doubles how long the requests sent to this endpoint tolerate a silent
-** connection. Members that run an older luaraft send no keep-alives, so the
-** client gets a slow response from them only if its next attempt waits longer.
-** Because that longer wait is wasted if the member is dead, the client also
-** avoids the endpoint for a while (see CLIENT_AVOID_US). */
-static void be_patient (struct client *client, unsigned endpoint) {
-  struct client_call *request = client_first (client, CLIENT_SENT);
-  for (; request != NULL; request = client_next (client, request)) {
-    if (request->endpoint == endpoint
-        && request->silence_us < CLIENT_SILENCE_DOUBLED_MAX) {
-      request->silence_us *= 2;
-      client->endpoints[endpoint].silent_until
-        = request->deadline > client->now + 2 * CLIENT_AVOID_US
-            ? client->now + CLIENT_AVOID_US
-            : (client->now + request->deadline) / 2;
-    }
-  }
-}
-
-/* A running member sends keep-alives while it works on a slow request. The
-** client therefore treats a silent connection as dead, even if it looks open
-** (the packet that closed it may have been lost). */
-static void on_no_response (struct client *client,
-                        struct client_call *request) {
-  raft_time end = client_silence_end (client, request);
-  if (end > client->now) {
-    request->check_at = end;
-    return;
-  }
-  be_patient (client, request->endpoint);
-  if (may_hang_up (client, request->endpoint)) {
-    hang_up (client, request->endpoint, "no response");
-  } else {
-    client_endpoint_failed (client, request->endpoint, "no response");
-    client_retry (client, request, 0);
-  }
-}
-
-static void on_time_list (struct client *client,
-                          enum client_place place) {
-  struct client_call *request = client_first (client, place);
-  while (request != NULL) {
-    struct client_call *next = client_next (client, request);
-    if (request->deadline <= client->now) {
-      client_expire (client, request);
-    } else if (place == CLIENT_SENT && request->check_at <= client->now
-               && client_may_resend (client, request)) {
-      on_no_response (client, request);
-      next = client_first (client, place); /* the list may have changed */
-    }
-    request = next;
-  }
-}
-
-void client_on_time (struct client *client) {
-  client_enter (client);
-  client_endpoints_on_time (client);
-  on_time_list (client, CLIENT_SENT);
-  on_time_list (client, CLIENT_WAITING);
-  client_leave (client);
-}
-
-raft_time client_sent_due (const struct client *client,
-                           const struct client_call *request) {
-  return request->check_at < request->deadline
-             && client_may_resend (client, request)
-           ? request->check_at : request->deadline;
-}
-
-static raft_time sent_deadline (const struct client *client) {
-  const struct client_call *request = client_first (client, CLIENT_SENT);
-  raft_time deadline = RAFT_TIME_MAX;
-  for (; request != NULL; request = client_next (client, request)) {
-    raft_time due = client_sent_due (client, request);
-    deadline = due < deadline ? due : deadline;
-  }
-  return deadline;
-}
-
-/* Returns the earlier of 'deadline' and the timeouts of waiting requests. */
-static raft_time waiting_deadline (const struct client *client,
-                                   raft_time deadline) {
-  const struct client_call *request = client_first (client, CLIENT_WAITING);
-  if (request != NULL) {
-    raft_time due = client_endpoints_deadline (client);
-    deadline = due < deadline ? due : deadline;
-  }
-  for (; request != NULL; request = client_next (client, request)) {
-    raft_time due = request->deadline;
-    if (request->pause_until > client->now && request->pause_until < due) {
-      due = request->pause_until;
-    }
-    deadline = due < deadline ? due : deadline;
-  }
-  return deadline;
-}
-
-raft_time client_deadline (const struct client *client) {
-  return waiting_deadline (client, sent_deadline (client));
-}
-
-raft_time client_deadline_until (struct client *client, raft_time limit) {
-  if (client->sent_due < limit) {
-    client->sent_due = sent_deadline (client);
-  }
-  return waiting_deadline (client,
-                           client->sent_due < limit ? client->sent_due : limit);
-}
+/* ---- counts ------------------------------------------------------------ */
 
 unsigned client_outstanding (const struct client *client) {
   return client->outstanding;

@@ -73,6 +73,7 @@ struct client_endpoint {
   raft_time dialled_at;
   raft_time connect_us;  /* how long connecting took: about one round trip */
   raft_time last_received; /* when the connection last showed activity */
+  raft_time asked_at;    /* when the first request since then was sent */
   /* A string constant that describes why the last request to this endpoint
   ** failed. NULL if that request succeeded, or if no request was sent yet. */
   const char *reason;
@@ -129,6 +130,11 @@ RAFT_HIDDEN_BEGIN
 void client_enter (struct client *client);
 void client_leave (struct client *client);
 raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
+/* Closes the connection to a failed endpoint, and retries its requests. */
+void client_hang_up (struct client *client, unsigned endpoint,
+                     const char *reason);
+
+/* ---- timeout.c ---------------------------------------------------------- */
 /* Returns the time at which a sent request times out if nothing arrives on its
 ** connection. */
 raft_time client_silence_end (const struct client *client,
@@ -213,6 +219,10 @@ unsigned client_target (struct client *client);
 unsigned client_reader (struct client *client);
 /* Stops using this endpoint for requests that any member can answer. */
 void client_reader_drop (struct client *client, unsigned endpoint);
+/* Like client_reader_drop, after a read has waited there in vain for 'lost_us'.
+** The client does not soon return to that endpoint by preference. */
+void client_reader_avoid (struct client *client, unsigned endpoint,
+                          raft_time lost_us);
 /* Starts to connect to an idle endpoint, unless the pause after its last
 ** failure is still running. Returns whether the endpoint is already
 ** connected. */

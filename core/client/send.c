@@ -58,12 +58,16 @@ static void take_sequence (struct client *client,
 ** lost. */
 static void send_one (struct client *client, struct client_call *request,
                       unsigned endpoint) {
+  struct client_endpoint *at = &client->endpoints[endpoint];
   struct raft_slice bytes;
   raft_time due;
   take_sequence (client, request);
   if (client_message_encode (client, request, &bytes) != RAFT_OK) {
     client_retry (client, request, client_pause (client, 0));
     return;
+  }
+  if (at->asked_at <= at->last_received) {
+    at->asked_at = client->now;
   }
   request->endpoint = endpoint;
   request->tries++;

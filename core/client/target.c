@@ -14,6 +14,10 @@
 
 /* Longer than a usual election, in which follower reads fail anywhere. */
 #define RETURN_US RAFT_SECOND
+/* After a timeout the client stays away this many times as long as the read has
+** waited, up to a maximum, so that a member that hangs costs little time. */
+#define RETURN_FACTOR 10
+#define RETURN_MAX_US (60 * RAFT_SECOND)
 
 /* Returns the pause before the next attempt. The pause is a random 50 to 100 %
 ** of an exponential backoff, so that clients that failed together do not retry
@@ -164,7 +168,7 @@ unsigned client_target (struct client *client) {
 /* Requests that any member can answer keep going to the same endpoint, to reuse
 ** its connection. The initial endpoint is chosen at random, which spreads
 ** clients over all members. With the option starts_at_first, the client returns
-** to the first endpoint RETURN_US after its last change of endpoint. */
+** to the first endpoint at least RETURN_US after its last change. */
 unsigned client_reader (struct client *client) {
   if (client->options.starts_at_first && client->now >= client->return_at
       && client->reader != 0) {
@@ -179,11 +183,26 @@ unsigned client_reader (struct client *client) {
                                               : CLIENT_NO_ENDPOINT;
 }
 
+static void postpone_return (struct client *client, raft_time pause) {
+  if (client->return_at < client->now + pause) {
+    client->return_at = client->now + pause;
+  }
+}
+
 void client_reader_drop (struct client *client, unsigned endpoint) {
   if (client->reader == endpoint) {
     client->reader = CLIENT_NO_ENDPOINT;
     client->next_reader = (endpoint + 1) % client->endpoint_count;
-    client->return_at = client->now + RETURN_US;
+    postpone_return (client, RETURN_US);
+  }
+}
+
+void client_reader_avoid (struct client *client, unsigned endpoint,
+                          raft_time lost_us) {
+  client_reader_drop (client, endpoint);
+  if (endpoint == 0) {
+    postpone_return (client, client_clamp (RETURN_FACTOR * lost_us, RETURN_US,
+                                           RETURN_MAX_US));
   }
 }
 

@@ -167,7 +167,8 @@ static void owner_init (struct probe_client *owner) {
 
 static int client_make (lua_State *L) {
   struct field_table fields = field_open (
-    L, 1, "client", "addresses no_session retry_us deadline_us seed ");
+    L, 1, "client",
+    "addresses no_session starts_at_first retry_us deadline_us seed ");
   const char *addresses[CLIENT_ENDPOINTS_MAX];
   struct client_options options;
   struct probe_client *owner;
@@ -192,6 +193,7 @@ static int client_make (lua_State *L) {
   options.addresses = addresses;
   options.address_count = count;
   options.no_session = field_boolean (&fields, "no_session");
+  options.starts_at_first = field_boolean (&fields, "starts_at_first");
   options.retry_us = field_number (&fields, "retry_us", 0, RAFT_TIME_MAX);
   options.deadline_us
     = field_number (&fields, "deadline_us", 0, RAFT_TIME_MAX);
@@ -292,6 +294,7 @@ static int client_l_query (lua_State *L) {
   struct wire_query query = { .question = question };
   struct probe_call *call = new_call (L, owner, 4);
   query.read = (enum wire_read)luaL_checkoption (L, 3, NULL, reads);
+  query.wait_us = (raft_time)luaL_optnumber (L, 5, 0);
   return push_called (L, call,
                       client_query (owner->client, &call->call, &query));
 }
