@@ -97,28 +97,47 @@ end
 
 -- ---- watches --------------------------------------------------------------
 
-local WAIT_US = 30 * 1000 * 1000
+local WAIT_US, WAIT_MIN_US = 30 * 1000 * 1000, 1000 * 1000
 
 ---@class raft.client.WatchOptions
 ---@field after string? a position; default: that of the topic's last event
 ---@field prefix string? only events whose value has a 'key' that begins so
 ---@field timeout string? of each request, on top of its wait
+---@field on_contact fun(has_contact: boolean, message: string?, code: string?)?
+--- is called when the watch loses the cluster, and when it finds it again
 
 local WATCH = {
   after = { "string" },
+  on_contact = { "function" },
   prefix = { "string" },
   timeout = { "duration", min = 1 },
 }
 
+-- A request fails only after its wait. So a user who wants to hear of an outage
+-- gets shorter waits.
+local function wait_of(task, o)
+  if not o.on_contact then
+    return WAIT_US
+  end
+  local timeout = o.timeout or task.client.deadline
+  return math.max(WAIT_MIN_US, math.min(timeout, WAIT_US))
+end
+
+-- One failure may be one member's fault. The cluster counts as lost if the next
+-- request fails too; that one does not wait, so it tells at once.
 local function follow(task, topic, o, fn)
-  local position = o.after
+  local position, is_in_doubt, is_lost = o.after, o.on_contact ~= nil, false
   while true do
     local ok, answer, code, detail = task:send("query",
       { "events", topic, position, position and o.prefix }, "follower",
-      o.timeout, nil, nil, WAIT_US)
+      o.timeout, nil, nil, is_in_doubt and 1 or wait_of(task, o))
     if ok and not (type(answer) == "table" and answer.events) then
       return nil, "watch needs a machine made with raft.service", "unsupported"
     elseif ok then
+      if is_lost and not task:is_over() then
+        o.on_contact(true)
+      end
+      is_in_doubt, is_lost = false, false
       for _, event in ipairs(answer.events) do
         if not task:is_over() then
           fn(event)
@@ -126,6 +145,11 @@ local function follow(task, topic, o, fn)
       end
       position = answer.position
     elseif line.may_ask_again(code, detail) then
+      if o.on_contact and is_in_doubt and not (is_lost or task:is_over()) then
+        is_lost = true
+        o.on_contact(false, answer, code)
+      end
+      is_in_doubt = true
       task:sleep(line.PAUSE_US)
     else
       return nil, answer, code, detail

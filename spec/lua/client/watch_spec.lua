@@ -1,0 +1,43 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The steps of a watch, which raft.client and raft.plain share.
+
+local steps = require "raft.client.steps"
+
+-- Runs a watch whose requests end with 'codes'. Returns the waits of these
+-- requests, and what on_contact was told after which of them.
+local function watch(codes)
+  local waits, told = {}, {}
+  local task = { client = { deadline = 5e6 }, sleep = function() end,
+    is_over = function() return false end }
+  function task.send(...)
+    waits[#waits + 1] = select(8, ...)
+    local code = codes[#waits] or "cancelled"
+    if code == "ok" then
+      return true, { events = {}, position = "1-1" }
+    end
+    return nil, "message", code
+  end
+  steps.of_watch("topic", { on_contact = function(...)
+    told[#told + 1] = { #waits, ... }
+  end }, error)(task)
+  return waits, told
+end
+
+describe("a watch with on_contact", function()
+  it("tells once that it has lost the cluster, and has found it", function()
+    local waits, told = watch { "ok", "timeout", "unreachable", "not_leader",
+      "ok", "ok" }
+    assert.same({ { 3, false, "message", "unreachable" }, { 5, true } }, told)
+    assert.same({ 1, 5e6, 1, 1, 1, 5e6, 5e6 }, waits)
+  end)
+
+  it("says nothing if another member answers", function()
+    assert.same({}, (select(2, watch { "ok", "timeout", "ok", "timeout" })))
+  end)
+
+  it("tells after one timeout that it has never had contact", function()
+    assert.same({ { 1, false, "message", "unreachable" } },
+      (select(2, watch { "unreachable" })))
+  end)
+end)
