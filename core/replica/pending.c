@@ -12,6 +12,7 @@
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
+#include "replica/requests/lag.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
@@ -36,6 +37,7 @@ static bool process_once (struct replica *replica) {
   moved |= has (replica, ACTIVITY_WAIT) && replica_process_waits (replica);
   moved |= replica_is_running (replica) && replica_process_reads (replica);
   moved |= replica_is_running (replica) && replica_process_stall (replica);
+  moved |= replica_is_running (replica) && replica_process_lag (replica);
   moved |= replica_is_running (replica) && replica_process_change (replica);
   moved |= replica_is_running (replica) && replica_process_transfer (replica);
   moved |= replica_is_running (replica) && replica_process_members (replica);

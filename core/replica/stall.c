@@ -5,11 +5,13 @@
 ** This file watches two ages: the time since the oldest unapplied entry was
 ** committed, and the time since the pending sync began. If either age exceeds
 ** its limit, the stall is traced, shown in the status page and reported to the
-** engine, which then transfers leadership. */
+** engine, which then transfers leadership. A machine that hangs in a query is
+** reported too, since it may get no entry that would reveal it. */
 
 #include <string.h>
 
 #include "replica/log/log.h"
+#include "replica/requests/lag.h"
 #include "replica/top.h"
 
 static bool look_at_apply (struct replica *replica) {
@@ -52,7 +54,8 @@ bool replica_process_stall (struct replica *replica) {
   bool is_stalled;
   (void)look_at_apply (replica);
   (void)look_at_sync (replica);
-  is_stalled = stall->is_apply || stall->is_sync;
+  is_stalled = stall->is_apply || stall->is_sync
+               || replica_is_query_stalled (replica);
   if (is_stalled == stall->is_reported) {
     return false;
   }

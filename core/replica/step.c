@@ -9,6 +9,7 @@
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
+#include "replica/requests/lag.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
@@ -70,6 +71,10 @@ static void step_message (struct replica *replica,
     status = replica_step (replica, &event);
   }
   replica_log_received (replica);
+  if (message->message.kind == RAFT_MESSAGE_APPEND
+      && message->from == replica->leader) {
+    replica_lag_on_append (replica, message->message.as.append.commit);
+  }
   if (status == RAFT_ENOMEM) {
     replica->dropped++; /* as if the network had lost it */
   } else if (status == RAFT_ELOST_COMMITS) {

@@ -112,30 +112,32 @@ ROW (no_leader) {
   return number (facts, "leader") == 0 && SAY ("this member knows no leader");
 }
 
-static bool is_stuck (const struct facts *facts, bool as_leader) {
+static bool is_stuck (const struct facts *facts) {
   return number (facts, "commit_stuck_us") >= PATIENCE_US
-         && (number (facts, "leader") == number (facts, "id")) == as_leader;
+         && number (facts, "leader") == number (facts, "id");
 }
 
 /* Until a leader has committed an entry of its term, it serves no linear read
 ** either (Diss. 6.4). */
 ROW (leader_unconfirmed) {
-  return is_stuck (facts, true)
+  return is_stuck (facts)
          && number (facts, "commit_term") != number (facts, "term")
          && SAY ("this leader has committed nothing since its election");
 }
 
 ROW (commit_stuck) {
-  return is_stuck (facts, true)
+  return is_stuck (facts)
          && number (facts, "commit_term") == number (facts, "term")
          && SAY ("no majority has stored this leader's entries for %llu s",
                  number (facts, "commit_stuck_us") / RAFT_SECOND);
 }
 
 ROW (not_following) {
-  return is_stuck (facts, false)
-         && SAY ("this member is behind its leader, and has stored nothing for "
-                 "%llu s", number (facts, "commit_stuck_us") / RAFT_SECOND);
+  if (number (facts, "log_stalled")) {
+    return SAY ("this member has fallen behind its leader");
+  }
+  return number (facts, "read_stalled")
+         && SAY ("the leader does not answer this member");
 }
 
 static bool expires_within (const struct facts *facts, const char *key,
@@ -324,7 +326,7 @@ static const struct trouble troubles[] = {
   TROUBLE (state_differs, PEERS, WARNING, RAFT_OK),
   TROUBLE (commands_fail, MEMBER, WARNING, RAFT_OK),
   TROUBLE (queries_fail, MEMBER, WARNING, RAFT_OK),
-  TROUBLE (not_following, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (not_following, MEMBER, WARNING, RAFT_ETOO_STALE),
   TROUBLE (snapshot_failed, MEMBER, WARNING, RAFT_OK),
   TROUBLE (upgrade_trouble, MEMBER, WARNING, RAFT_OK),
   TROUBLE (no_version, MEMBER, WARNING, RAFT_OK),

@@ -6,6 +6,7 @@
 #define RAFT_REPLICA_REQUESTS_INSIDE_H
 
 #include "replica/requests/features.h"
+#include "replica/requests/lag.h"
 #include "replica/requests/queue.h"
 #include "replica/requests/reads.h"
 #include "replica/requests/requests.h"
@@ -36,6 +37,7 @@ struct replica_requests {
   struct replica_queue queue;
   struct replica_reads reads;
   struct replica_waits waits;
+  struct replica_lag lag;
   struct replica_features features;
   struct replica_ticks ticks;
   /* This member warns once per term that log entries in stored format 1 cannot

@@ -144,6 +144,7 @@ void replica_read_confirmed (struct replica *replica,
   struct replica_reads *reads = &replica->requests->reads;
   uint32_t slot = replica_reads_of_id (reads, effect->as.read.id);
   struct replica_read *read;
+  replica->requests->lag.asked_at = 0;
   if (slot == 0) {
     return;
   }
@@ -294,6 +295,7 @@ static void on_answered (struct machine_request *request) {
   replica_enter (replica);
   reads->asked[i] = 0;
   reads->asked_count--;
+  reads->progress_at = replica->now;
   replica_claim_if (replica, ACTIVITY_QUERY, reads->asked_count > 0);
   if (may_share (replica_reads_at (reads, slot))) {
     share_answer (replica, replica_reads_at (reads, slot), request);
@@ -341,6 +343,9 @@ static void ask (struct replica *replica, uint32_t slot) {
   while (reads->asked[i] != 0) {
     i++;
     raft_assert (i < READS_ASKED_MAX);
+  }
+  if (reads->asked_count == 0) {
+    reads->progress_at = replica->now;
   }
   reads->asked[i] = slot;
   reads->asked_count++;

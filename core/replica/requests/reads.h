@@ -88,6 +88,8 @@ struct replica_reads {
   struct machine_result results[READS_ASKED_MAX];
   uint32_t asked[READS_ASKED_MAX];  /* slots; 0: the request is free */
   uint32_t asked_count;
+  /* When the machine last answered a query, or got one while it had none. */
+  raft_time progress_at;
   /* The number of reads served, by kind, since the start. */
   uint64_t served[RAFT_READ_STALE + 1];
   uint64_t leases_missed; /* lease reads that needed a heartbeat round */

@@ -61,16 +61,6 @@ void replica_requests_get_status (const struct replica *replica,
   status->waiting_reads = requests->reads.waited_count;
 }
 
-/* Returns whether the oldest query that the machine has not answered arrived
-** longer ago than the limit apply_stall. */
-static bool is_query_stalled (const struct replica *replica) {
-  const struct replica_reads *reads = &replica->requests->reads;
-  uint32_t oldest = reads->lists[READ_ASKED].first;
-  return oldest != 0
-         && replica->now - replica_reads_at (reads, oldest)->caller.arrived
-              >= replica->options.limits.apply_stall_us;
-}
-
 void replica_requests_map (const struct replica *replica,
                            const struct raft_status *raft,
                            struct status_map *map) {
@@ -83,7 +73,9 @@ void replica_requests_map (const struct replica *replica,
   if (reads->buckets != NULL) {
     map_number (map, "waiting_reads", reads->waited_count);
   }
-  map_boolean (map, "query_stalled", is_query_stalled (replica));
+  map_boolean (map, "query_stalled", replica_is_query_stalled (replica));
+  map_boolean (map, "log_stalled", replica_is_log_stalled (replica));
+  map_boolean (map, "read_stalled", replica_is_read_stalled (replica));
   map_boolean (map, "has_lease", raft->has_lease);
   map_number (map, "reads_linear", reads->served[RAFT_READ_LINEAR]);
   map_number (map, "reads_lease",

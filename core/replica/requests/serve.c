@@ -276,10 +276,15 @@ static void serve_linear (struct replica *replica,
                           struct service_request *request,
                           const struct wire_query *asked) {
   bool may_follow = asked->read == WIRE_READ_FOLLOWER;
+  const char *why = replica_why_lagging (replica);
   struct replica_read *read;
   if (may_follow ? replica->leader == RAFT_ID_NONE
                  : replica->role != RAFT_LEADER) {
     replica_answer_error (replica, &request->caller, RAFT_ENOT_LEADER, NULL);
+    return;
+  }
+  if (why != NULL) {
+    replica_answer_error (replica, &request->caller, RAFT_ENOT_LEADER, why);
     return;
   }
   read = add_read (replica, request, READ_INTAKE, asked);
