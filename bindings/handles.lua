@@ -201,4 +201,5 @@
 ---@field set fun(self, name: string, value: any)
 ---@field set_back function
 ---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
+---@field stall fun(self, id: integer, state: string?)
 ---@field short_memory fun(self, id: integer, which: string?)

@@ -43,7 +43,7 @@ static const char *const KEEPS[]
   = { "some", "nothing", "everything", "contents", NULL };
 static const char *const ROTS[] = { "flip", "short", "gone", NULL };
 static const char *const PARTS[] = { "disk", "machine", NULL };
-static const char *const LIES[] = { "off", "on", NULL };
+static const char *const SWITCH[] = { "off", "on", NULL };
 static const char *const WAYS[] = { "beside", "close_first", NULL };
 static const char *const SHORTAGES[] = { "off", "copy", "any", NULL };
 
@@ -71,7 +71,7 @@ static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_SNAPSHOT] = { "snapshot", "m", NULL, 1 },
   [SIM_ACTION_DRIFT] = { "drift", "mj", NULL, 2 },
   [SIM_ACTION_SLOW_LINK] = { "slow_link", "abv", NULL, 2 },
-  [SIM_ACTION_LIE] = { "lie", "mh", LIES, 1 },
+  [SIM_ACTION_LIE] = { "lie", "mh", SWITCH, 1 },
   [SIM_ACTION_INVOKE] = { "invoke", "mhiDA", sim_operation_words, 2 },
   [SIM_ACTION_SET] = { "set", "tv", NULL, 2 },
   [SIM_ACTION_SETTLE] = { "settle", "", NULL, 0 },
@@ -80,6 +80,7 @@ static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_SHORT_MEMORY] = { "short_memory", "mh", SHORTAGES, 1 },
   [SIM_ACTION_DROP_MESSAGE] = { "drop_message", "v", NULL, 1 },
   [SIM_ACTION_DELAY_MESSAGE] = { "delay_message", "vw", NULL, 2 },
+  [SIM_ACTION_STALL] = { "stall", "mh", SWITCH, 1 },
 };
 
 /* ---- reading actions --------------------------------------------------- */

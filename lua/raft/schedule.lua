@@ -65,6 +65,7 @@
 --                                         or removes a file, respectively
 --   fail M, "disk" | "machine", N         the Nth request fails; 0: none
 --   fail_memory M, N [, COUNT]            the Nth memory allocation fails
+--   stall M, "on" | "off"                 holds up the machine's requests
 --   slow M, US                            delays each sync
 --   fill M [, BYTES]                      leaves BYTES free on the disk;
 --                                         without BYTES, removes the limit

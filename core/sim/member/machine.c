@@ -124,7 +124,7 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
   struct simulation *sim = member->sim;
   struct machine_request *request = machine->first;
   raft_assert (request != NULL && machine->machine != NULL);
-  if (sim_upgrade_goes_on (member, request)) {
+  if (machine->is_stalled || sim_upgrade_goes_on (member, request)) {
     step_later (member, number);
     return;
   }

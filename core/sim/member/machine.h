@@ -25,6 +25,7 @@ struct sim_machine {
   struct machine_request *last;
   raft_time busy_until;
   uint64_t dies_in; /* 1: the next request fails, 2: the one after; 0: none */
+  bool is_stalled;  /* no request is performed; survives restarts */
   /* which upgrades run out of memory (enum sim_shortage); survives restarts */
   unsigned shortage;
   /* a fault has removed or renamed the member's local machine file, so the

@@ -176,6 +176,9 @@ static void act_on_member (struct sim_member *member,
     case SIM_ACTION_SHORT_MEMORY:
       member->machine.shortage = action->how;
       break;
+    case SIM_ACTION_STALL:
+      member->machine.is_stalled = action->how == 1;
+      break;
     case SIM_ACTION_DRIFT:
       if (action->value <= SIM_DRIFT_MAX) {
         sim_member_drift (member, action->how == 1, action->value);
@@ -225,6 +228,7 @@ static bool needs_replica (const struct sim_action *action) {
     case SIM_ACTION_SNAPSHOT:
     case SIM_ACTION_UPGRADE:
     case SIM_ACTION_SHORT_MEMORY:
+    case SIM_ACTION_STALL:
       return true;
     default:
       return action->kind == SIM_ACTION_FAIL && action->how == 1;

@@ -25,7 +25,7 @@
   X(SNAPSHOT, "snapshot") X(INVOKE, "invoke") X(SET, "set")               \
   X(SETTLE, "settle") X(SET_BACK, "set_back") X(UPGRADE, "upgrade")       \
   X(SHORT_MEMORY, "short_memory") X(DROP_MESSAGE, "drop_message")         \
-  X(DELAY_MESSAGE, "delay_message")
+  X(DELAY_MESSAGE, "delay_message") X(STALL, "stall")
 
 enum sim_action_kind {
   SIM_ACTION_NONE = 0,
@@ -53,8 +53,8 @@ struct sim_action {
   ** for ROT, sim_operation_kind for INVOKE, and sim_shortage for SHORT_MEMORY.
   ** For other kinds it is a flag, where 1 means: fail the state machine instead
   ** of the disk (FAIL), jump backwards (JUMP), run slower (DRIFT), make syncs
-  ** succeed without effect (LIE), or close the machine's old state before
-  ** converting it (UPGRADE). */
+  ** succeed without effect (LIE), close the machine's old state before
+  ** converting it (UPGRADE), or hold up the machine's requests (STALL). */
   unsigned how;
   /* depends on 'kind'; for example a delay in microseconds (SLOW), the free
   ** bytes left (FILL), N if the Nth request from now is to fail (FAIL), the

@@ -39,6 +39,7 @@ local user_line = require "raft.support.user_line"
 ---@field errors table why commands have failed, see scenario/evidence.lua
 ---@field has_rare_fault table<integer, boolean> members that were given clock
 --- drift or a disk that skips syncs; heal_all resets both
+---@field is_stalled table<integer, boolean> members whose machine stalls
 ---@field skews table<integer, integer> offsets of wall clocks, by member
 ---@field is_stopping boolean
 ---@field keep_traces integer
@@ -256,8 +257,8 @@ function Cluster:heal()
 end
 
 --- Ends network faults and clock drift, and repairs disks that are slow, are
---- full or skip syncs. Resumes or restarts all members. A wall clock that an
---- earlier clock fault moved forwards or backwards keeps that offset.
+--- full or skip syncs. Resumes or restarts all members and their machines. A
+--- wall clock that a fault has moved forwards or backwards keeps that offset.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do
@@ -271,6 +272,9 @@ function Cluster:heal_all()
     if self.has_rare_fault[id] then
       self.handle:drift(id, 0)
       self.handle:lie(id)
+    end
+    if self.is_stalled[id] then
+      devices.machine(self, id, { stalls = false })
     end
     self.handle:start(id)
   end
@@ -374,7 +378,7 @@ function scenario_cluster.new(given)
     generator = given.handle.streams or random_numbers.new(given.seed),
     clients = {},
     recorded = given.history, counts = {}, initial = given.options,
-    notes = {}, has_rare_fault = {}, skews = {}, errors = {},
+    notes = {}, has_rare_fault = {}, is_stalled = {}, skews = {}, errors = {},
     counted = given.counts_calls and {} or false,
     is_stopping = false, is_settled = false,
     keep_traces = given.keep_traces, ties = given.ties or false,

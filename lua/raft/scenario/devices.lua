@@ -129,14 +129,24 @@ function Cluster:disk(id, given)
   end
 end
 
---- Makes a member's machine run out of memory on the Nth call into it from now.
---- The member stops; start it again with cluster:restart.
+---@class MachineFaults
+---@field fail integer|true? the Nth call into the machine from now runs out of
+--- memory, and the member stops; start it again with cluster:restart
+---@field stalls boolean? no call into the machine returns
+
+--- Makes the machine of a member fail or stall.
 ---@param id integer
----@param given { fail: integer|true }
+---@param given MachineFaults
 function Cluster:machine(id, given)
   local where = "cluster:machine"
   check_id(self, where, id)
-  given = arguments.check_keys(where, given, { "fail" })
+  given = arguments.check_keys(where, given, { "fail", "stalls" })
+  if given.stalls ~= nil and not self.handle.stall then
+    self:not_applicable "only the machine of a simulated member can stall"
+  elseif given.stalls ~= nil then
+    self.handle:stall(id, given.stalls and "on" or "off")
+    self.is_stalled[id] = given.stalls
+  end
   if given.fail ~= nil then
     self.handle:fail(id, "machine", read_nth(where, "fail", given.fail))
   end

@@ -146,7 +146,7 @@ local ACTIONS, ACTION_NAMES = shapes {
   fail = "member part ?number", fail_memory = "member number ?number",
   slow = "member ?number", fill = "member ?number", jump = "member signed",
   drift = "member signed", set_members = "leader voters ?voters",
-  transfer = "leader ?other", lie = "member ?lie",
+  transfer = "leader ?other", lie = "member ?lie", stall = "member ?lie",
   invoke = "client call ?command deadline=?number max_age=?number"
     .. " wait=?number index=?number",
   set = "option number",

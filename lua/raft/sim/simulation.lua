@@ -215,6 +215,13 @@ function Simulation:short_memory(id, which)
   return self.handle:short_memory(id, which)
 end
 
+--- Holds up all requests to a member's machine, or lets them go on.
+---@param id integer
+---@param state "on"|"off"|nil default: "off"
+function Simulation:stall(id, state)
+  return self.handle:stall(id, state)
+end
+
 --- Delays every sync of a disk.
 ---@param id integer
 ---@param us integer? how much longer each sync takes; default: 0

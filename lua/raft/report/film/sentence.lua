@@ -28,6 +28,7 @@ local OF_MEMBER = {
   drift = "The clock of %d changes its speed",
   slow = "The disk of %d changes its speed",
   fill = "The free space on the disk of %d changes",
+  stall = "The machine of %d stalls, or goes on",
 }
 
 local OF_LINKS = {

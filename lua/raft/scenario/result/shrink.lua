@@ -203,6 +203,7 @@ local IS_HARMLESS = { invoke = true, start = true, resume = true, heal = true,
 local function is_reset(row)
   local name, value = row[1], row[3] or 0
   return name == "slow" and value == 0 or name == "fill" and not row[3]
+    or name == "stall" and row[3] ~= "on"
     or name == "set" and (value == 0 or row[2]:find "_us$" ~= nil)
 end
 
