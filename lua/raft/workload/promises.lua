@@ -130,6 +130,10 @@ local function number_of(position)
   return assert(tonumber(position:match "^%d+"))
 end
 
+--- Returns the number of the event at a position.
+---@type fun(position: string): number
+promises.number_of = number_of
+
 -- Checks one answer. 'seen' has the value of each number, and the reverse.
 ---@param read table
 ---@param writes table

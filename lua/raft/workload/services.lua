@@ -1,14 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- services.lua - the workloads lock, jobs and watch.
---
--- Each call is one operation of the history, with the machine's result as its
--- output, so that workload/promises.lua can also judge a replay.
 
-local line = require "raft.client.line"
+local User = require "raft.workload.user"
+local minority = require "raft.workload.minority"
 local options = require "raft.support.options"
+local progress = require "raft.workload.progress"
 local promises = require "raft.workload.promises"
-local refusal = require "raft.support.refusal"
 
 ---@class ServiceWorkload: Workload
 ---@field name "lock"|"jobs"|"watch"
@@ -24,115 +22,63 @@ local services = { Workload = Workload }
 ---@field keep integer? events that the machine keeps; default: 10000
 ---@field pause string? average pause between two operations; default: "50ms"
 ---@field timeout string? of each call, on top of its wait; default: "1s"
+---@field churn integer? clients die, give up and come back, and a death leaves
+--- up to so many waiters in line; default: 0, they do not
+---@field broken "full"|"stall"|"pause"|"any"? how a minority of the members
+--- breaks, and stays broken; default: none does
+---@field within string? a live client must be served within this time, see
+--- workload/progress.lua; default: no bound
 
 local SCHEMA = {
+  broken = { "one_of", words = { "full", "stall", "pause", "any" } },
+  churn = { "whole", max = 10000, default = 0 },
   keep = { "whole", min = 1, default = 10000 },
   keys = { "whole", min = 1, max = 1000, default = 2 },
   pause = { "duration", min = 1, default = "50ms" },
   timeout = { "duration", min = 1, default = "1s" },
   ttl = { "duration", min = 1000, default = "1s" },
+  within = { "duration", min = 1000 },
 }
 
 local MACHINES = { lock = "raft.services.lock", jobs = "raft.services.queue",
   watch = "raft.services.store" }
-local GENERATION = 100 -- see workload/clients.lua
-local CLAIM_US = 1000 * 1000 -- what a dead waiter costs by default
-
-local function text_of(us)
-  return ("%.0fus"):format(us)
-end
-
--- ---- one client -------------------------------------------------------------
-
----@class ServiceUser a client and its name in the history
----@field cluster Cluster
----@field client Client
----@field process integer|string
----@field position string? of a reader
----@field options table
-local User = {}
-User.__index = User
-
-local function new_user(workload, cluster, process, timeout)
-  return setmetatable({ cluster = cluster, process = process, count = 0,
-    options = workload.options,
-    client = cluster:client { timeout = text_of(timeout) } }, User)
-end
-
--- Makes and records a call. 'op' has the operation's name, key and input.
-function User:call(op, verb, value, given)
-  local cluster, record = self.cluster, self.cluster:history()
-  local number = record:invoke(self.process, op[1], op[2], op[3], cluster:now())
-  local ok, result, code, detail = self.client:try(verb, value, given)
-  if ok then
-    record:ok(number, result, cluster:now())
-  elseif code == "apply_failed"
-     or detail and detail.refused and code ~= "position_lost" then
-    error(("workload: expected an answer to %s, got an error of the machine:"
-      .. " %s"):format(op[1], tostring(result)), 0)
-  elseif verb == "query" or refusal.is_certain(code) then
-    record:fail(number, cluster:now(), code)
-  elseif type(self.process) == "string" then
-    error(("workload: expected an answer to %s at the end, got %s")
-      :format(op[1], code), 0)
-  else
-    record:info(number, cluster:now(), code)
-    self.process = self.process + GENERATION
-  end
-  return ok, result, code, detail
-end
-
--- Proposes a command that waits in line. Only its attempts are recorded.
-function User:await(op, command, wait_us)
-  return line.propose({
-    now = function() return self.cluster:now() end,
-    sleep = function(us) self.cluster:sleep(text_of(us)) end,
-    propose = function(value, attempt)
-      if attempt then
-        return self:call(op, "propose", value)
-      end
-      return self.client:try("propose", value)
-    end,
-    query = function(value, us)
-      return self.client:try("query", value, { wait = text_of(us) })
-    end,
-  }, command, wait_us)
-end
-
-function User:pause(average)
-  self.cluster:sleep { "1us", text_of(2 * average) }
-end
-
-function User:any_key()
-  return ("k%d"):format(self.cluster:random(self.options.keys))
-end
-
--- Returns a value that no other operation uses.
-function User:unique()
-  self.count = self.count + 1
-  return ("%s-%d"):format(self.process, self.count)
-end
-
--- Returns a wait that outlasts the leases and places of stopped clients.
-function User:last_wait()
-  return 64 * (self.options.ttl + CLAIM_US)
-end
+local READ_WAIT_US = 2 * 1000 * 1000
 
 -- ---- what clients do --------------------------------------------------------
 
 local step, finish = {}, {}
 
+local function renew(user, name, token)
+  local ttl = user.options.ttl
+  user:call({ "renew", name, { token, ttl } }, "propose",
+    { "renew", name, token, ttl })
+  if user.progress then
+    user.grant.ends = user.cluster:now() + user.progress.lease
+  end
+end
+
+local function release(user, name, token)
+  local ok = user:call({ "release", name, token }, "propose",
+    { "release", name, token })
+  if ok and user.progress then
+    user.grant.ends = math.min(user.grant.ends, user.cluster:now())
+  end
+end
+
 function step.lock(user)
   local name, ttl = user:any_key(), user.options.ttl
-  local ok, token = user:await({ "acquire", name, ttl },
-    { "acquire", name, user:unique(), ttl }, 2 * ttl)
-  for _ = 1, ok and user.cluster:random(3) - 1 or 0 do
-    user:pause(ttl / 8)
-    user:call({ "renew", name, { token, ttl } }, "propose",
-      { "renew", name, token, ttl })
+  local ok, token = user:obtain({ "acquire", name, ttl },
+    { "acquire", name, user:unique(), ttl },
+    { what = "the lock " .. name, key = name }, 2 * ttl)
+  if not ok then
+    return
   end
-  if ok and user.cluster:random(3) > 1 then
-    user:call({ "release", name, token }, "propose", { "release", name, token })
+  for _ = 1, user.cluster:random(3) - 1 do
+    user:pause(ttl / 8)
+    renew(user, name, token)
+  end
+  if user.cluster:random(3) > 1 then
+    release(user, name, token)
   end
 end
 
@@ -146,33 +92,53 @@ function finish.lock(user)
   end
 end
 
-local function work(user, name, wait_us, is_finished)
-  local ttl = user.options.ttl
-  local ok, job = user:await({ "take", name, ttl }, { "take", name, ttl },
-    wait_us)
-  if ok and is_finished then
-    user:call({ "done", name, job.id }, "propose", { "done", job.id })
+local function put(user, name)
+  local _, id = user:insist({ what = "an answer to put" }, function()
+    local value = user:unique()
+    return user:call({ "put", name, value }, "propose", { "put", name, value })
+  end)
+  if user.progress then
+    user.progress:delay_job(name, id, user.cluster:now())
   end
-  return ok
+end
+
+local function done(user, name, job)
+  if user.progress then
+    user.progress:end_job(name, job.id)
+  end
+  user:call({ "done", name, job.id }, "propose", { "done", job.id })
 end
 
 function step.jobs(user)
-  local name = user:any_key()
-  if user.cluster:random(2) == 1 then
-    local value = user:unique()
-    user:call({ "put", name, value }, "propose", { "put", name, value })
-  else
-    work(user, name, user.options.ttl / 2, user.cluster:random(4) > 1)
+  local name, ttl, waits = user:any_key(), user.options.ttl, user.progress
+  local role = user.cluster:random(2)
+  if waits then -- workers then never give up, so some clients must only put
+    role = user.number % 3
+  end
+  if role == 1 then
+    return put(user, name)
+  end
+  local is_finished = user.cluster:random(4) > 1
+  local ok, job = user:obtain({ "take", name, ttl }, { "take", name, ttl },
+    { what = "a job of " .. name, key = name,
+      there = waits and function() return waits:first_job(name) end }, ttl / 2)
+  if ok and is_finished then
+    done(user, name, job)
   end
 end
 
 function finish.jobs(user)
   local history = user.cluster:history()
   for key = 1, user.options.keys do
-    local name = "k" .. key
+    local name, ttl = "k" .. key, user.options.ttl
     repeat
       local is_due = promises.unfinished(history.operations, name)
-    until not work(user, name, is_due and user:last_wait() or 0, true)
+      local ok, job = user:await({ "take", name, ttl }, { "take", name, ttl },
+        is_due and user:last_wait() or 0)
+      if ok then
+        done(user, name, job)
+      end
+    until not ok
   end
 end
 
@@ -188,13 +154,46 @@ local function read(user, given)
   return not ok or answer.more
 end
 
-function step.watch(user, process)
-  if process % 2 == 1 then
+local function write(user)
+  user:insist({ what = "an answer to set" }, function()
     local key, value = user:any_key(), user:unique()
-    user:call({ "write", key, value }, "propose", { "set", key, value })
-    return
+    return user:call({ "write", key, value }, "propose", { "set", key, value })
+  end)
+  if user.progress then
+    table.insert(user.progress.written, user.cluster:now())
   end
-  read(user, { read = "follower", wait = "2s" })
+end
+
+-- Waits for the position to change. The Nth event is there at the latest when N
+-- writes are acknowledged.
+local function follow(user)
+  local position, wait = user.position, { what = "a position" }
+  if position and user.progress then
+    local number = promises.number_of(position) + 1
+    local written = user.progress.written
+    wait = { what = ("event %d"):format(number),
+      there = function() return written[number] or math.huge end }
+  end
+  user:insist(wait, function()
+    read(user, { read = "follower", wait = user:wait_of(READ_WAIT_US) })
+    return user.position ~= position
+  end)
+end
+
+function step.watch(user)
+  if user.number % 2 == 1 then
+    return write(user)
+  end
+  local fate = user:fate()
+  if fate == "die" then -- leaves its query behind, and keeps its position
+    user.client:start("query", { "events", "changes", user.position },
+      { read = "follower", wait = user:wait_of(READ_WAIT_US) })
+    user:restart()
+  elseif fate == "give_up" then
+    read(user, { read = "follower", wait = user:wait_of(user.options.ttl / 4) })
+  else
+    follow(user)
+  end
   if user.cluster:random(20) == 1 then
     user:pause(20 * user.options.pause) -- a slow reader
   end
@@ -215,27 +214,38 @@ end
 ---@param cluster Cluster
 ---@param process integer the client's number in the history, from 1
 function Workload:client(cluster, process)
-  local user = new_user(self, cluster, process, self.options.timeout)
-  user.position = "0-0"
+  local o = self.options
+  local user = User.new(cluster, process, o, o.timeout)
+  if o.within then
+    user.progress = progress.join(cluster, process, o.within,
+      self.name == "watch" and 0 or o.ttl)
+  end
+  if o.broken then
+    minority.start(cluster, o.broken, 10 * o.pause, user.progress)
+  end
   while cluster:is_running() do
-    step[self.name](user, process)
-    user:pause(self.options.pause)
+    step[self.name](user)
+    user:pause(o.pause)
   end
 end
 
 --- Takes every lock, job or event, after the faults have ended.
 ---@param cluster Cluster
 function Workload:finish(cluster)
-  local user = new_user(self, cluster, promises.FINAL, 10 * 1000 * 1000)
-  user.position = "0-0"
-  finish[self.name](user)
+  finish[self.name](User.new(cluster, promises.FINAL, self.options,
+    10 * 1000 * 1000))
 end
 
 ---@param history History
----@return boolean ok
+---@return boolean? ok nil: the faults left no time to test the option within
 ---@return string? message
+---@return table? detail
 function Workload:judge(history)
   local message = promises[self.name](history.operations, self.options)
+  local lack = progress.lack(history)
+  if lack and not message then
+    return nil, self.name .. ": " .. lack, { verdict = "unknown" }
+  end
   return not message, message and self.name .. ": " .. message
 end
 
