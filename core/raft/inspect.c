@@ -194,6 +194,7 @@ static void hash_progress (struct hash *hash,
   hash_add (hash, (uint64_t)progress->mode << 3
                     | (uint64_t)progress->disk_full << 2
                     | (uint64_t)progress->waits << 1 | progress->stalled);
+  hash_add (hash, progress->offer_at);
   hash_add (hash, progress->heard);
   hash_add (hash, progress->paused_until);
   hash_add (hash, progress->healthy_since);

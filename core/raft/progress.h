@@ -45,6 +45,7 @@ struct raft_progress {
   bool waits;         /* PROBE: the last AppendEntries is unanswered */
   bool stalled;       /* the follower reports a slow disk or machine */
   bool disk_full;     /* the follower reports that its disk is full */
+  raft_time offer_at; /* while it is full, it gets no entries before this */
   raft_time heard;    /* when the last result arrived, or start of the term */
   /* An idle leader pauses its heartbeats (idle.c). This is the end of the last
   ** such pause that the follower has confirmed. */

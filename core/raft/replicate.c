@@ -200,10 +200,27 @@ static void replicate_load (struct raft *raft,
   effect->as.load.max_bytes = page_bytes (raft, progress);
 }
 
+#define FULL_OFFER_US RAFT_SECOND
+
+/* A follower with a full disk drops what it gets, and its answer would make the
+** leader send it again at once. Heartbeats find out when it has room. It still
+** gets a message now and then, because it accepts no-ops (append.c). */
+static bool take_offer (struct raft *raft, struct raft_progress *progress) {
+  if (!progress->disk_full) {
+    return true;
+  }
+  if (raft->now < progress->offer_at) {
+    return false;
+  }
+  progress->offer_at = raft_time_after (raft, FULL_OFFER_US);
+  return true;
+}
+
 void raft_replicate_to (struct raft *raft, struct raft_progress *progress) {
   const struct raft_limits *limits = &raft->options.limits;
   while (progress->next <= raft->log.last
-         && raft_progress_may_send (progress, limits)) {
+         && raft_progress_may_send (progress, limits)
+         && take_offer (raft, progress)) {
     uint64_t bytes = page_bytes (raft, progress);
     uint64_t free_bytes = raft_progress_free_bytes (progress, limits);
     uint32_t count;
@@ -309,6 +326,7 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
   if (result->rejected) {
     on_reject (raft, progress, result);
   } else if (raft_progress_on_ack (progress, result->match_index)) {
+    progress->offer_at = 0; /* the last message was of use */
     raft_maybe_commit (raft);
   }
   raft_maybe_confirm_reads (raft);

@@ -96,6 +96,7 @@ struct replica_send {
   raft_term term;           /* term in which the transfer was requested */
   bool is_busy;             /* a disk request is pending */
   bool is_wanted_anew;      /* restart the transfer once the file is closed */
+  bool is_refused;          /* fail once no disk request is pending */
   int status;               /* last disk result, or the transfer's outcome */
   uint64_t next;            /* the next block to read and send */
   uint64_t stored;          /* number of blocks the follower has written */

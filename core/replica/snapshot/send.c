@@ -26,6 +26,11 @@
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
 
+/* After a refusal the leader pauses this long for each block that it has sent,
+** so that a follower without room for the snapshot gets about 2 MiB/s. */
+#define REFUSED_BLOCK_US (30 * RAFT_MILLISECOND)
+#define REFUSED_MAX_US (30 * RAFT_SECOND)
+
 static raft_time pause_of (const struct replica *replica) {
   raft_time heartbeat = replica->options.heartbeat_us;
   return 4 * (heartbeat != 0 ? heartbeat : 50 * RAFT_MILLISECOND);
@@ -125,6 +130,7 @@ static void open_file (struct replica *replica, struct replica_send *send) {
 static void close_file (struct replica_send *send) {
   send->state = SEND_CLOSING;
   send->data = NULL;
+  send->is_refused = false;
   if (send->reader.is_open) {
     send->is_busy = true;
     wal_snapshot_close (&send->reader);
@@ -156,6 +162,15 @@ static void fail (struct replica *replica, struct replica_send *send,
   send->status = status;
   send->resend_at = replica->now + pause_of (replica);
   close_file (send);
+}
+
+static void fail_refused (struct replica *replica, struct replica_send *send) {
+  raft_time pause = send->next * REFUSED_BLOCK_US;
+  fail (replica, send, RAFT_EBUSY);
+  if (pause > pause_of (replica)) {
+    send->resend_at
+      = replica->now + (pause < REFUSED_MAX_US ? pause : REFUSED_MAX_US);
+  }
 }
 
 /* ---- the phases of sending a snapshot ---------------------------------- */
@@ -295,6 +310,10 @@ static bool process_one (struct replica *replica, struct replica_send *send) {
     close_file (send);
     return true;
   }
+  if (send->is_refused) {
+    fail_refused (replica, send);
+    return true;
+  }
   switch (send->state) {
     case SEND_WANTED: return process_wanted (replica, send);
     case SEND_OFFERED: return process_silence (replica, send);
@@ -346,7 +365,7 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
       || result->salt != send->reader.head.salt) {
     return;
   }
-  if (result->outcome != WIRE_SNAPSHOT_CONTINUE && send->is_busy) {
+  if (result->outcome == WIRE_SNAPSHOT_INSTALLED && send->is_busy) {
     /* A disk read is pending, so the file cannot be closed yet. The follower
     ** will repeat its answer when the snapshot is offered again. */
     return;
@@ -363,7 +382,7 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
     send->status = RAFT_OK;
     close_file (send);
   } else if (result->outcome == WIRE_SNAPSHOT_REFUSED) {
-    fail (replica, send, RAFT_EBUSY);
+    send->is_refused = true;
   } else if (send->state == SEND_OFFERED || result->next > send->stored) {
     go_on (replica, send, result->next);
   }
