@@ -62,12 +62,13 @@ static inline lua_State *binding_new_state (lua_Alloc allocator, void *context,
 #endif
 }
 
-/* Runs as much of the garbage collector as allocating 'kib' KiB would. */
-static inline void binding_collect_step (lua_State *L, int kib) {
+/* Runs as much of the garbage collector as allocating 'kib' KiB would, or for
+** 0 one short step. Returns whether that has ended a cycle. */
+static inline bool binding_collect_step (lua_State *L, int kib) {
 #if LUA_VERSION_NUM >= 505
-  (void)lua_gc (L, LUA_GCSTEP, (size_t)kib * 1024);
+  return lua_gc (L, LUA_GCSTEP, (size_t)kib * 1024) == 1;
 #else
-  (void)lua_gc (L, LUA_GCSTEP, kib);
+  return lua_gc (L, LUA_GCSTEP, kib) == 1;
 #endif
 }
 

@@ -22,10 +22,6 @@
 #include "bindings/compat.h"
 #include "port/machine.h"
 
-/* The default memory limit of a machine. 1 GiB is enough for a large state, but
-** still stops a runaway command. */
-#define BINDING_MACHINE_MEMORY ((size_t)1024 * 1024 * 1024)
-
 struct binding_machine_options {
   /* The machine's code, as a module name or the path of a Lua file. If NULL,
   ** the machine can run only code that is stored in the log. */
@@ -35,7 +31,7 @@ struct binding_machine_options {
   const uint8_t *options;     /* an encoded value, passed to new() */
   size_t options_size;        /* 0: new() receives nil */
   bool sandbox;
-  uint64_t memory_bytes;      /* 0: BINDING_MACHINE_MEMORY */
+  uint64_t memory_bytes;      /* 0: MACHINE_MEMORY_DEFAULT */
   uint64_t instructions;      /* limit per command or other call; 0: no limit */
   /* Set if the code is a generator of test commands for 'luaraft lint' instead
   ** of a machine. Its apply() then returns the next command. */
@@ -87,6 +83,11 @@ bool binding_machine_asks (const struct machine *machine);
 /* Reports the current and the peak memory use of the machine, in bytes. */
 void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
                              uint64_t *peak);
+
+/* Fills in *report, except for its fields about memory. Unlike the machine's
+** function 'report', this never collects garbage. */
+void binding_machine_usage (const struct machine *machine,
+                            struct machine_report *report);
 
 /* Returns the largest number of Lua instructions that one call into the machine
 ** has executed since this function was last called. The count is a multiple of

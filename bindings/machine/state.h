@@ -17,6 +17,7 @@
 #include "bindings/machine/compact/compact.h"
 #include "bindings/machine/machine.h"
 #include "bindings/machine/memory/collector.h"
+#include "bindings/machine/memory/demand.h"
 #include "bindings/machine/memory/heap.h"
 #include "bindings/machine/methods.h"
 
@@ -86,6 +87,7 @@ struct lua_machine {
   uint64_t peak;
   struct machine_heap heap;
   struct machine_collector collector;
+  struct machine_demand demand;
   struct machine_compact compact;
   int halted;             /* 0, or the error code that halted the machine */
   char why[256];

@@ -17,6 +17,7 @@
 
 #include "bindings/machine/freeze/child.h"
 #include "bindings/machine/freeze/normalise.h"
+#include "bindings/machine/report.h"
 #include "bindings/machine/state.h"
 #include "wire/machine_version.h"
 
@@ -361,6 +362,18 @@ static void perform (struct machine *machine,
   machine->runs_on_any_thread = self->running->options.sandbox;
 }
 
+void binding_machine_usage (const struct machine *machine,
+                            struct machine_report *report) {
+  memset (report, 0, sizeof *report);
+  machine_report_service (machine_running (machine), report);
+}
+
+static void make_report (struct machine *machine,
+                         struct machine_report *report) {
+  binding_machine_usage (machine, report);
+  machine_demand_measure (machine_running (machine), report);
+}
+
 /* ---- making and freeing ------------------------------------------------ */
 
 static void release (struct machine *machine) {
@@ -411,9 +424,10 @@ int binding_machine_new (struct machine **machine,
   }
   self->machine.perform = perform;
   self->machine.free = release;
+  self->machine.report = make_report;
   self->options = *options;
   if (self->options.memory_bytes == 0) {
-    self->options.memory_bytes = BINDING_MACHINE_MEMORY;
+    self->options.memory_bytes = MACHINE_MEMORY_DEFAULT;
   }
   if (copy_options (self, options)) {
     self->running = machine_state_new (&self->options, &self->active);

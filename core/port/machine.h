@@ -27,6 +27,7 @@
 #include "base/buffer.h"
 #include "base/slice.h"
 #include "base/types.h"
+#include "port/report.h"
 #include "port/state.h"
 
 /* One command or tick to apply, or one query. For a query, 'index' and 'time'
@@ -73,6 +74,10 @@ struct machine_signals {
 ** results. The limit applies to each result separately, so a request with 256
 ** entries can produce up to 256 MiB. */
 #define MACHINE_RESULT_MAX ((size_t)1024 * 1024)
+
+/* The default memory limit of a machine. 1 GiB is enough for a large state, but
+** still stops a runaway command. */
+#define MACHINE_MEMORY_DEFAULT ((size_t)1024 * 1024 * 1024)
 
 /* The number of bytes left free at the start of a block that holds a large
 ** result. The member writes the header of its response to the client there, so
@@ -212,6 +217,8 @@ struct port_machine {
   ** called. This function cannot fail. */
   void (*submit) (struct port_machine *port, struct machine_request *request);
   bool has_preflight; /* the member may submit MACHINE_PREFLIGHT */
+  /* The latest report, or NULL if the runtime asks for none. */
+  const struct machine_report *report;
 };
 
 /* A state machine. 'perform' executes one request synchronously on the calling
@@ -219,6 +226,8 @@ struct port_machine {
 struct machine {
   void (*perform) (struct machine *machine, struct machine_request *request);
   void (*free) (struct machine *machine);
+  /* Fills in *report, on the thread of 'perform'. NULL: it makes no reports. */
+  void (*report) (struct machine *machine, struct machine_report *report);
   /* If true, APPLY and QUERY need not run on the same thread as earlier
   ** requests. Only 'perform' changes this flag. */
   bool runs_on_any_thread;

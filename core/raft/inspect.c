@@ -59,6 +59,7 @@ void raft_get_status (const struct raft *raft, struct raft_status *status) {
   status->stuck_us = raft->stuck_since != 0 && raft->stuck_at == raft->commit
                        ? raft->now - raft->stuck_since : 0;
   status->applied = raft->applied;
+  status->unapplied_bytes = raft->unapplied_bytes + raft->evicted_bytes;
   status->durable_term = raft->durable_term;
   status->durable_vote = raft->durable_vote;
   status->stalled = raft->stalled;

@@ -312,6 +312,7 @@ struct raft_status {
   raft_term commit_term; /* term of that entry; 0: unknown */
   raft_time stuck_us;    /* for how long 'commit' has failed to advance */
   raft_index applied;
+  uint64_t unapplied_bytes; /* what the limit of that name counts */
   raft_term durable_term;
   raft_id durable_vote;
   bool stalled;          /* as set by the STALLED event */

@@ -61,7 +61,13 @@ static void map_identity (const struct replica *replica,
 }
 
 static void map_queues (const struct replica *replica,
+                        const struct raft_status *raft,
                         struct status_map *map) {
+  const struct raft_limits *limits = &replica->options.limits;
+  map_number (map, "unapplied_bytes", raft->unapplied_bytes);
+  map_number (map, "unapplied_bytes_limit", limits->unapplied_bytes);
+  map_number (map, "pending_reads_limit", limits->reads);
+  map_number (map, "waiting_reads_limit", limits->waits);
   map_number (map, "messages_refused", replica->malformed);
   map_number (map, "messages_dropped", replica->dropped);
 }
@@ -123,7 +129,7 @@ int replica_status_encode (struct replica *replica, struct raft_buffer *out,
   map_init (&map, replica->memory);
   map_identity (replica, &map);
   map_raft (replica, &raft, &map);
-  map_queues (replica, &map);
+  map_queues (replica, &raft, &map);
   replica_replies_map (replica, &map);
   replica_requests_map (replica, &raft, &map);
   replica_log_map (replica, &map);

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "port/report.h"
 #include "wire/value.h"
 #include "wire/version.h"
 
@@ -228,10 +229,63 @@ ROW (no_version) {
                  text_of (own (facts, "machine_version_pending")).text);
 }
 
+static bool is_near (const struct facts *facts, const char *key,
+                     const char *limit_key) {
+  return own (facts, limit_key).size > 0
+         && number (facts, key)
+              > raft_warning_level (number (facts, limit_key));
+}
+
+#define IS_NEAR_LIMIT(key) is_near (facts, key, key "_limit")
+
+ROW (memory_almost_full) {
+  return is_near (facts, "machine_bytes_needed", "machine_bytes_limit")
+         && SAY ("the machine's state needs more than 80%% of --memory, at "
+                 "which the member stops: restart it with more");
+}
+
+ROW (service_almost_full) {
+  return IS_NEAR_LIMIT ("service_bytes")
+         && SAY ("the service's state is near its option bytes");
+}
+
+ROW (waiters_almost_full) {
+  return IS_NEAR_LIMIT ("service_waiters")
+         && SAY ("the service's lines are near its option waiters");
+}
+
+ROW (timers_almost_full) {
+  return IS_NEAR_LIMIT ("service_timers")
+         && SAY ("the service's timers are near its option timers");
+}
+
 ROW (keys_almost_full) {
-  unsigned long long limit = number (facts, "key_bytes_limit");
-  return limit > 0 && number (facts, "key_bytes") > limit - limit / 5
+  return IS_NEAR_LIMIT ("key_bytes")
          && SAY ("idempotency keys are near their limit");
+}
+
+ROW (sessions_almost_full) {
+  bool is_count = IS_NEAR_LIMIT ("sessions");
+  return (is_count || IS_NEAR_LIMIT ("session_bytes"))
+         && SAY ("sessions are near the limit %s, at which the least recently "
+                 "used one is closed", is_count ? "sessions" : "session_bytes");
+}
+
+/* Only a leader refuses commands because of this limit. */
+ROW (unapplied_almost_full) {
+  return number (facts, "leader") == number (facts, "id")
+         && IS_NEAR_LIMIT ("unapplied_bytes")
+         && SAY ("pending commands are near the limit unapplied_bytes");
+}
+
+ROW (reads_almost_full) {
+  return IS_NEAR_LIMIT ("pending_reads")
+         && SAY ("pending queries are near the limit reads");
+}
+
+ROW (waits_almost_full) {
+  return IS_NEAR_LIMIT ("waiting_reads")
+         && SAY ("waiting queries are near the limit waits");
 }
 
 ROW (clock_wrong) {
@@ -330,8 +384,16 @@ static const struct trouble troubles[] = {
   TROUBLE (snapshot_failed, MEMBER, WARNING, RAFT_OK),
   TROUBLE (upgrade_trouble, MEMBER, WARNING, RAFT_OK),
   TROUBLE (no_version, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (memory_almost_full, MEMBER, WARNING, RAFT_OK),
   TROUBLE (disk_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (service_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (waiters_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (timers_almost_full, MEMBER, WARNING, RAFT_OK),
   TROUBLE (keys_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (sessions_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (unapplied_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (reads_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (waits_almost_full, MEMBER, WARNING, RAFT_OK),
   TROUBLE (certificate_expiring, MEMBER, WARNING, RAFT_OK),
   TROUBLE (authority_expiring, MEMBER, WARNING, RAFT_OK),
   TROUBLE (clock_wrong, MEMBER, WARNING, RAFT_OK),

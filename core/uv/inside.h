@@ -28,6 +28,7 @@
 #include "uv/incoming/connection.h"
 #include "uv/loop_time.h"
 #include "uv/net/listener.h"
+#include "uv/report.h"
 #include "uv/runner.h"
 #include "uv/security.h"
 #include "uv/server.h"
@@ -113,6 +114,7 @@ struct real_server {
   struct real_disk disk;
   struct real_faults faults;
   struct real_apply apply;
+  struct real_report report;
   bool has_disk_thread;
   bool has_apply_thread;
   bool is_abandoned;              /* a thread did not end by 'close_at' */

@@ -74,7 +74,7 @@ static void on_disk (void *owner, struct fs_request *request) {
 
 static void call_machine_done (struct real_server *server, void *argument) {
   struct machine_request *request = argument;
-  (void)server;
+  server->report.is_fresh = false;
   request->done (request);
 }
 
@@ -280,6 +280,7 @@ void real_server_on_listening (struct real_server *server) {
   }
   real_disk_measure (&server->disk);
   server->state = REAL_STATE_SERVING;
+  real_report_sweep (server);
   real_mailbox_set_phase (&server->mailbox, REAL_OPEN, RAFT_OK, NULL);
 }
 
@@ -397,6 +398,7 @@ static int start_threads (struct real_server *server) {
     server->apply.owner = server;
     server->apply.complete = on_machine;
     server->apply.machine = server->options.machine;
+    server->apply.port.report = &server->report.latest;
     status = real_apply_start (&server->apply, &server->loop);
   }
   if (status == RAFT_OK) {

@@ -16,6 +16,7 @@ void real_on_sweep (uv_timer_t *timer) {
   }
   real_security_refresh (server);
   real_disk_measure (&server->disk);
+  real_report_sweep (server);
   real_links_sweep (server);
   real_connections_sweep (server);
 }

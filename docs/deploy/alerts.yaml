@@ -27,7 +27,7 @@ groups:
       - alert: RaftTrouble
         expr: >-
           raft_trouble{severity="warning",
-          trouble!~"commands_fail|snapshot_failed|disk_almost_full|keys_almost_full|certificate_expiring|authority_expiring|peer_silent|peer_behind"}
+          trouble!~"commands_fail|snapshot_failed|disk_almost_full|keys_almost_full|sessions_almost_full|memory_almost_full|service_almost_full|waiters_almost_full|timers_almost_full|certificate_expiring|authority_expiring|peer_silent|peer_behind"}
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -89,6 +89,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Member {{ $labels.member }} of {{ $labels.cluster }} may soon refuse new idempotency keys: raise the limit key_bytes or lower key_expire."
+      - alert: RaftSessionsAlmostFull
+        # Ignores idle members: only new entries close their expired sessions.
+        expr: >-
+          raft_trouble{trouble="sessions_almost_full"}
+          and ignoring (trouble, severity) changes(raft_applied_index[15m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} may soon close sessions that are in use: have clients close theirs, or raise the limits sessions and session_bytes."
+      - alert: RaftMemoryAlmostFull
+        expr: raft_trouble{trouble="memory_almost_full"}
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of {{ $labels.cluster }} nears --memory of member {{ $labels.member }}, which stops there: restart the members with more, one at a time."
+      - alert: RaftServiceAlmostFull
+        expr: raft_trouble{trouble=~"service_almost_full|waiters_almost_full|timers_almost_full"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The service of {{ $labels.cluster }} may soon refuse commands with full ({{ $labels.trouble }}): see luaraft status."
       - alert: RaftSyncSlow
         expr: histogram_quantile(0.99, rate(raft_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m

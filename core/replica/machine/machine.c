@@ -335,6 +335,32 @@ void replica_machine_get_status (const struct replica *replica,
   status->next_tick_us = replica_wanted_tick (replica);
 }
 
+static void map_usage (struct status_map *map, const char *key,
+                       const char *limit_key,
+                       const struct machine_usage *usage) {
+  map_number (map, key, usage->used);
+  if (usage->has_limit) {
+    map_number (map, limit_key, usage->limit);
+  }
+}
+
+static void map_report (const struct machine_report *report,
+                        struct status_map *map) {
+  if (report == NULL || report->bytes_limit == 0) {
+    return;
+  }
+  map_number (map, "machine_bytes", report->bytes);
+  map_number (map, "machine_bytes_needed", report->bytes_needed);
+  map_number (map, "machine_bytes_limit", report->bytes_limit);
+  if (report->has_usage) {
+#define X(name)                                                                \
+  map_usage (map, "service_" #name, "service_" #name "_limit",                 \
+             &report->usage.name);
+    MACHINE_USAGES (X)
+#undef X
+  }
+}
+
 void replica_machine_map (const struct replica *replica,
                           struct status_map *map) {
   const struct replica_machine *machine = replica->machine;
@@ -345,7 +371,10 @@ void replica_machine_map (const struct replica *replica,
   map_number (map, "keys", machine->sessions.keys.count);
   map_number (map, "key_bytes", machine->sessions.keys.bytes);
   map_number (map, "session_bytes", machine->sessions.bytes);
+  map_number (map, "sessions_limit", machine->sessions.bounds.sessions_max);
+  map_number (map, "session_bytes_limit", machine->sessions.bounds.bytes_max);
   replica_ticks_map (replica, map);
+  map_report (replica->options.machine->report, map);
   map_boolean (map, "diverged", machine->is_diverged);
   if (machine->is_diverged) {
     map_number (map, "diverged_index", machine->digest.diverged);

@@ -21,6 +21,13 @@ static void submit (struct port_machine *port,
   real_worker_submit (&apply->worker, request);
 }
 
+void real_apply_report (struct real_apply *apply,
+                        void (*done) (struct machine_request *request)) {
+  apply->report_job.done = done;
+  apply->report_job.owner = apply->owner;
+  real_worker_submit (&apply->worker, &apply->report_job);
+}
+
 static void set_apart (const struct raft_buffer *bytes,
                        struct machine_result *result) {
   struct raft_block *block
@@ -36,6 +43,11 @@ static void perform (void *owner, void *job) {
   struct real_apply *apply = owner;
   struct machine_request *request = job;
   uint64_t started = uv_hrtime ();
+  if (request == &apply->report_job) {
+    apply->machine->report (apply->machine, &apply->report);
+    apply->report_us += (uv_hrtime () - started) / 1000;
+    return;
+  }
   request->state.in_background = true;
   apply->machine->perform (apply->machine, request);
   if (request->operation == MACHINE_APPLY) {

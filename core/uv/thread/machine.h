@@ -22,6 +22,10 @@ struct real_apply {
   ** field. */
   struct raft_durations took;
   raft_time batch_us;       /* duration of the current batch */
+  /* The job of real_apply_report, and its result. */
+  struct machine_request report_job;
+  struct machine_report report;
+  raft_time report_us;      /* each such job adds its duration */
   void *owner;
   /* Called on the event loop's thread for each finished request. The code that
   ** starts the machine's thread sets this callback, which must call
@@ -36,6 +40,12 @@ RAFT_HIDDEN_BEGIN
 ** After an error the machine still belongs to the caller.
 ** Errors: RAFT_ENOMEM. */
 int real_apply_start (struct real_apply *apply, uv_loop_t *loop);
+
+/* Has the machine fill in apply->report after the requests submitted so far.
+** 'done' is then called as for a request, whose owner is apply->owner. Only one
+** report may be pending. */
+void real_apply_report (struct real_apply *apply,
+                        void (*done) (struct machine_request *request));
 
 /* Ends the thread and frees the machine. If the thread is still busy after
 ** 'bound_us', returns false and does not free the machine. */

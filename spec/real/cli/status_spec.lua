@@ -30,7 +30,9 @@ local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   snapshot_age_us = true, last_error = true, last_error_ms_ago = true,
   last_error_age_us = true, diverged_index = true, state_hash = true,
   state_hash_index = true, ticks = true, tick_failures = true,
-  next_tick_us = true, waiting_reads = true }
+  next_tick_us = true, waiting_reads = true, service_bytes = true,
+  service_bytes_limit = true, service_waiters = true, service_timers = true,
+  service_waiters_limit = true, service_timers_limit = true }
 
 describe("the status of members #once", function ()
   local cluster, leader

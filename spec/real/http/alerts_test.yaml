@@ -84,3 +84,22 @@ tests:
           - {labels: '{alertname="RaftNoLeader",cluster="b"}', value: 1}
           - {labels: '{alertname="RaftSnapshotsFail",cluster="a",trouble="snapshot_failed"}', value: 1}
           - {labels: '{alertname="RaftTrouble",cluster="a",trouble="no_version"}', value: 1}
+  # Cluster "a" fills up. Cluster "b" is idle, and keeps its expired sessions.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="luaraft",instance="a"}', values: 1x20}
+      - {series: 'raft_applied_index{cluster="a"}', values: 1+1x20}
+      - {series: 'raft_applied_index{cluster="b"}', values: 1x20}
+      - {series: 'raft_trouble{cluster="a",trouble="sessions_almost_full",severity="warning"}', values: 1x20}
+      - {series: 'raft_trouble{cluster="b",trouble="sessions_almost_full",severity="warning"}', values: 1x20}
+      - {series: 'raft_trouble{cluster="a",trouble="memory_almost_full",severity="warning"}', values: 1x20}
+      - {series: 'raft_trouble{cluster="a",trouble="timers_almost_full",severity="warning"}', values: 1x20}
+      - {series: 'raft_trouble{cluster="a",trouble="waits_almost_full",severity="warning"}', values: 1x20}
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="RaftSessionsAlmostFull",cluster="a"}', value: 1}
+          - {labels: '{alertname="RaftMemoryAlmostFull",cluster="a"}', value: 1}
+          - {labels: '{alertname="RaftServiceAlmostFull",cluster="a"}', value: 1}
+          - {labels: '{alertname="RaftTrouble",cluster="a"}', value: 1}

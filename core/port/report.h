@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+**
+** report.h - what a machine says about its own size, and its warnings.
+**
+** A report is no part of the replicated state. It may differ between members,
+** and making one changes no result and no hash. */
+
+#ifndef RAFT_PORT_REPORT_H
+#define RAFT_PORT_REPORT_H
+
+#include "base/types.h"
+
+#define MACHINE_WARNINGS_MAX 16
+#define MACHINE_WARNING_BYTES 240 /* a longer warning is cut */
+
+/* X(name): what a service counts and limits (docs/services.md). */
+#define MACHINE_USAGES(X) X(bytes) X(waiters) X(timers)
+
+struct machine_usage {
+  uint64_t used;
+  uint64_t limit;
+  bool has_limit;
+};
+
+struct machine_report {
+  uint64_t bytes;       /* memory in use, with compact maps and garbage */
+  uint64_t bytes_limit; /* the machine halts beyond it; 0: there is no report */
+  /* The memory that the state needs, with room for the garbage that piles up
+  ** between two collections. Garbage may inflate this number, but not beyond
+  ** raft_warning_level of the limit. */
+  uint64_t bytes_needed;
+  /* The machine is collecting garbage to learn 'bytes_needed', and continues
+  ** with the next report, which should follow soon. */
+  bool is_collecting;
+  bool is_service; /* the machine is made with raft.service */
+  bool has_usage;  /* its library has told the usage */
+#define X(name) struct machine_usage name;
+  struct { MACHINE_USAGES (X) } usage;
+#undef X
+  /* Distinct texts of printable ASCII, since the code was loaded. */
+  char warnings[MACHINE_WARNINGS_MAX][MACHINE_WARNING_BYTES];
+  uint32_t warning_count;
+};
+
+/* Returns the use above which a member warns that 'limit' is near: 80%. */
+static inline uint64_t raft_warning_level (uint64_t limit) {
+  return limit - limit / 5;
+}
+
+#endif
