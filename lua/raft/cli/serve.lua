@@ -7,11 +7,14 @@ local json = require("raft.support.json")
 local log = require("raft.node.log")
 local lost_commits = require("raft.cli.lost_commits")
 local parsers = require("raft.cli.parsers")
+local quantity = require("raft.support.quantity")
 
 local serve = {}
 
 -- Exit codes, listed in raft/cli.lua.
 local OK, USAGE, DIVERGED, LOST_COMMITS = 0, 2, 7, 8
+
+local DEFAULT_MEMORY = 1024 * 1024 * 1024 -- as in core/port/machine.h
 
 ---@param given table the options
 ---@return string? message which option lacks another
@@ -63,6 +66,16 @@ local function announce(console, given, address)
   end
 end
 
+---@param given table the options
+---@return string
+local function memory_hint(given)
+  local memory = given.memory or DEFAULT_MEMORY
+  return ("The machine may use --memory %s, if the host has that much free.\n"
+    .. "Nothing is lost. Start this member again with more, such as --memory"
+    .. " %s,\nand the other members too: they hold the same state.\n"):format(
+    quantity.size_text(memory), quantity.size_text(2 * memory))
+end
+
 ---@param raft table the result of require "raft"
 ---@param console raft.cli.Console
 ---@param given table the options
@@ -79,6 +92,8 @@ function serve.run(raft, console, given, failed, words)
     if code == "lost_commits" then
       console.err(lost_commits.hint(raft, given.dir, tostring(message)))
       return LOST_COMMITS
+    elseif code == "no_memory" then
+      console.err(memory_hint(given))
     end
     return exit_code
   end
