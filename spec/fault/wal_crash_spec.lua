@@ -23,7 +23,7 @@ local function run(way)
   return result
 end
 
-describe("wal: every legal crash image", function ()
+describe("wal: every legal crash image #long", function ()
   it("recovers after power was lost, with any subset of the unsynced, and "
     .. "again at each moment of the recovery", function ()
     local result = run "power"

@@ -40,7 +40,7 @@ local function told(result)
     or tostring(result.unknown or result.not_applicable)
 end
 
-describe("chaos: bundled scenarios", function ()
+describe("chaos: bundled scenarios #long", function ()
   for _, row in ipairs(SCENARIOS) do
     local name = row[1]
     it(name .. " holds", function ()
@@ -70,7 +70,7 @@ describe("chaos: bundled scenarios", function ()
   end)
 end)
 
-describe("chaos: the checks find", function ()
+describe("chaos: the checks find #long", function ()
   -- Tries 20 seeds and returns the first violation.
   local function first_failure(scenario)
     for seed = 1, 20 do

@@ -20,7 +20,7 @@ local function each_point(ids_of, stride)
   assert.is_true(#points > 100)
 end
 
-describe("sim: power is lost after each change of a disk", function ()
+describe("sim: power is lost after each change of a disk #long", function ()
   it("at that member", function ()
     each_point(function (point)
       return { point.id }

@@ -9,7 +9,7 @@ local function run(name, seed, more)
   return sim.run(sim.mix(sim.profiles[name], { seed = seed }, more))
 end
 
-describe("sim: determinism", function ()
+describe("sim: determinism #long", function ()
   for _, name in ipairs(sim.profiles.names) do
     it(("gives one hash for a seed of %s, run twice"):format(name),
     function ()

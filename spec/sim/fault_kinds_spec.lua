@@ -43,7 +43,7 @@ local function bands(cluster, name)
   return found
 end
 
-describe("sim: a slow link", function ()
+describe("sim: a slow link #long", function ()
   it("delays one direction of one pair, until it is mended", function ()
     local cluster, leader = new()
     local other = cluster:others(leader)
@@ -78,7 +78,7 @@ describe("sim: a slow link", function ()
   end)
 end)
 
-describe("sim: the tail of delays", function ()
+describe("sim: the tail of delays #long", function ()
   it("is long, keeps order, and halves in frequency as delays double",
       function ()
     local counts, shortest = { 0, 0, 0 }, math.huge
@@ -110,7 +110,7 @@ describe("sim: the tail of delays", function ()
   end)
 end)
 
-describe("sim: a reset of clients' connections", function ()
+describe("sim: a reset of clients' connections #long", function ()
   it("ends them all, and calls are made again", function ()
     local cluster, leader = new()
     local client = cluster:client()
@@ -125,7 +125,7 @@ describe("sim: a reset of clients' connections", function ()
   end)
 end)
 
-describe("sim: drift", function ()
+describe("sim: drift #long", function ()
   -- Counts the leader's messages during 10 s in which its clock drifts by
   -- 'ppm'.
   local function beats(ppm)
@@ -184,7 +184,7 @@ describe("sim: drift", function ()
   end)
 end)
 
-describe("sim: a directory entry that was not synced", function ()
+describe("sim: a directory entry that was not synced #long", function ()
   it("is lost with power, and nothing that was acknowledged with it",
   function ()
     local names = 0
@@ -200,7 +200,7 @@ describe("sim: a directory entry that was not synced", function ()
   end)
 end)
 
-describe("sim: damage at rest", function ()
+describe("sim: damage at rest #long", function ()
   -- Returns a schedule with sixty writes, after which member 2 loses power, has
   -- a file damaged, and restarts.
   local function damaged(how, file, place)
@@ -240,7 +240,7 @@ describe("sim: damage at rest", function ()
   end)
 end)
 
-describe("sim: rot", function ()
+describe("sim: rot #long", function ()
   it("damages the synced disk of a killed member", function ()
     local cluster = sim.new { seed = 1 }
     finally(function () cluster:close() end)

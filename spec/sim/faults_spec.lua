@@ -31,7 +31,7 @@ local REACHED = {
   "applied", "acknowledged", "reads_done", "stale_done", "unknowns",
 }
 
-describe("sim: faults", function ()
+describe("sim: faults #long", function ()
   it("all occur in sixty seeds of the profile 'everything'", function ()
     local sum = sum_of(sim.profiles.everything, 60)
     for _, name in ipairs(REACHED) do
@@ -90,7 +90,7 @@ describe("sim: faults", function ()
   end)
 end)
 
-describe("sim: the fault drift", function ()
+describe("sim: the fault drift #long", function ()
   it("changes no clock if drift_ppm is 0", function ()
     local options = { drift = 1, fault_us = 100000, duration_us = 1000000 }
     assert.is_true(sim.run(options).drifts > 0)

@@ -45,7 +45,7 @@ local function with_round_trip(ms)
   return { delay_min_us = ms * 490, delay_max_us = ms * 500 }
 end
 
-describe("an idle leader", function ()
+describe("an idle leader #long", function ()
   for _, ms in ipairs { 2, 400 } do
     it(("sends a heartbeat a second, %d ms away"):format(ms), function ()
       when_idle(with_round_trip(ms), function (cluster)
@@ -138,7 +138,7 @@ describe("an idle leader", function ()
   end)
 end)
 
-describe("after the end of an idle leader", function ()
+describe("after the end of an idle leader #long", function ()
   for verb, limit in pairs { kill = 1500, crash = 3000, pause = 3000 } do
     for _, ms in ipairs { 2, 50 } do
       it(("by %s a write is in time, %d ms away"):format(verb, ms), function ()

@@ -16,7 +16,7 @@ local function run(name, seed, heal, more)
     more))
 end
 
-describe("sim: when a majority is healed, and the rest is", function ()
+describe("sim: when a majority is healed, and the rest is #long", function ()
   for at = 2, #core.sim_heals - 1 do
     local heal = core.sim_heals[at]
     it(heal .. ", clients are served", function ()

@@ -83,7 +83,7 @@ local function missing(marks, is_excused)
   return table.concat(list, ", ")
 end
 
-describe("sim: coverage marks", function ()
+describe("sim: coverage marks #long", function ()
   local sums = { marks = {}, moves = {} }
 
   it("are reached by the profile 'everything', with listed exceptions",

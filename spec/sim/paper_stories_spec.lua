@@ -114,7 +114,7 @@ local function fails(story, bug, check, seeds)
   end
 end
 
-describe("the paper's stories", function()
+describe("the paper's stories #long", function()
   it("match the list in this spec", function()
     local pipe, found = io.popen("ls " .. FOLDER), {}
     for line in pipe:lines() do
@@ -191,7 +191,7 @@ describe("the paper's stories", function()
   end
 end)
 
-describe("the paper's stories, changed as they propose:", function()
+describe("the paper's stories, changed as they propose: #long", function()
   local path
 
   before_each(function()

@@ -24,7 +24,7 @@ local function read(text)
   return assert((rawget(_G, "loadstring") or load)(body))()
 end
 
-describe("sim: a schedule replayed", function ()
+describe("sim: a schedule replayed #long", function ()
   for _, name in ipairs(sim.profiles.names) do
     it(("is the same run, for seeds of %s"):format(name), function ()
       for seed = 1, COUNT do

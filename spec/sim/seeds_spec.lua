@@ -132,7 +132,7 @@ local function run_seeds(name, from, count)
   end
 end
 
-describe("sim: seeds", function ()
+describe("sim: seeds #long", function ()
   local first = helper.seed * 100000 - 99999
   for _, name in ipairs(sim.profiles.names) do
     it(("of %s hold every invariant, and then settle"):format(name),

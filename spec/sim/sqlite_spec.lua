@@ -27,7 +27,7 @@ local function count_of(client)
   return row.n
 end
 
-describe("sqlite: simulated members", function ()
+describe("sqlite: simulated members #long", function ()
   it("that lose power one after the other count each command once",
     function ()
       local story = scenario { nodes = 3, run = function (cluster)

@@ -30,7 +30,7 @@ local CATCHERS = {
 
 local MEMORY = 24 * 2 ^ 20
 
-describe("sandbox: a machine that is out of", function()
+describe("sandbox: a machine that is out of #long", function()
   local function halts(what, options, code, words)
     for _, catcher in ipairs(CATCHERS) do
       it(what[1] .. " halts in " .. catcher, function()
@@ -118,7 +118,7 @@ describe("sandbox: a machine that is out of", function()
   end)
 end)
 
-describe("sandbox: an error that only resembles exhaustion", function()
+describe("sandbox: an error that only resembles exhaustion #long", function()
   -- An error that the machine raises itself is an ordinary result, even if its
   -- text imitates a fatal error.
   local OWN = {
@@ -191,7 +191,7 @@ describe("sandbox: an error that only resembles exhaustion", function()
   end)
 end)
 
-describe("machine: memory", function()
+describe("machine: memory #long", function()
   it("is bounded at every limit: opens, or says no_memory", function()
     local opened, refused = 0, 0
     for limit = 2000, 320000, 3000 do

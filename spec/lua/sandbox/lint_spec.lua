@@ -58,7 +58,7 @@ local BAD = {
   { "broken", "unusable", "broken.lua:8: attempt to index" },
 }
 
-describe("lint: a machine that is bad", function()
+describe("lint: a machine that is bad #long", function()
   for _, case in ipairs(BAD) do
     it("is found: " .. case[1], function()
       local report = run(case[1],
@@ -140,7 +140,7 @@ describe("lint: a machine that is bad", function()
   end)
 end)
 
-describe("lint: a machine that is shipped", function()
+describe("lint: a machine that is shipped #long", function()
   for _, name in ipairs { "raft.kv", "lua/raft/machines/bank.lua",
       "lua/raft/machines/queue.lua", "lua/raft/machines/rooms.lua",
       "lua/raft/machines/set.lua" } do
@@ -162,7 +162,7 @@ describe("lint: a machine that is shipped", function()
   end)
 end)
 
-describe("lint: commands", function()
+describe("lint: commands #long", function()
   it("are made of the words and fields of a source", function()
     local seen = lint_source.vocabulary { [[
       -- "comment" is no word
@@ -206,7 +206,7 @@ describe("lint: commands", function()
   end)
 end)
 
-describe("lint: uses of non-deterministic functions", function()
+describe("lint: uses of non-deterministic functions #long", function()
   it("are found in code, not in comments and strings", function()
     local found = lint_source.unsteady [[
       local x = os.time() -- os.clock
@@ -224,7 +224,7 @@ describe("lint: uses of non-deterministic functions", function()
   end)
 end)
 
-describe("luaraft lint", function()
+describe("luaraft lint #long", function()
   it("prints a correctly quoted shell command", function()
     local name = os.tmpname()
     local path = name .. " it's.lua"

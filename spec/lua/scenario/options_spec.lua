@@ -14,7 +14,7 @@ local function in_file(fields)
     .. " }\n"
 end
 
-describe("raft.scenario: a mistake in the options", function()
+describe("raft.scenario: a mistake in the options #long", function()
   for _, row in ipairs {
     { 'FILE:2: raft.scenario: unknown option "machin", did you mean'
       .. ' "machine"?', in_file 'machin = "raft.kv"' },
@@ -176,7 +176,7 @@ return raft.scenario { workload = w, nemesis = n, duration = "300ms" }]])
       given.nemesis or "", given.more or "")
 end
 
-describe("raft.scenario: a mistake in workload, nemesis or judge", function()
+describe("raft.scenario: a wrong workload, nemesis or judge #long", function()
   local LOOP = "while true do end"
   for _, row in ipairs {
     { "FILE:4: " .. LONG, { client = LOOP } },

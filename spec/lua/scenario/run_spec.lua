@@ -15,7 +15,7 @@ local function in_run(body)
     .. "run = function(cluster)\n" .. body .. "\nend }\n"
 end
 
-describe("raft.scenario: a mistake in run", function()
+describe("raft.scenario: a mistake in run #long", function()
   for _, row in ipairs {
     { "FILE:4: assertion failed!", "assert(1 == 2)" },
     { "FILE:4: no x", "assert(nil, 'no x')" },
@@ -221,7 +221,7 @@ describe("raft.scenario: a mistake in run", function()
   end)
 end)
 
-describe("raft.scenario: a mistake in the machine", function()
+describe("raft.scenario: a mistake in the machine #long", function()
   local function with_machine(source)
     local machine = workshop.write(source)
     local text = refusal('return require "raft".scenario { machine = '

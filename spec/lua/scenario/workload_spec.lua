@@ -47,7 +47,7 @@ local function forget()
   return true
 end
 
-describe("workload: judges", function ()
+describe("workload: judges #long", function ()
   for _, name in ipairs(NAMES) do
     it("accept a correct machine: " .. name, function ()
       local one = workload[name] {}
@@ -211,7 +211,7 @@ describe("workload: judges", function ()
   end)
 end)
 
-describe("workload: clients", function ()
+describe("workload: clients #long", function ()
   local function served(one, given)
     local cluster = fake.new(given)
     for process = 1, one.concurrency do
@@ -280,7 +280,7 @@ describe("workload: clients", function ()
   end)
 end)
 
-describe("workload: several at once", function ()
+describe("workload: several at once #long", function ()
   local rooms = setmetatable({ new = function ()
     local parts = { kv = require("raft.kv").new() }
     for _, name in ipairs { "bank", "queue", "set" } do
@@ -320,7 +320,7 @@ describe("workload: several at once", function ()
   end)
 end)
 
-describe("workload: mistakes", function ()
+describe("workload: mistakes #long", function ()
   local NAME = "workload_spec.lua:%d+: "
 
   local function refusal(fn)

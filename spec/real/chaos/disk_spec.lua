@@ -79,7 +79,7 @@ local function instructions_of(fn, ...)
   return thousands, one, two
 end
 
-describe("the disk of a member that is down", function ()
+describe("the disk of a member that is down #long", function ()
   local dirs, remove
 
   setup(function ()

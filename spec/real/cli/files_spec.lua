@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 
-describe("commands", function ()
+describe("commands #long", function ()
   local cluster
 
   lazy_setup(function ()

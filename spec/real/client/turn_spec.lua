@@ -22,7 +22,7 @@ end
 print "ended"
 ]]
 
-describe("a step of a client's loop", function ()
+describe("a step of a client's loop #long", function ()
   it("ends even if its timer expired before the poll", function ()
     assert.same({ 0, "ended\n" }, { Cluster.sh(("timeout 60 %s -e '%s'")
       :format(LUA, TURNS)) })

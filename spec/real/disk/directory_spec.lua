@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 
-describe("a data directory", function ()
+describe("a data directory #long", function ()
   local folder, dir, address, node, client
 
   before_each(function ()

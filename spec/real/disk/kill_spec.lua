@@ -155,7 +155,7 @@ describe("SIGKILL at random moments under load", function ()
     module:close()
   end
 
-  it_with_bugs("loses writes or members when the log is not synced",
+  it_with_bugs("loses writes or members when the log is not synced #all",
     function ()
     cluster = Cluster.new { modules = BUGS, member = { machine = "raft.kv",
       hold_unsynced = true, bug = "skip_sync" } }

@@ -5,7 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 
-describe("a busy machine", function ()
+describe("a busy machine #long", function ()
   it("holds up neither commits nor heartbeats", function ()
     local cluster = Cluster.new { steady = true, member = { sandbox = false,
       machine = "spec/real/machines/busy.lua",

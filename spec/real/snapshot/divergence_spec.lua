@@ -7,7 +7,7 @@ local Cluster = require "spec.real.cluster"
 
 local WRONG = 2
 
-describe("real: a member that computes something else", function ()
+describe("real: a member that computes something else #long", function ()
   local function run(count)
     local cluster = Cluster.new { count = count, steady = count == 2,
       member = { machine = "spec/real/machines/planted.lua", sandbox = false } }

@@ -12,7 +12,7 @@ local FIRST = { { "CREATE TABLE count (n)" },
   { "INSERT INTO count VALUES (0)" },
   { "CREATE TABLE t (k INTEGER PRIMARY KEY, text)" } }
 
-describe("sqlite: real members", function ()
+describe("sqlite: real members #long", function ()
   local cluster
 
   local function new(limits, steady)

@@ -12,7 +12,7 @@ local read, write = Site.read, Site.write
 local MEMBER = "subjectAltName=URI:urn:luaraft:spec:member:1"
 local K1 = "ec -pkeyopt ec_paramgen_curve:secp256k1"
 
-describe("a certificate", function ()
+describe("a certificate #long", function ()
   local site
 
   before_each(function () site = Site.new(1) end)

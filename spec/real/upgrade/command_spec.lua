@@ -9,7 +9,7 @@ local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
-describe("a new cluster with an absent member", function ()
+describe("a new cluster with an absent member #long", function ()
   it("warns that its log has no version #once", function ()
     local cluster = Cluster.new { count = 3, member = { machine = "raft.kv" } }
     finally(function () cluster:close() end)
@@ -22,7 +22,7 @@ describe("a new cluster with an absent member", function ()
   end)
 end)
 
-describe("a real member", function ()
+describe("a real member #long", function ()
   local cluster, client, dir
 
   before_each(function ()

@@ -67,7 +67,7 @@ local function upgrade_amid_kills(rounds)
   load:check(starts)
 end
 
-describe("upgrades under load with SIGKILL", function ()
+describe("upgrades under load with SIGKILL #long", function ()
   it("lose and change no answer", function ()
     upgrade_amid_kills(2)
   end)
@@ -99,7 +99,7 @@ local function start_endless_upgrade(through)
   return cluster, command
 end
 
-describe("a follower", function ()
+describe("a follower #long", function ()
   it("without a vote forwards an upgrade, and proposes its file", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)
@@ -140,7 +140,7 @@ describe("a follower", function ()
   end)
 end)
 
-describe("a new cluster without older builds", function ()
+describe("a new cluster without older builds #long", function ()
   it("has version 1 before its last member starts", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)

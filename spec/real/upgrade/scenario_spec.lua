@@ -12,7 +12,7 @@ local function luaraft(arguments)
   assert.equal(0, code, out)
 end
 
-describe("a scenario that upgrades", function ()
+describe("a scenario that upgrades #long", function ()
   it("runs in the simulator, and from its recorded schedule", function ()
     local dir = Cluster.folder()
     finally(function () Cluster.sh("rm -r " .. dir) end)
@@ -34,7 +34,7 @@ describe("a scenario that upgrades", function ()
   end)
 end)
 
-describe("a scenario for the first raft.kv", function ()
+describe("a scenario for the first raft.kv #long", function ()
   it("can name that machine", function ()
     local scenario = raft.scenario { machine = "raft.machine.kv_1",
       run = function (cluster)

@@ -129,7 +129,7 @@ local function draw(random, model)
   return h
 end
 
-describe("core/check against every order", function ()
+describe("core/check against every order #long", function ()
   for _, name in ipairs(NAMES) do
     it("agrees on " .. name, function ()
       local seen = { linearizable = 0, ["not"] = 0 }

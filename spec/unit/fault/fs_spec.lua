@@ -212,7 +212,7 @@ describe("fault_fs under a log", function ()
 
   local it_with_bugs = probe.bugs and it or function () end
 
-  it_with_bugs("loses it when the sync call is missing", function ()
+  it_with_bugs("loses it when the sync call is missing #bugs", function ()
     for _, bug in ipairs { "skip_sync", "skip_directory_sync" } do
       local lost = 0
       helper.check(50, function (random)

@@ -9,7 +9,7 @@ local sim = require "raft.sim"
 
 local MS = 1000
 
-describe("replica: the interval between snapshots", function ()
+describe("replica: the interval between snapshots #long", function ()
   local WORD = ("x"):rep(200) -- the test machine's state keeps every command
 
   -- Returns the indexes of each member's snapshots during 400 commands.
@@ -95,7 +95,7 @@ describe("replica: the interval between snapshots", function ()
   end)
 end)
 
-describe("replica: writing a snapshot of 4 MiB", function ()
+describe("replica: writing a snapshot of 4 MiB #long", function ()
   local LARGE = ("x"):rep(100000)
   local FAST_ROUNDS = 24 -- enough for the first MiB and its sync
 
