@@ -5,7 +5,7 @@
 ** If an input has only one valid encoding, decoding and re-encoding it must
 ** reproduce its bytes. The data in spec/fixture makes a good initial corpus.
 **
-** scripts/test builds this target (see build_fuzz there). To run it for longer:
+** The stage build-fuzz of scripts/test builds this target. To run it longer:
 **
 **   build/fuzz/fuzz_codec -max_total_time=60 */
 

@@ -8,7 +8,7 @@
 ** opens, it must be fully readable, accept a write, and reopen with the same
 ** last index.
 **
-** scripts/test builds this target (see build_fuzz there). To run it for longer:
+** The stage build-fuzz of scripts/test builds this target. To run it longer:
 **
 **   build/fuzz/fuzz_recovery -max_total_time=60 */
 

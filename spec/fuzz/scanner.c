@@ -7,7 +7,7 @@
 ** within the input and the limits. If wire_cursor accepts the object, it must
 ** stop at the same offset as the scanner.
 **
-** scripts/test builds this target (see build_fuzz there). To run it for longer:
+** The stage build-fuzz of scripts/test builds this target. To run it longer:
 **
 **   build/fuzz/fuzz_scanner -max_total_time=60 */
 

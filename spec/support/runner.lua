@@ -7,7 +7,7 @@
 --   lua spec/support/runner.lua [--exclude-tags=A,B] [--tags=A,B] FILE...
 --
 -- Each file gets its own globals and freshly loaded modules, as with busted.
--- The last line of the output is that of handler.lua.
+-- The last line of the output is that of scripts/lib/suite/handler.lua.
 
 local luassert = require "luassert"
 

@@ -80,6 +80,20 @@ describe("a checkout #once", function ()
       assert.is_true(last["chromium-headless-shell"])
     end)
 
+    it("has for each level of scripts/test only what that needs", function ()
+      local below = missing "demo"
+      for _, row in ipairs { { "quick", "lua-busted" }, { "test", "luajit" },
+        { "all", "clang" }, { "full", "postgresql" } } do
+        local set = missing(row[1])
+        assert.same({ true }, { set[row[2]], below[row[2]] }, row[1])
+        for name in pairs(below) do
+          assert.is_true(set[name], name)
+        end
+        below = set
+      end
+      assert.is_true(missing "bench"["lua-socket"])
+    end)
+
     it("lacks as many packages for the demo as the README says", function ()
       assert.matches("# install " .. select(2, missing "demo") .. " packages,",
         read "README.md")
@@ -107,7 +121,7 @@ describe("a checkout #once", function ()
   it("refuses a group that it does not know", function ()
     assert.same(
       { 2, "usage: scripts/setup [--check]"
-        .. " [demo|build|test|full|bench|platforms]\n" },
+        .. " [demo|build|quick|test|all|full|bench|platforms]\n" },
       { sh "scripts/setup --check tests" })
   end)
 

@@ -9,9 +9,9 @@
 -- and its other stages already test scripts/setup and scripts/demo.
 local ELSEWHERE = { ["scripts/setup build"] = true,
   ["scripts/setup test"] = true, ["scripts/demo"] = true,
-  ["scripts/test"] = true }
+  ["scripts/test"] = true, ["scripts/test --quick"] = true }
 
--- scripts/test also builds the rock, and passes the rock's directory in the
+-- scripts/test --all builds the rock, and passes the rock's directory in the
 -- environment variable SPEC_TREE. If that variable is set, this spec links to
 -- the existing rock instead of running the command ROCK.
 local ROCK = "scripts/rock 5.4 build/rock"
@@ -110,7 +110,11 @@ for _, page in ipairs { "README.md", "docs/building.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       if block.language == "sh" then
-        it("line " .. block.line .. ": the commands succeed", function ()
+        local name = "line " .. block.line .. ": the commands succeed"
+        if block.text:find(ROCK, 1, true) or block.text:find "\nninja " then
+          name = name .. " #all" -- it builds the rock, or for every Lua
+        end
+        it(name, function ()
           local status, output = run_commands(block.text)
           assert.equal("0", status, output)
         end)

@@ -2,9 +2,10 @@
 --
 -- handler.lua - the output handler of busted that scripts/test uses.
 --
--- It prints the plain output, the slowest specs and files, and one line of
--- counts:
+-- It prints the plain output, the slowest specs, each file's duration and the
+-- processor time that busted itself used for it, and one line of counts:
 --
+--   file: 2.31 s, 0.40 s CPU, spec/real/node/fd_spec.lua
 --   specs: 120 passed, 0 failed, 2 pending
 --
 -- A run without that line has crashed. The exit code of busted is not enough:
@@ -23,11 +24,16 @@ end
 return function (options)
   local handler = plain(options)
   local slow, files = {}, {}
+  local file_began
+
+  local function file_start()
+    file_began = os.clock()
+    return nil, true
+  end
 
   local function file_end(element)
-    if element.duration and element.duration > SLOW then
-      files[#files + 1] = { duration = element.duration, name = element.name }
-    end
+    files[#files + 1] = ("file: %.2f s, %.2f s CPU, %s"):format(
+      element.duration or 0, os.clock() - file_began, element.name)
     return nil, true
   end
 
@@ -40,12 +46,11 @@ return function (options)
   end
 
   local function suite_end()
-    for _, list in ipairs { files, slow } do
-      table.sort(list, by_duration)
-      for i = 1, math.min(#list, SHOWN) do
-        print(("slow: %5.1f s  %s"):format(list[i].duration, list[i].name))
-      end
+    table.sort(slow, by_duration)
+    for i = 1, math.min(#slow, SHOWN) do
+      print(("slow: %5.1f s  %s"):format(slow[i].duration, slow[i].name))
     end
+    print(table.concat(files, "\n"))
     print(("specs: %d passed, %d failed, %d pending"):format(
       handler.successesCount, handler.failuresCount + handler.errorsCount,
       handler.pendingsCount))
@@ -54,6 +59,7 @@ return function (options)
   end
 
   busted.subscribe({ "test", "end" }, test_end)
+  busted.subscribe({ "file", "start" }, file_start)
   busted.subscribe({ "file", "end" }, file_end)
   busted.subscribe({ "suite", "end" }, suite_end)
   return handler

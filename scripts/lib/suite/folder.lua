@@ -1,0 +1,93 @@
+-- SPDX-License-Identifier: MIT
+--
+-- folder.lua - the files that a run of scripts/test leaves in build/test/LEVEL.
+--
+--   seed            the random seed of the run
+--   NAME.log        the commands and the output of a stage's jobs that ended
+--   NAME.N.log      the output of its job number N, while that runs
+--   NAME.durations  the seconds that each spec file took, the longest first
+--   NAME.passed     the stage has passed; holds the number of its specs
+
+local Workers = require "scripts.lib.suite.workers"
+local shell = require "raft.support.shell"
+
+local Folder = {}
+Folder.__index = Folder
+
+local function write(path, mode, text)
+  local file = assert(io.open(path, mode))
+  assert(file:write(text))
+  assert(file:close())
+end
+
+---@param path string
+---@param is_new boolean whether the files of earlier runs are deleted
+function Folder.open(path, is_new)
+  if is_new then
+    assert(shell.run("rm -rf -- %s", path))
+  end
+  assert(shell.run("mkdir -p -- %s", path))
+  return setmetatable({ path = path }, Folder)
+end
+
+--- Returns the path of a stage's file, such as its "log".
+---@param name string
+---@param suffix string|integer
+---@return string
+function Folder:file(name, suffix)
+  return ("%s/%s.%s"):format(self.path, name, suffix)
+end
+
+--- Returns the seed of the last run here. The first run stores 'seed'.
+---@param seed string|integer
+---@return string
+function Folder:seed(seed)
+  local path = self.path .. "/seed"
+  if not Workers.read(path) then
+    write(path, "w", seed .. "\n")
+  end
+  return Workers.read(path):match "[^\n]*"
+end
+
+--- Returns how many specs a stage had, or nil unless it has passed.
+---@param name string
+---@return integer?
+function Folder:passed(name)
+  return tonumber(Workers.read(self:file(name, "passed")) or "")
+end
+
+--- Deletes what an earlier run of a stage has left.
+---@param name string
+function Folder:forget(name)
+  for _, suffix in ipairs { "passed", "log", "durations" } do
+    os.remove(self:file(name, suffix))
+  end
+end
+
+--- Appends to the log of a stage.
+---@param name string
+---@param text string
+function Folder:log(name, text)
+  write(self:file(name, "log"), "a", text)
+end
+
+--- Records the end of a stage.
+---@param name string
+---@param sum suite.Result
+function Folder:finish(name, sum)
+  local lines, log = {}, Workers.read(self:file(name, "log")) or ""
+  for line in log:gmatch "\nfile: ([%d.]+ s, [^\n]*)" do
+    lines[#lines + 1] = line .. "\n"
+  end
+  table.sort(lines, function (a, b)
+    return tonumber(a:match "%S+") > tonumber(b:match "%S+")
+  end)
+  if #lines > 0 then
+    write(self:file(name, "durations"), "w", table.concat(lines))
+  end
+  if sum.failed == 0 and not sum.skipped then
+    write(self:file(name, "passed"), "w", sum.passed .. "\n")
+  end
+end
+
+return Folder

@@ -1,0 +1,227 @@
+-- SPDX-License-Identifier: MIT
+--
+-- run.lua - runs stages in the order that they require, and reports on them.
+
+local Folder = require "scripts.lib.suite.folder"
+local Workers = require "scripts.lib.suite.workers"
+local plan = require "scripts.lib.suite.plan"
+local result = require "scripts.lib.suite.result"
+local shell = require "raft.support.shell"
+
+local run = {}
+
+---@class suite.Options
+---@field folder string for logs and results
+---@field command string the command that runs this level, for messages
+---@field is_whole boolean whether the stages are all those of the level
+---@field resume boolean? whether stages that have passed are left out
+---@field seed string? the seed that the user asks for
+---@field new_seed integer the seed otherwise, unless an earlier run continues
+---@field is_full boolean? whether specs may take long
+---@field cores integer
+---@field print fun(line: string)
+
+local SHOWN_JOBS = 5 -- failed jobs of a stage whose output is printed
+local SHOWN_LINES = 60 -- from the end of that output
+
+-- ---- reports --------------------------------------------------------------
+
+local function print_failure(self, failure)
+  local print = self.options.print
+  if not failure.ended then
+    print("    " .. failure.why)
+    return
+  end
+  print(("    %s: %s"):format(failure.why,
+    self.workers:command_of(failure.ended.job)))
+  local lines = {}
+  for line in failure.ended.log:gmatch "[^\n]+" do
+    if not line:find "^file: " and not line:find "^slow: " then
+      lines[#lines + 1] = line
+    end
+  end
+  for i = math.max(1, #lines - SHOWN_LINES + 1), #lines do
+    print("      " .. lines[i])
+  end
+end
+
+local function print_stage(self, state)
+  local sum, verdict, detail = state.result, "ok", ""
+  if sum.passed + sum.pending > 0 then
+    detail = ("specs: %d passed, %d failed, %d pending"):format(sum.passed,
+      sum.failed, sum.pending)
+  end
+  if sum.failed > 0 then
+    verdict = "FAILED"
+  elseif sum.skipped then
+    verdict, detail = "SKIPPED", sum.skipped
+  end
+  self.options.print((("%-17s %4d s %5.0f s CPU  %-7s %s"):format(
+    state.stage.name, os.time() - (state.began or os.time()), sum.cpu, verdict,
+    detail):gsub(" +$", "")))
+  for i = 1, math.min(#sum.failures, SHOWN_JOBS) do
+    print_failure(self, sum.failures[i])
+  end
+end
+
+-- Prints the last lines. Returns whether everything has passed.
+local function print_total(self, passed, seconds)
+  local options, failed, names = self.options, 0, {}
+  for _, state in ipairs(self.states) do
+    passed = passed + state.result.passed
+    failed = failed + state.result.failed
+    if state.result.failed > 0 then
+      names[#names + 1] = state.stage.name
+    end
+  end
+  if failed > 0 then
+    options.print(("to repeat what failed: %s %s"):format(options.command,
+      table.concat(names, " ")))
+  end
+  options.print(("seconds: %d; logs: %s"):format(seconds, options.folder))
+  options.print(("%d passed, %d failed"):format(passed, failed))
+  return failed == 0
+end
+
+-- ---- scheduling -----------------------------------------------------------
+
+local function finish(self, state, sum)
+  state.result = sum
+  self.left = self.left - 1
+  self.folder:finish(state.stage.name, sum)
+  print_stage(self, state)
+end
+
+-- Returns whether the named stages have ended, or are not part of this run.
+local function have_ended(self, names)
+  for _, name in ipairs(names or {}) do
+    if self.by_name[name] and not self.by_name[name].result then
+      return false
+    end
+  end
+  return true
+end
+
+local function is_ready(self, stage)
+  return (stage.name == "setup" or have_ended(self, { "setup" }))
+    and have_ended(self, stage.needs) and have_ended(self, stage.after)
+end
+
+local function failed_need(self, stage)
+  for _, name in ipairs(stage.needs or {}) do
+    if self.by_name[name].result.failed > 0 then
+      return name
+    end
+  end
+  return nil
+end
+
+-- Starts the jobs of a ready stage for which workers are free, or ends it.
+local function advance(self, state)
+  local stage = state.stage
+  local need = failed_need(self, stage)
+  if need then
+    local sum = result.new()
+    result.fail(sum, 1, "expected the stage " .. need .. " to pass first")
+    finish(self, state, sum)
+  elseif #state.ended == #stage.jobs then
+    finish(self, state, result.of(stage.name, state.ended))
+  else
+    for i, job in ipairs(stage.jobs) do
+      if not state.started[i]
+         and self.workers:start(job, self.folder:file(stage.name, i), state)
+      then
+        state.started[i] = true
+        state.began = state.began or os.time()
+      end
+    end
+  end
+end
+
+local function advance_all(self)
+  repeat
+    local left = self.left
+    for _, state in ipairs(self.states) do
+      if not state.result and is_ready(self, state.stage) then
+        advance(self, state)
+      end
+    end
+  until self.left == left
+end
+
+-- Runs all stages. Returns false after Ctrl-C.
+local function work(self)
+  advance_all(self)
+  while self.left > 0 do
+    local ended = self.workers:wait()
+    if not ended then
+      return false
+    end
+    local state = ended.owner
+    table.insert(state.ended, ended)
+    self.folder:log(state.stage.name, ("$ %s\n%s\nexit code %d, %.1f s CPU\n\n")
+      :format(self.workers:command_of(ended.job), ended.log, ended.status,
+        ended.cpu))
+    advance_all(self)
+  end
+  return true
+end
+
+-- ---- a run ----------------------------------------------------------------
+
+-- Returns the stages that a resumed run still has to run, and the number of
+-- specs that passed in the others. The builds that a stage needs run again,
+-- because the sources may have changed.
+local function remaining(stages, folder, print)
+  local wanted, is_run, passed = {}, {}, 0
+  for _, stage in ipairs(stages) do
+    wanted[stage.name] = not folder:passed(stage.name)
+  end
+  local chosen = plan.with_needs(stages, wanted)
+  for _, stage in ipairs(chosen) do
+    is_run[stage.name] = true
+  end
+  for _, stage in ipairs(stages) do
+    if not is_run[stage.name] then
+      passed = passed + folder:passed(stage.name)
+      print(("%-17s passed in an earlier run"):format(stage.name))
+    end
+  end
+  return chosen, passed
+end
+
+--- Runs stages. Prints a line for each, and then "N passed, N failed".
+---@param stages suite.Stage[] including all that they need
+---@param options suite.Options
+---@return boolean is_passed
+function run.stages(stages, options)
+  local began, passed = os.time(), 0
+  local folder = Folder.open(options.folder,
+    options.is_whole and not options.resume)
+  local stored_seed = folder:seed(options.seed or options.new_seed)
+  local seed = options.seed or stored_seed
+  options.print("seed=" .. seed)
+  if options.resume then
+    stages, passed = remaining(stages, folder, options.print)
+  end
+
+  local variables = shell.line("SPEC_SEED=%s", seed)
+  if options.is_full then
+    variables = shell.line("RAFT_FULL=1 %s", variables)
+  end
+  local self = { options = options, folder = folder, states = {}, by_name = {},
+    left = #stages, workers = Workers.new(options.cores, variables) }
+  for i, stage in ipairs(stages) do
+    folder:forget(stage.name)
+    self.states[i] = { stage = stage, started = {}, ended = {} }
+    self.by_name[stage.name] = self.states[i]
+  end
+  if not work(self) then
+    options.print(("interrupted; to continue: %s --resume"):format(
+      options.command))
+    return false
+  end
+  return print_total(self, passed, os.time() - began)
+end
+
+return run

@@ -1,0 +1,110 @@
+-- SPDX-License-Identifier: MIT
+--
+-- selection.lua - decides which specs run at a level, in each variant.
+
+local shell = require "raft.support.shell"
+
+local selection = {}
+
+---@alias suite.Level "quick"|"default"|"all"|"full"
+
+--- "plain" is Lua 5.4 without sanitizers, "luas" are the other Lua versions,
+--- and "asan" has the sanitizers for memory and undefined behaviour.
+---@alias suite.Variant "plain"|"luas"|"asan"
+
+local RANK = { quick = 1, default = 2, all = 3, full = 4, never = 5 }
+
+--- The first level at which a spec runs in each variant. A spec runs only where
+--- the first row, the row of its directory and those of its tags all allow it.
+--- docs/internals/testing.md has the same table, with the reasons.
+selection.RULES = {
+  { "any spec", plain = "quick", luas = "all", asan = "all" },
+  { "spec/fault", luas = "full" },
+  { "spec/sim", luas = "full" },
+  { "spec/real", plain = "default", luas = "full" },
+  { "spec/tla", plain = "default", luas = "full", asan = "never" },
+  { "spec/tools", plain = "default", luas = "full", asan = "never" },
+  { "#long", plain = "default", asan = "full" },
+  { "#once", plain = "default", luas = "never", asan = "never" },
+  { "#all", plain = "all" },
+  { "#full", plain = "full", luas = "full", asan = "full" },
+}
+
+--- Returns whether 'level' includes what begins at the level 'first'.
+---@param level suite.Level
+---@param first suite.Level|"never"
+---@return boolean
+function selection.reaches(level, first)
+  return RANK[level] >= RANK[first]
+end
+
+-- Lists the names of the rows that forbid a variant at a level.
+local function forbidden(level, variant)
+  local names = {}
+  for _, row in ipairs(selection.RULES) do
+    if row[variant] and not selection.reaches(level, row[variant]) then
+      names[#names + 1] = row[1]
+    end
+  end
+  return names
+end
+
+--- Lists the tags, without "#", whose specs do not run.
+---@param level suite.Level
+---@param variant suite.Variant
+---@return string[]
+function selection.excluded_tags(level, variant)
+  local tags = {}
+  for _, name in ipairs(forbidden(level, variant)) do
+    if name:find "^#" then
+      tags[#tags + 1] = name:sub(2)
+    end
+  end
+  return tags
+end
+
+--- Returns whether the directory of a spec file lets it run.
+---@param path string such as "spec/unit/base_spec.lua"
+---@param level suite.Level
+---@param variant suite.Variant
+---@return boolean
+function selection.has_file(path, level, variant)
+  for _, name in ipairs(forbidden(level, variant)) do
+    if name == "any spec" or name == path:match "^spec/[^/]+" then
+      return false
+    end
+  end
+  return true
+end
+
+--- Returns whether a spec file starts real members, and so mostly waits.
+---@param path string
+---@return boolean
+function selection.is_real(path)
+  return path:find "^spec/real/" ~= nil
+end
+
+--- Returns whether a tag occurs in a spec file.
+---@param path string
+---@param tag string without "#"
+---@return boolean
+function selection.has_tag(path, tag)
+  local file = assert(io.open(path, "rb"))
+  local text = file:read "*a"
+  file:close()
+  return text:find("#" .. tag .. "%f[%W]") ~= nil
+end
+
+--- Lists all spec files, sorted.
+---@return string[]
+function selection.files()
+  local pipe = shell.open "find spec -name '*_spec.lua' | LC_ALL=C sort"
+  local paths = {}
+  for path in pipe:lines() do
+    paths[#paths + 1] = path
+  end
+  pipe:close()
+  return paths
+end
+
+return selection

@@ -1,0 +1,186 @@
+-- SPDX-License-Identifier: MIT
+--
+-- How scripts/test runs, counts and resumes stages. It must never report
+-- success when a stage has failed. The stages here are short shell commands.
+
+local Cluster = require "spec.real.cluster"
+local plan = require "scripts.lib.suite.plan"
+local run = require "scripts.lib.suite.run"
+local shell = require "raft.support.shell"
+
+local function counts(passed, failed)
+  return ("echo 'specs: %d passed, %d failed, 1 pending'"):format(passed,
+    failed)
+end
+
+local GOOD = counts(40, 0)
+
+describe("a run of scripts/test #once", function ()
+  local dir
+
+  before_each(function ()
+    dir = Cluster.folder()
+  end)
+
+  after_each(function ()
+    Cluster.sh("rm -r " .. dir)
+  end)
+
+  -- Returns a stage with a job for each shell command in the list 'given'. The
+  -- commands run in 'dir', and first add the stage's name to the file "ran".
+  local function stage(name, given)
+    local jobs = {}
+    for i, code in ipairs(given) do
+      jobs[i] = { is_real = given.is_real, command = shell.line("sh -c %s",
+        ("cd %s; echo %s >> ran; %s"):format(dir, name, code)) }
+    end
+    return { name = name, jobs = jobs, needs = given.needs,
+      after = given.after }
+  end
+
+  local function file(name)
+    return (select(2, Cluster.sh(("cat %s/%s"):format(dir, name))))
+  end
+
+  -- Returns the last line, the whole output, and the jobs that ran.
+  local function test(stages, given)
+    given = given or {}
+    local lines = {}
+    Cluster.sh(": > " .. dir .. "/ran")
+    local is_passed = run.stages(assert(plan.choose(stages, given)), {
+      folder = dir .. "/logs", command = "test", cores = 1,
+      is_whole = #given == 0, resume = given.resume, seed = given.seed,
+      new_seed = given.new_seed or 1, is_full = given.is_full,
+      print = function (line) lines[#lines + 1] = line end })
+    assert.equal(lines[#lines]:find " 0 failed$" ~= nil, is_passed)
+    return lines[#lines], table.concat(lines, "\n"),
+      (file "ran":gsub("\n", " "))
+  end
+
+  it("adds up what passed, and not what was skipped", function ()
+    local last, text = test { stage("build", { "true" }),
+      stage("specs-a", { GOOD, counts(0, 0), GOOD }),
+      stage("specs-b", { GOOD }),
+      stage("specs-c", { "echo skipped: no library" }) }
+    assert.equal("120 passed, 0 failed", last)
+    assert.matches("specs%-a [^\n]* ok +specs: 80 passed, 0 failed, 3 p", text)
+    assert.matches("specs%-c [^\n]* SKIPPED no library", text)
+  end)
+
+  it("counts failed specs, also when busted's exit code wrapped", function ()
+    assert.equal("80 passed, 258 failed", (test { stage("specs-a",
+      { counts(40, 256), counts(40, 2) .. "; exit 2" }) }))
+  end)
+
+  it("counts a job without a line of counts as a crash", function ()
+    local last, text = test { stage("specs-a", { "echo specs: 40 passed",
+      "kill -KILL $$", GOOD }) }
+    assert.equal("40 passed, 2 failed", last)
+    assert.matches("no count of specs: it crashed", text)
+  end)
+
+  it("counts a job that failed although no spec did", function ()
+    assert.equal("40 passed, 3 failed", (test { stage("tidy", { "false" }),
+      stage("types", { "echo skipped: half; false" }),
+      stage("specs-asan", { GOOD .. "; false" }) }))
+  end)
+
+  it("does not count a stage without specs as a success", function ()
+    assert.equal("0 passed, 2 failed", (test { stage("specs-a", {}),
+      stage("specs-b", { counts(0, 0) }) }))
+  end)
+
+  it("fails a stage whose build failed, and runs the others", function ()
+    local last, text, ran = test { stage("setup", { "false" }),
+      stage("build", { "false" }),
+      stage("specs-a", { GOOD, needs = { "build" } }),
+      stage("specs-b", { GOOD, after = { "specs-a", "absent" } }) }
+    assert.equal("40 passed, 3 failed", last)
+    assert.equal("setup build specs-b ", ran)
+    assert.matches("expected the stage build to pass first", text)
+  end)
+
+  it("waits for the setup, and for the stages that come first", function ()
+    local _, _, ran = test { stage("setup", { "sleep 0.2; echo end >> ran" }),
+      stage("a", { "sleep 0.2; echo end >> ran", is_real = true }),
+      stage("b", { "sleep 0.2; echo end >> ran", needs = { "a" } }),
+      stage("c", { "true", after = { "b" }, is_real = true }) }
+    assert.equal("setup end a end b end c ", ran)
+  end)
+
+  it("runs real members in parallel, and the rest at low priority", function ()
+    local meet = "nice > $me; timeout 60 sh -c"
+      .. " 'until [ -e 1 -a -e 2 -a -e 3 ]; do sleep 0.05; done'"
+    assert.equal("0 passed, 0 failed", (test {
+      stage("other", { "me=1; " .. meet .. " && sleep 0.2 && touch over",
+        "test -e over" }),
+      stage("real", { "me=2; " .. meet, "me=3; " .. meet, is_real = true }) }))
+    local own = tonumber((select(2, Cluster.sh "nice")))
+    assert.equal(math.min(own + 10, 19), tonumber(file "1"))
+    assert.equal(own, tonumber(file "2"))
+  end)
+
+  it("shows a failed job, and how to repeat it and its stage", function ()
+    local _, text = test({ stage("specs-a", { "echo fine; " .. GOOD,
+      "echo the $((6 * 7)) reasons; " .. counts(1, 1) }) }, { is_full = true })
+    assert.matches("\n +the 42 reasons\n", text)
+    assert.is_nil(text:find "fine")
+    assert.matches("\nto repeat what failed: test specs-a\n", text, 1, true)
+    local command = text:match "1 failed: (RAFT_FULL=1 SPEC_SEED=1 [^\n]+)"
+    assert.matches("^the 42 reasons", (select(2, Cluster.sh(command))))
+    assert.matches("\nfine\n.*\nthe 42 reasons\n", file "logs/specs-a.log")
+  end)
+
+  it("records the duration of each spec file, the longest first", function ()
+    local real = { name = "specs-a", jobs = { { command = shell.line(
+      "scripts/spec 5.4 -o scripts.lib.suite.handler %s",
+      "spec/tools/shortcuts_spec.lua") } } }
+    real.jobs[2] = stage("a", { "echo file: 100.00 s, long; " .. GOOD }).jobs[1]
+    test { real }
+    assert.matches("^100.00 s, long\n[%d.]+ s, [%d.]+ s CPU, spec/tools/short",
+      file "logs/specs-a.durations")
+  end)
+
+  describe("after a failure", function ()
+    local stages
+
+    before_each(function ()
+      stages = { stage("build-a", { "true" }), stage("build-b", { "true" }),
+        stage("specs-a", { GOOD, needs = { "build-a" } }),
+        stage("specs-b", { "echo $SPEC_SEED > seed; test -e mended && "
+          .. counts(2, 0), needs = { "build-b" } }) }
+      assert.equal("40 passed, 1 failed", (test(stages, { new_seed = 7 })))
+      Cluster.sh("touch " .. dir .. "/mended")
+    end)
+
+    it("resumes with what has not passed, and the same seed", function ()
+      local last, text, ran = test(stages, { resume = true, new_seed = 8 })
+      assert.equal("42 passed, 0 failed", last)
+      assert.equal("build-b specs-b ", ran)
+      assert.equal("7\n", file "seed")
+      assert.matches("specs%-a +passed in an earlier run", text)
+    end)
+
+    it("runs and counts a named stage, and keeps other results", function ()
+      local last, _, ran = test(stages, { "specs-b", new_seed = 8 })
+      assert.same({ "2 passed, 0 failed", "build-b specs-b ", "7\n" },
+        { last, ran, file "seed" })
+      last, _, ran = test(stages, { resume = true })
+      assert.same({ "42 passed, 0 failed", "" }, { last, ran })
+    end)
+
+    it("forgets that a stage passed if it fails later", function ()
+      test(stages, { "specs-b" })
+      Cluster.sh("rm " .. dir .. "/mended")
+      test(stages, { "specs-b", seed = "9" })
+      assert.equal("9\n", file "seed")
+      assert.equal("40 passed, 1 failed", (test(stages, { resume = true })))
+    end)
+
+    it("starts again without --resume, with a new seed", function ()
+      local _, _, ran = test(stages, { new_seed = 8 })
+      assert.equal("build-a build-b specs-a specs-b ", ran)
+      assert.equal("8\n", file "seed")
+    end)
+  end)
+end)

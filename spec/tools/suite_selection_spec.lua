@@ -1,0 +1,180 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Which stages scripts/test has at each level, and which specs they run.
+
+local Cluster = require "spec.real.cluster"
+local selection = require "scripts.lib.suite.selection"
+local stages = require "scripts.lib.suite.stages"
+
+local LEVELS = { "quick", "default", "all", "full" }
+
+local function read(path)
+  local file = assert(io.open(path, "rb"))
+  local text = file:read "*a"
+  file:close()
+  return text
+end
+
+local function stage_of(level, name)
+  for _, stage in ipairs(stages.of(level, true)) do
+    if stage.name == name then
+      return stage
+    end
+  end
+  error("no stage " .. name)
+end
+
+-- Returns a table from each spec file to the stages that run it, as one string.
+local function stages_by_file(level)
+  local found = {}
+  for _, stage in ipairs(stages.of(level, true)) do
+    for _, job in ipairs(stage.jobs) do
+      for path in job.command.text:gmatch "spec/%S+_spec%.lua" do
+        found[path] = (found[path] or "") .. stage.name:match "%-(.*)" .. " "
+      end
+    end
+  end
+  return found
+end
+
+describe("the specs of scripts/test #once", function ()
+  it("are all files, each once on Lua 5.4, from the default on", function ()
+    local _, listed = Cluster.sh "find spec -name '*_spec.lua'"
+    for _, level in ipairs { "default", "all", "full" } do
+      local found = stages_by_file(level)
+      for path in listed:gmatch "[^\n]+" do
+        local first = path:find "^spec/real/" and "real " or "5.4 "
+        local names = " " .. assert(found[path], path)
+        assert.equal(1, select(2, names:gsub(" " .. first, "")), path)
+      end
+    end
+  end)
+
+  it("include a new directory in every variant", function ()
+    local path = "spec/new/thing_spec.lua"
+    assert.is_true(selection.has_file(path, "quick", "plain"))
+    for _, variant in ipairs { "luas", "asan" } do
+      assert.is_false(selection.has_file(path, "default", variant))
+      assert.is_true(selection.has_file(path, "all", variant))
+    end
+  end)
+
+  it("follow from the directory", function ()
+    local quick, all = stages_by_file "quick", stages_by_file "all"
+    for _, path in ipairs { "spec/services/library_spec.lua",
+      "spec/lab/program_spec.lua", "spec/unit/base_spec.lua" } do
+      assert.equal("5.4 ", quick[path])
+      assert.equal("5.4 asan 5.1 5.3 jit ", all[path])
+    end
+    assert.equal("5.4 asan bugs 5.1 5.3 jit ",
+      all["spec/ticks/ticks_bugs_spec.lua"])
+    assert.equal("5.4 asan clang ", all["spec/sim/recorded_spec.lua"])
+    assert.equal("5.4 ", all["spec/tools/tidy_spec.lua"])
+    local real = "spec/real/node/fd_spec.lua"
+    assert.is_nil(quick[real])
+    assert.equal("real asan-real tsan ", all[real])
+    assert.equal("real asan-real tsan 5.1 5.3 jit ",
+      stages_by_file "full"[real])
+    assert.matches(" bugs ", all["spec/unit/fault/fs_spec.lua"])
+  end)
+
+  it("follow from the tags", function ()
+    for _, row in ipairs {
+      { "quick", "specs-5.4", "long,once,all,full" },
+      { "default", "specs-real", "all,full" },
+      { "all", "specs-5.4", "full" },
+      { "all", "specs-jit", "once,full" },
+      { "all", "specs-asan", "long,once,full" },
+      { "full", "specs-asan", "once" },
+      { "full", "specs-5.4", nil },
+    } do
+      local command = stage_of(row[1], row[2]).jobs[1].command.text
+      assert.equal(row[3], command:match "%-%-exclude%-tags=(%S+)", command)
+    end
+  end)
+
+  it("have a job for each file with real members", function ()
+    local files = 0
+    for _, job in ipairs(stage_of("all", "specs-bugs").jobs) do
+      local text = job.command.text
+      assert.equal(text:find " spec/real/" ~= nil, job.is_real, text)
+      if job.is_real then
+        files = files + 1
+        assert.equal(1, select(2, text:gsub("_spec%.lua", "")), text)
+      end
+    end
+    assert.is_true(files > 1)
+  end)
+
+  it("follow the table of docs/internals/testing.md", function ()
+    local page = read "docs/internals/testing.md"
+    for _, row in ipairs(selection.RULES) do
+      local line = ("| %s | %s | %s | %s |"):format(
+        row[1]:gsub("^%S+$", "`%0`"), row.plain or "", row.luas or "",
+        row.asan or ""):gsub(" +", " ")
+      assert.truthy(page:find(line, 1, true), line)
+    end
+  end)
+end)
+
+describe("the stages of scripts/test #once", function ()
+  local function list(words)
+    local code, out = Cluster.sh("scripts/test --list " .. words)
+    return code, (out:gsub("\n  [^\n]*", ""):gsub("\n", " "))
+  end
+
+  it("include those of the level below", function ()
+    local below = {}
+    for _, level in ipairs(LEVELS) do
+      local seen = {}
+      for _, stage in ipairs(stages.of(level, true)) do
+        assert.is_nil(seen[stage.name], stage.name)
+        for _, earlier in ipairs { stage.needs or {}, stage.after } do
+          for _, name in ipairs(earlier) do
+            assert.is_true(seen[name], stage.name .. " waits for " .. name)
+          end
+        end
+        seen[stage.name], below[stage.name] = true, nil
+      end
+      assert.same({}, below)
+      below = seen
+    end
+  end)
+
+  it("have one build by default", function ()
+    assert.same({ 0, "setup build-gcc specs-real specs-5.4 demo tidy types"
+      .. " luacheck python javascript " }, { list "" })
+  end)
+
+  it("install the packages of their level, or nothing", function ()
+    for i, group in ipairs { "quick", "test", "all", "full" } do
+      assert.equal("scripts/setup " .. group,
+        stage_of(LEVELS[i], "setup").jobs[1].command.text)
+    end
+    local _, out = Cluster.sh "scripts/test --list --no-setup types specs-i386"
+    assert.is_nil(out:find "^setup")
+    assert.matches("scripts/types --no-setup\n", out, 1, true)
+    assert.matches("platforms/i386 --no-setup\n", out, 1, true)
+  end)
+
+  it("can be named, and bring what they need", function ()
+    assert.same({ 0, "setup build-gcc specs-5.4 " }, { list "specs-5.4" })
+    assert.same({ 0, "setup build-gcc rock-5.4 specs-5.4 " },
+      { list "--all specs-5.4" })
+    assert.same({ 0, "setup build-asan luacheck specs-asan " },
+      { list "specs-asan luacheck" })
+  end)
+
+  it("are listed if a name is unknown at the level", function ()
+    assert.same({ 2, "scripts/test: expected a stage, got fuzz; the stages are:"
+      .. " setup build-gcc specs-5.4 tidy luacheck " }, { list "--quick fuzz" })
+    assert.equal(2, (list "--fast"))
+  end)
+
+  it("are those of --all in continuous integration", function ()
+    assert.same({ Cluster.sh "scripts/test --all --list" },
+      { Cluster.sh ".ci/run --list" })
+    assert.same({ Cluster.sh "scripts/test --full --list" },
+      { Cluster.sh ".ci/run --full --list" })
+  end)
+end)
