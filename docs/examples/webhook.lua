@@ -12,24 +12,27 @@ local function quoted(text)
   return "'" .. text:gsub("'", "'\\''") .. "'"
 end
 
--- The job's id lets the receiver recognise a repetition.
-local function post(job)
+-- The key lets the receiver recognise a repetition.
+local function post(job, key)
   if type(job.value) ~= "string" then -- an error would end every worker in turn
     io.stderr:write(("job %.0f: expected a string\n"):format(job.id))
     return false
   end
-  local status = os.execute(("curl -fsS -m 20 -H 'Idempotency-Key: %.0f'"
-    .. " --data-raw %s -- %s"):format(job.id, quoted(job.value), quoted(url)))
+  local status = os.execute(("curl -fsS -m 20 -H %s"
+    .. " --data-raw %s -- %s"):format(quoted("Idempotency-Key: " .. key),
+    quoted(job.value), quoted(url)))
   return status == true or status == 0
 end
 
 while true do
   local ok, job, code = client:propose({ "take", "hooks", "30s" },
     { wait = "1h" })
-  if ok and post(job) then
-    client:propose { "done", job.id }
+  -- A job that an older library has put has no receipt.
+  local receipt = ok and (job.receipt or job.id)
+  if ok and post(job, job.receipt or ("%.0f"):format(job.id)) then
+    client:propose { "done", receipt }
   elseif ok then
-    client:propose { "extend", job.id, job.attempt, 2 ^ job.attempt * 1e6 }
+    client:propose { "extend", receipt, job.attempt, 2 ^ job.attempt * 1e6 }
   elseif code ~= "not_ready" then
     io.stderr:write(job, "\n")
     client:sleep "1s"

@@ -174,7 +174,7 @@ local function prepare_plain(loader, options)
   add_searcher(function(name)
     if has_semantics(loader, name) then
       return function() end
-    elseif code.is_library(name) then
+    elseif code.is_library(name) and name ~= "raft.service.units" then
       refuse("require: ", name, " runs in the sandbox only")
     elseif name == "" or name == "raft"
        or name ~= "raft.kv" and string_match(name, "^raft%.") then

@@ -17,26 +17,31 @@ require "raft.semantics_3"
 
 local Service = require "raft.service.methods"
 local dispatch = require "raft.service.dispatch"
-local lines = require "raft.service.lines"
 local null = require("raft").null
 local ordered = require "raft.ordered"
+local room = require "raft.service.room"
+local running = require "raft.service.running"
+local state = require "raft.service.state"
 local timers = require "raft.service.timers"
 local topics = require "raft.service.topics"
 local values = require "raft.service.values"
 
+-- New functions go here and not into methods.lua, where their names could meet
+-- those of users' fields.
 local service = {
   duration = values.duration, text = values.text, whole = values.whole,
   options = values.options, size = values.size, check_event = topics.check,
+  account = state.add_account, map = state.map,
 }
 
 local HANDLERS = { "command", "question", "ready", "timer" }
 -- The fields of a part that a combination does not take over.
 local OWN = { command = true, question = true, ready = true, timer = true,
   new = true, init = true, commands = true, migrate = true, version = true,
-  __index = true, _guarded = true, _parts = true }
+  __index = true, _parts = true }
 
 local Machine = { apply = dispatch.apply, query = dispatch.query,
-  on_tick = dispatch.on_tick }
+  on_tick = dispatch.on_tick, ["service.report"] = state.report }
 
 function Machine:next_tick()
   return timers.next_tick(self._service.timers)
@@ -76,25 +81,12 @@ function Machine:restore(image)
   for name, value in pairs(image) do
     self[name] = like(rawget(self, name), value)
   end
-  self._service.fields, self._service.limits = fresh.fields, fresh.limits
-  lines.update(self._service.lines)
-  for _, kind in ipairs(timers.kinds(self._service.timers)) do
+  state.adopt(self, fresh)
+  for kind in pairs(self._service.timers.kinds) do
     if not self.timer[kind] then
       error("timers of the kind " .. kind .. " are set, but have no handler", 0)
     end
   end
-end
-
-local function limits_of(options)
-  options = type(options) == "table" and options or {}
-  local keep = values.options(options.keep, { events = true, bytes = true })
-  return {
-    claim = values.duration(options.claim or "1s"),
-    timers = values.whole(options.timers or 2000000, "option timers"),
-    waiters = values.whole(options.waiters or 100000, "option waiters"),
-    keep = { events = values.whole(keep.events or 10000, "option events"),
-      bytes = values.whole(keep.bytes or 16 * 1024 * 1024, "option bytes") },
-  }
 end
 
 -- Runs a part's init, and adds the fields that it makes to the instance.
@@ -121,11 +113,24 @@ local function check_handlers(class, part)
   end
 end
 
+local counting = {} -- the functions that count_after_migrate has made
+
+-- What migrate changes has passed through no account.
+local function count_after_migrate(class)
+  local migrate = class.migrate
+  if type(migrate) == "function" and not counting[migrate] then
+    function class.migrate(self, ...)
+      migrate(self, ...)
+      state.count(self)
+    end
+    counting[class.migrate] = true
+  end
+end
+
 local function new_instance(class, options)
-  local self = setmetatable({ _service = { timers = timers.new(),
-    topics = topics.new(), lines = lines.new(), tokens = {}, fields = {},
-    limits = limits_of(options) } }, class)
-  dispatch.begin()
+  running.begin()
+  local self = setmetatable({ _service = state.new(class, options) }, class)
+  count_after_migrate(class)
   check_handlers(class, dispatch)
   for _, part in ipairs(class._parts) do
     check_handlers(class, part)
@@ -133,12 +138,12 @@ local function new_instance(class, options)
       init(self, part, options)
     end
   end
-  class._guarded = ordered.keys(class.ready)
-  for _, name in ipairs(class._guarded) do
+  for name in pairs(class.ready) do
     if not class.command[name] then
       error("ready." .. name .. ": expected a command with this name", 0)
     end
   end
+  state.count(self)
   return self
 end
 
@@ -174,7 +179,9 @@ function service.new(...)
       merge(class[noun], given[noun], noun .. ".", {})
     end
     for _, part in ipairs(given._parts) do
-      parts[#parts + 1], is_part[part] = not is_part[part] and part or nil, true
+      if not is_part[part] then
+        parts[#parts + 1], is_part[part] = part, true
+      end
     end
   end
   class.__index, class._parts, parts[#parts + 1] = class, parts, class
@@ -189,6 +196,23 @@ end
 ---@return table
 function service.compact(contents)
   return ordered.compact(contents or {})
+end
+
+--- Refuses the command with 'full' unless an account may grow by so many bytes.
+---@param self raft.Service
+---@param account string
+---@param bytes integer
+function service.check_room(self, account, bytes)
+  room.check(self._service, account, bytes)
+end
+
+--- Counts what a handler has stored or freed.
+---@param self raft.Service
+---@param account string
+---@param bytes integer negative for what is freed
+function service.add_bytes(self, account, bytes)
+  running.check_writing "add_bytes"
+  room.add(self._service, account, bytes)
 end
 
 return service

@@ -81,27 +81,6 @@ describe("raft.service", function()
     assert.same({ b = 2 }, new:ask "all")
   end)
 
-  it("wakes the waiters in the state of an earlier library", function()
-    local source = [[
-      function S.ready:take() return self.is_open, "door" end
-      function S.command:take() end
-      function S.command:open() self.is_open = true self:wake "door" end
-      function S.command:age(was_newer)
-        local lines = self._service.lines
-        lines.topics = was_newer and service.compact() or nil
-        lines.counted = was_newer and 0 or nil
-      end]]
-    -- After going back, the earlier library has left the counts unchanged.
-    for _, was_newer in ipairs { false, true } do
-      local old, new = Rig.new(source), Rig.new(source)
-      old:run("line.try", { "take" })
-      old:run("age", was_newer)
-      assert(new:restore(old))
-      new:run "open"
-      assert.equal(0, new.next_tick) -- for the claim
-    end
-  end)
-
   it("gives each event once, or position_lost", function()
     local rig = Rig.new(EVENTS, { keep = { events = 2 } })
     rig:run("say", "a")

@@ -52,7 +52,8 @@ describe("raft.services", function()
     for attempt = 1, 2 do
       assert.same({ nil, "not_ready" }, { rig:run("take", "q", "1s") })
       rig:pass(S)
-      assert.same({ id = id, value = "a", attempt = attempt },
+      assert.same({ id = id, value = "a", attempt = attempt,
+        receipt = "1700000000000@1700000000000000" },
         rig:run("take", "q", "1s"))
     end
     assert.same({ false, true },

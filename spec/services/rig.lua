@@ -6,6 +6,8 @@ local core = require "raft.core"
 local refusal = require "raft.support.refusal"
 local workshop = require "spec.support.workshop"
 
+local TICK_US = 10000 -- the least time between two ticks
+
 local Rig = {}
 Rig.__index = Rig
 
@@ -47,6 +49,20 @@ function Rig:ask(...)
   local status, value = self.machine:query({ ... },
     { index = self.index, time = self.time })
   return result_of(status, value)
+end
+
+--- Applies the ticks that the machine wants within 'us', as a leader would.
+function Rig:idle(us)
+  local left = us
+  while self.next_tick and math.max(self.next_tick, TICK_US) <= left do
+    local elapsed = math.max(self.next_tick, TICK_US)
+    self.time, left = self.time + elapsed, left - elapsed
+    assert(not select(2, self:apply { elapsed = elapsed }))
+  end
+  self.time = self.time + left
+  if self.next_tick then
+    self:apply { elapsed = left }
+  end
 end
 
 --- Starts the new timers, and lets 'us' pass on both clocks.

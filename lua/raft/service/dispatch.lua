@@ -2,40 +2,24 @@
 --
 -- dispatch.lua - passes commands, questions and ticks to a service's handlers.
 --
--- A command with a guard (ready.X) runs only if the guard allows it and no
--- other client waits before it. When a topic is woken and the first waiter's
--- guard allows it, only that waiter is woken. It has the time 'claim' to send
--- its command again; then it loses its place.
+-- A command with a guard (ready.X) runs only if the guard allows it and it
+-- takes nothing from a client that waits before it; see turns.lua.
 
 local lines = require "raft.service.lines"
-local null = require("raft").null
 local ordered = require "raft.ordered"
+local rollcall = require "raft.service.rollcall"
 local running = require "raft.service.running"
 local timers = require "raft.service.timers"
 local topics = require "raft.service.topics"
+local turns = require "raft.service.turns"
 local values = require "raft.service.values"
 
 --- 'command', 'question' and 'timer' have the handlers of every service.
 local dispatch = { command = {}, question = {}, timer = {} }
 
 local FIRED_MAX = 1000 -- timers per tick, so that commands come in between
-local CLAIM = "line.claim"
 
-local woken = {} -- the topics that the running entry has woken
-
-local function given(value)
-  if value ~= null then
-    return value
-  end
-end
-
-local function call(self, handler, list)
-  if list[5] == nil then
-    return handler(self, given(list[2]), given(list[3]), given(list[4]))
-  end
-  return handler(self, given(list[2]), given(list[3]), given(list[4]),
-    given(list[5]), given(list[6]), given(list[7]), given(list[8]))
-end
+local call = running.call
 
 local function handler_of(self, noun, list)
   local verb = type(list) == "table" and list[1]
@@ -49,117 +33,42 @@ local function handler_of(self, noun, list)
   return handler
 end
 
--- ---- guards and lines -------------------------------------------------------
+-- ---- the handlers of every service ------------------------------------------
 
--- Returns whether a command's guard allows it, and the line for it, if any.
-local function ask_guard(self, command)
-  local guard = self.ready[command[1]]
-  if not guard then
-    return true
-  end
-  local was_reading = running.is_reading
-  running.is_reading = true
-  local ok, is_ready, topic = pcall(call, self, guard, command)
-  running.is_reading = was_reading
-  if not ok then
-    error(is_ready, 0)
-  elseif is_ready and topic == nil then
-    return true
-  end
-  return is_ready, lines.name(command[1], values.text(topic, "topic"))
+dispatch.timer[rollcall.KIND] = turns.on_timer
+
+dispatch.command["line.leave"] = function(self, ticket)
+  return turns.leave(self, values.text(ticket, "ticket"))
 end
 
--- Returns whether a command may run now, and its line.
----@return any may, any line
-local function may_run(self, command, ticket)
-  local is_ready, line = ask_guard(self, command)
-  local first = is_ready and line and lines.first(self._service.lines, line)
-  return is_ready and (not first or first == ticket), line
+dispatch.command["line.try"] = function(self, command, given)
+  local handler = handler_of(self, "command", command)
+  local free, line = turns.guard(self, command)
+  local ticket = given and turns.place(self, line, values.text(given, "ticket"))
+  if line and not turns.may_run(self, free, line, ticket) then
+    return { ticket = turns.wait(self, line, command, ticket) }
+  elseif ticket then
+    turns.leave(self, ticket)
+  end
+  return { result = call(self, handler, command) }
 end
 
--- Returns the first waiter of a line if it should send its command again: to
--- run it, to get the guard's error, or to move to another line.
-local function next_in(self, line)
-  local ticket, command = lines.first(self._service.lines, line)
-  if ticket then
-    local ok, is_ready, wanted = pcall(ask_guard, self, command)
-    return (not ok or is_ready or wanted ~= line) and ticket or nil
-  end
-end
-
-local function offer(self, line)
-  local own, ticket = self._service, next_in(self, line)
-  if ticket and not timers.is_set(own.timers, CLAIM, ticket) then
-    timers.after(own.timers, own.limits.claim, CLAIM, ticket)
-  end
-  if ticket then
-    running.entry.wake("line " .. ticket)
-  end
-end
-
---- Wakes the queries that wait for a topic, and at the entry's end its lines.
----@param topic string
-function dispatch.wake(topic)
-  running.entry_for("wake").wake(topic)
-  if woken[#woken] ~= topic then
-    woken[#woken + 1] = topic
-  end
-end
-
-local function leave(self, ticket)
-  local line = lines.leave(self._service.lines, values.text(ticket, "ticket"))
-  if line then
-    timers.cancel(self._service.timers, CLAIM, ticket)
-    running.entry.wake("line " .. ticket)
-    dispatch.wake(lines.topic(line))
-  end
-  return line ~= nil
-end
-
-dispatch.command["line.leave"], dispatch.timer[CLAIM] = leave, leave
-
-dispatch.command["line.try"] = function(self, command, ticket)
-  local own, handler = self._service, handler_of(self, "command", command)
-  local place = ticket and own.lines.tickets[values.text(ticket, "ticket")]
-  local may, line = may_run(self, command, ticket)
-  if place and (may or place ~= line) then
-    leave(self, ticket)
-  elseif place then
-    timers.cancel(own.timers, CLAIM, ticket) -- it has answered in time
-    return { ticket = ticket }
-  end
-  if may then
-    return { result = call(self, handler, command) }
-  elseif own.lines.count >= own.limits.waiters then
-    running.refuse("too_many_waiters", "the limit of "
-      .. tostring(own.limits.waiters) .. " waiting commands is reached")
-  end
-  values.size(command)
-  woken[#woken + 1] = lines.topic(line) -- an upgrade wakes no topic
-  return { ticket = lines.join(own.lines, line, command, running.time) }
-end
-
--- While its claim runs, a waiter must answer even if its guard has turned false
--- again: only that tells it from a dead one.
 dispatch.question["line.turn"] = function(self, ticket)
-  local own = self._service
-  local line = own.lines.tickets[values.text(ticket, "ticket")]
-  if line and not timers.is_set(own.timers, CLAIM, ticket)
-     and not (lines.first(own.lines, line) == ticket and next_in(self, line))
-  then
+  local is_due = turns.is_due(self, values.text(ticket, "ticket"))
+  if not is_due then
     running.view.wait("line " .. ticket)
-    return false
   end
-  return true
+  return is_due
 end
 
 function dispatch.question.ready(self, command)
   handler_of(self, "command", command)
-  local may, line = may_run(self, command)
-  if not may then
+  local free, line = turns.guard(self, command)
+  if line and not turns.may_run(self, free, line) then
     running.view.wait(lines.topic(line))
+    return false
   end
-  return may and true or false
+  return true
 end
 
 function dispatch.question.events(self, topic, after, prefix)
@@ -174,24 +83,13 @@ end
 
 -- ---- the machine's methods --------------------------------------------------
 
---- Starts a call of the machine: init has neither an entry nor a view.
----@param entry table?
----@param view table?
-function dispatch.begin(entry, view)
-  running.entry, running.view, running.is_reading = entry, view, view ~= nil
-  running.time = entry and entry.time or view and view.time
-  woken = woken[1] and {} or woken
-end
-
 -- Runs an entry. The lines move on even if a handler raises an error.
 local function run(self, entry, body, argument)
-  dispatch.begin(entry)
+  running.begin(entry)
   local ok, result = pcall(body, self, argument)
-  local own = self._service.lines
-  for i = 1, own.count > 0 and #woken or 0 do
-    for j = 1, own.topics[woken[i]] and #self._guarded or 0 do
-      offer(self, lines.name(self._guarded[j], woken[i]))
-    end
+  if self._service.lines.count > 0 then
+    running.is_reading = false -- a guard may have raised the error
+    turns.advance(self)
   end
   if not ok then
     error(result, 0)
@@ -201,7 +99,8 @@ end
 
 local function run_command(self, command)
   local handler = handler_of(self, "command", command)
-  if not may_run(self, command) then
+  local free, line = turns.guard(self, command)
+  if line and not turns.may_run(self, free, line) then
     running.refuse("not_ready", command[1] .. " would have to wait")
   end
   return call(self, handler, command)
@@ -237,7 +136,7 @@ end
 ---@param view table
 ---@return any
 function dispatch.query(self, question, view)
-  dispatch.begin(nil, view)
+  running.begin(nil, view)
   return (call(self, handler_of(self, "question", question), question))
 end
 

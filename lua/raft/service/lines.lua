@@ -2,33 +2,58 @@
 --
 -- lines.lua - the commands that wait at a service, in order of arrival.
 --
--- There is one line for each name of a command and topic. A waiter is known by
--- its ticket, a text that sorts by arrival.
+-- There is one line for each name of a command, topic and group. A waiter is
+-- known by its ticket, a text that sorts by arrival. It is either waiting, or
+-- called: its turn has come, and it is expected to send its command again.
 
 local ordered = require "raft.ordered"
 local values = require "raft.service.values"
 
 local lines = {}
 
+--- Stands for the name of a client that an earlier library has not stored.
+lines.UNKNOWN = true
+
+---@class raft.service.Line
+---@field size integer its waiters
+---@field called integer
+---@field asked string? the latest ticket that a roll call has reached
+
 ---@class raft.service.Lines
 ---@field commands table<string, table> by line and ticket
 ---@field tickets table<string, string> the line of each ticket
----@field topics table<string, integer> how many wait for each topic
----@field counted integer the latest ticket that 'topics' includes
 ---@field count integer
 ---@field last integer the number of the latest ticket
+---@field waiting table<string, string|boolean> the name of each client that is
+--- not called, or false; by line and ticket
+---@field records table<string, raft.service.Line> by line
+---@field by_topic table<string, string> the lines, by topic and line
+---@field verbs table<string, integer> the waiters by the name of their command
+---@field swept string? the latest ticket that the sweep has reached
+
+local NO_LINE = { size = 0, called = 0 }
+
+local function clear_indexes(self)
+  self.waiting, self.records = ordered.compact {}, ordered.compact {}
+  self.by_topic, self.verbs = ordered.compact {}, {}
+  return self
+end
 
 ---@return raft.service.Lines
 function lines.new()
-  return { commands = ordered.compact {}, tickets = ordered.compact {},
-    topics = ordered.compact {}, counted = 0, count = 0, last = 0 }
+  return clear_indexes { commands = ordered.compact {},
+    tickets = ordered.compact {}, count = 0, last = 0 }
 end
 
 --- Returns the name of a line. No such name begins with another one.
 ---@param verb string the name of a command
 ---@param topic string
+---@param group string?
 ---@return string
-function lines.name(verb, topic)
+function lines.name(verb, topic, group)
+  if group then
+    verb = verb .. "\0" .. group
+  end
   return #verb .. " " .. #topic .. " " .. verb .. topic
 end
 
@@ -39,64 +64,145 @@ function lines.topic(line)
   return line:sub(#line + 1 - tonumber(line:match "^%d+ (%d+)"))
 end
 
-local function count_topic(self, line, change)
-  local topic = lines.topic(line)
-  local count = (self.topics[topic] or 0) + change
-  self.topics[topic] = count > 0 and count or nil
+local function prefix_of(topic)
+  return #topic .. " " .. topic
 end
 
---- Counts the waiters by topic if an earlier library has added some, because it
--- does not count them. An upgrade may go back to such a library, and on again.
+--- Returns the next line of a topic.
 ---@param self raft.service.Lines
-function lines.update(self)
-  if self.counted ~= self.last then
-    self.topics, self.counted = ordered.compact {}, self.last
-    for _, line in pairs(self.tickets) do
-      count_topic(self, line, 1)
-    end
+---@param topic string
+---@param after string? a line; nil: returns the first one
+---@return string?
+function lines.of_topic(self, topic, after)
+  local _, line = values.first(self.by_topic, prefix_of(topic), after)
+  return line
+end
+
+--- Returns the counts of a line, which the caller must not change.
+---@param self raft.service.Lines
+---@param line string
+---@return raft.service.Line
+function lines.record(self, line)
+  return self.records[line] or NO_LINE
+end
+
+local function count(self, line, size, called)
+  local record = self.records[line]
+  if not record then
+    record = { size = 0, called = 0 }
+    self.by_topic[prefix_of(lines.topic(line)) .. line] = line
+  end
+  record.size, record.called = record.size + size, record.called + called
+  if record.size == 0 then
+    record = nil
+    self.by_topic[prefix_of(lines.topic(line)) .. line] = nil
+  end
+  self.records[line] = record
+end
+
+local function count_verb(self, verb, change)
+  local number = (self.verbs[verb] or 0) + change
+  self.verbs[verb] = number > 0 and number or nil
+end
+
+--- Builds the indexes, which an earlier library does not keep. That library
+-- has an index of its own, and builds it anew if it finds none.
+---@param self raft.service.Lines
+function lines.reindex(self)
+  rawset(self, "topics", nil)
+  rawset(self, "counted", nil)
+  clear_indexes(self)
+  for ticket, line in pairs(self.tickets) do
+    self.waiting[line .. ticket] = lines.UNKNOWN
+    count(self, line, 1, 0)
+    count_verb(self, self.commands[line .. ticket][1], 1)
   end
 end
 
---- Returns the first waiter of a line.
+--- Returns the first waiter of a line that is not called.
 ---@param self raft.service.Lines
 ---@param line string
+---@param after string? a ticket, behind which to look
 ---@return string? ticket
----@return any command
-function lines.first(self, line)
-  if self.count > 0 then
-    local key, command = values.first(self.commands, line)
-    return key and key:sub(#line + 1), command
-  end
+function lines.first(self, line, after)
+  local key = values.first(self.waiting, line, after)
+  return key and key:sub(#line + 1)
 end
 
---- Adds a waiter. Tickets follow the time, so that one from before a restore
--- does not stand for a new waiter.
 ---@param self raft.service.Lines
 ---@param line string
----@param command table
+---@param ticket string
+---@return boolean
+function lines.is_called(self, line, ticket)
+  return self.tickets[ticket] == line and self.waiting[line .. ticket] == nil
+end
+
+--- Returns a new ticket. Tickets follow the time, so that one from before a
+-- restore does not stand for a new waiter.
+---@param self raft.service.Lines
 ---@param time integer
----@return string ticket
-function lines.join(self, line, command, time)
+---@return string
+function lines.new_ticket(self, time)
   self.last = math.max(self.last + 1, time)
-  local ticket = values.sortable(self.last)
+  return values.sortable(self.last)
+end
+
+--- Adds a waiter.
+---@param self raft.service.Lines
+---@param line string
+---@param ticket string
+---@param command table
+---@param caller string?
+function lines.join(self, line, ticket, command, caller)
   self.commands[line .. ticket], self.tickets[ticket] = command, line
-  self.count, self.counted = self.count + 1, self.last
-  count_topic(self, line, 1)
-  return ticket
+  self.waiting[line .. ticket], self.count = caller or false, self.count + 1
+  count(self, line, 1, 0)
+  count_verb(self, command[1], 1)
+end
+
+---@param self raft.service.Lines
+---@param line string
+---@param ticket string a waiter that is not called
+function lines.call(self, line, ticket)
+  self.waiting[line .. ticket] = nil
+  count(self, line, 0, 1)
+end
+
+--- Lets a waiter wait on at its place, whether it was called or not.
+---@param self raft.service.Lines
+---@param line string
+---@param ticket string
+---@param caller string?
+function lines.keep(self, line, ticket, caller)
+  if lines.is_called(self, line, ticket) then
+    count(self, line, 0, -1)
+  end
+  self.waiting[line .. ticket] = caller or false
+end
+
+--- Notes how far a roll call has come.
+---@param self raft.service.Lines
+---@param line string
+---@param ticket string
+function lines.set_asked(self, line, ticket)
+  local record = self.records[line]
+  record.asked = ticket
+  self.records[line] = record
 end
 
 --- Removes a waiter.
 ---@param self raft.service.Lines
+---@param line string
 ---@param ticket string
----@return string? line nil: there was no such waiter
-function lines.leave(self, ticket)
-  local line = self.tickets[ticket]
-  if line then
-    self.commands[line .. ticket], self.tickets[ticket] = nil, nil
-    self.count = self.count - 1
-    count_topic(self, line, -1)
-  end
-  return line
+---@return table command
+function lines.leave(self, line, ticket)
+  local key = line .. ticket
+  local command = self.commands[key]
+  count(self, line, -1, self.waiting[key] == nil and -1 or 0)
+  count_verb(self, command[1], -1)
+  self.commands[key], self.waiting[key], self.tickets[ticket] = nil, nil, nil
+  self.count = self.count - 1
+  return command
 end
 
 return lines

@@ -2,7 +2,7 @@
 --
 -- methods.lua - the methods that the handlers of a service call on 'self'.
 
-local dispatch = require "raft.service.dispatch"
+local room = require "raft.service.room"
 local running = require "raft.service.running"
 local timers = require "raft.service.timers"
 local topics = require "raft.service.topics"
@@ -13,16 +13,19 @@ local values = require "raft.service.values"
 ---@field question table<string, function>
 ---@field ready table<string, function>
 ---@field timer table<string, function>
----@field _service table the state of the library
+---@field _service raft.service.State the state of the library
 ---@field [string] any the state of the service
 local Service = {}
 
 --- Refuses the command unless 'count' further timers fit within the limit. A
 -- command that sets several timers calls this before it changes anything.
 ---@param count integer
-function Service:check_timers(count)
+---@param kind string? of those timers, which may then use its reserve
+function Service:check_timers(count, kind)
   local own = self._service
-  if own.timers.count + count > own.limits.timers then
+  local of_kind = kind and (own.timers.kinds[kind] or 0) or math.huge
+  if room.exceeds(own.limits.timers, own.timers.count + count, of_kind + count)
+  then
     running.refuse("too_many_timers", "the limit of "
       .. tostring(own.limits.timers) .. " timers is reached")
   end
@@ -42,7 +45,7 @@ local function key_of(self, method, kind, key)
   -- The limit spares a timer's handler, which has no client to refuse.
   if method ~= "cancel" and not (running.entry and running.entry.elapsed)
      and not timers.is_set(self._service.timers, kind, key) then
-    self:check_timers(1)
+    self:check_timers(1, kind)
   end
   return key
 end
@@ -88,7 +91,7 @@ end
 ---@param _ raft.Service
 ---@return string?
 function Service.caller(_)
-  return (running.entry or running.view or {}).client
+  return running.caller
 end
 
 --- Returns a number above all that this counter has returned. It is at least
@@ -107,7 +110,7 @@ end
 ---@param _ raft.Service
 ---@param topic string
 function Service.wake(_, topic)
-  dispatch.wake(values.text(topic, "topic"))
+  running.wake(values.text(topic, "topic"))
 end
 
 --- In a question: asks to run it again when the topic is woken. The question
@@ -127,7 +130,7 @@ function Service:publish(topic, value)
   local own = self._service
   topics.publish(own.topics, values.text(topic, "topic"), value,
     running.entry_for "publish", own.limits.keep)
-  dispatch.wake(topic)
+  running.wake(topic)
 end
 
 --- Returns the position of a topic's last event.

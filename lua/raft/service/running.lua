@@ -2,14 +2,54 @@
 --
 -- running.lua - the command, tick or question that a service is handling.
 --
--- None of this is state: each call of the machine sets it anew.
+-- None of this is state. Each call of the machine sets it anew, except for the
+-- warnings, which no handler can read.
+
+local null = require("raft").null
 
 local running = {
   time = nil, ---@type integer? of the entry, or of the state that is read
   entry = nil, ---@type table? while a command or a timer runs
   view = nil, ---@type table? while a question runs
+  caller = nil, ---@type string? the name of the client
   is_reading = false, -- a question or a guard runs
+  woken = {}, ---@type string[] the topics that the entry has woken
+  asked = 0, -- waiters that the entry's roll calls have asked
+  warnings = {}, ---@type { subject: string, text: string, count: integer }[]
 }
+
+local NO_CALL = {}
+
+--- Starts a call of the machine: init has neither an entry nor a view.
+---@param entry table?
+---@param view table?
+function running.begin(entry, view)
+  local source = entry or view or NO_CALL
+  running.entry, running.view, running.is_reading = entry, view, view ~= nil
+  running.time, running.caller, running.asked = source.time, source.client, 0
+  if running.woken[1] then
+    running.woken = {}
+  end
+end
+
+local function given(value)
+  if value ~= null then
+    return value
+  end
+end
+
+--- Calls a handler with the arguments of a command or a question.
+---@param self raft.Service
+---@param handler function
+---@param list table
+---@return any ...
+function running.call(self, handler, list)
+  if list[5] == nil then
+    return handler(self, given(list[2]), given(list[3]), given(list[4]))
+  end
+  return handler(self, given(list[2]), given(list[3]), given(list[4]),
+    given(list[5]), given(list[6]), given(list[7]), given(list[8]))
+end
 
 --- Ends the call with a refusal. core/replica/replies/outcomes.c and
 -- raft/support/refusal.lua recognise the text by its beginning.
@@ -17,6 +57,21 @@ local running = {
 ---@param message string
 function running.refuse(code, message)
   error("refused(" .. code .. "): " .. message, 0)
+end
+
+--- Notes a likely mistake, for the member's log. The first text about a subject
+-- is kept.
+---@param subject string one of a few constants
+---@param text string
+function running.warn(subject, text)
+  for _, warning in ipairs(running.warnings) do
+    if warning.subject == subject then
+      warning.count = warning.count + 1
+      return
+    end
+  end
+  running.warnings[#running.warnings + 1]
+    = { subject = subject, text = text, count = 1 }
 end
 
 --- Raises an error unless the state may change now.
@@ -35,6 +90,16 @@ function running.entry_for(method)
   running.check_writing(method)
   return running.entry
     or error(method .. ": expected a command or a timer, got init", 0)
+end
+
+--- Wakes the queries that wait for a topic, and at the entry's end its lines.
+---@param topic string
+function running.wake(topic)
+  local woken = running.woken
+  running.entry_for("wake").wake(topic)
+  if woken[#woken] ~= topic then
+    woken[#woken + 1] = topic
+  end
 end
 
 return running

@@ -14,6 +14,12 @@ local topics = {}
 
 local ANSWER_BYTES = 256 * 1024 -- of one event, and roughly of one answer
 local EVENT_OVERHEAD = 96 -- bytes for an event's position, index and keys
+local SKIPPED_PER_SENT = 8 -- a reader passes events faster than it sends them
+
+-- Unless the option keep is given, a topic keeps the events of a burst for a
+-- while, so that its readers can catch up.
+local BURST_US, BURST_BYTES = 10 * 1000 * 1000, 64 * 1024 * 1024
+local BURST_DROPS = 100 -- for each new event, so that no entry takes long
 
 ---@class raft.service.Topics
 ---@field counters table<string, table> by topic
@@ -52,10 +58,29 @@ end
 function topics.check(value)
   local size = values.size(value) + EVENT_OVERHEAD
   if size > ANSWER_BYTES then
-    refuse("too_large", "expected an event of at most 256 KiB, got about "
+    refuse("too_large", "expected an event of at most 256 KiB, got "
       .. tostring(size) .. " bytes")
   end
   return size
+end
+
+local function drop_old(self, topic, own, keep)
+  local first = own.dropped
+  while own.last - own.dropped > keep.events or own.bytes > keep.bytes do
+    local may_stay = keep.has_bursts and own.bytes <= BURST_BYTES
+    if may_stay and (own.time < (own.kept_until or 0)
+       or own.dropped - first >= BURST_DROPS) then
+      return
+    end
+    local key = slot(topic, own.dropped + 1)
+    local old = self.events[key]
+    if may_stay and own.time < old[1] + BURST_US then
+      own.kept_until = old[1] + BURST_US -- saves reading the event again
+      return
+    end
+    self.events[key], own.dropped = nil, own.dropped + 1
+    own.dropped_time, own.bytes = old[1], own.bytes - old[3]
+  end
 end
 
 --- Appends an event, and drops the oldest ones beyond 'keep'.
@@ -63,18 +88,13 @@ end
 ---@param topic string
 ---@param value any
 ---@param entry table
----@param keep { events: integer, bytes: integer }
+---@param keep { events: integer, bytes: integer, has_bursts: boolean }
 function topics.publish(self, topic, value, entry, keep)
   local own, size = counters_of(self, topic), topics.check(value)
   self.events[slot(topic, own.last + 1)]
     = { entry.time, entry.index, size, value }
   own.last, own.time, own.bytes = own.last + 1, entry.time, own.bytes + size
-  while own.last - own.dropped > keep.events or own.bytes > keep.bytes do
-    own.dropped = own.dropped + 1
-    local old = self.events[slot(topic, own.dropped)]
-    self.events[slot(topic, own.dropped)] = nil
-    own.dropped_time, own.bytes = old[1], own.bytes - old[3]
-  end
+  drop_old(self, topic, own, keep)
   self.counters[topic] = own
 end
 
@@ -112,8 +132,11 @@ function topics.read(self, topic, position, prefix)
   while number < own.last and bytes < ANSWER_BYTES do
     number = number + 1
     local event = self.events[slot(topic, number)]
-    time, bytes = event[1], bytes + event[3]
-    if not prefix or has_prefix(event[4], prefix) then
+    time = event[1]
+    if prefix and not has_prefix(event[4], prefix) then
+      bytes = bytes + event[3] / SKIPPED_PER_SENT
+    else
+      bytes = bytes + event[3]
       list[#list + 1] = { position = position_of(number, time),
         index = event[2], value = event[4] }
     end

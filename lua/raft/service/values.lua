@@ -4,15 +4,20 @@
 
 local null = require("raft").null
 local ordered = require "raft.ordered"
-local refuse = require("raft.service.running").refuse
+local running = require "raft.service.running"
+local units = require "raft.service.units"
 
-local values = {}
+local values = {
+  TIME_MAX = 2 ^ 52, -- the sum of two times is exact on every Lua
+}
 
 local next, sub, tostring, type = ordered.next, string.sub, tostring, type
+local byte, refuse, TIME_MAX = string.byte, running.refuse, values.TIME_MAX
 
-local UNITS = { us = 1, ms = 1e3, s = 1e6, min = 6e7, h = 36e8, d = 864e8 }
-local TIME_MAX = 2 ^ 52 -- the sum of two times is exact on every Lua
 local DEPTH_MAX = 32 -- leaves room for the tables of answers and snapshots
+local SECONDS_MAX = 9999 -- a number up to this is hardly meant as microseconds
+-- An answer has at most 1 MiB, and the ready-made ones add up to 84 bytes.
+local ANSWER_BYTES = 1024 * 1024 - 84
 
 local function invalid(expected, value)
   local kind = type(value)
@@ -26,15 +31,22 @@ end
 ---@param duration string|number such as "30s", or microseconds
 ---@return integer
 function values.duration(duration)
-  local us = duration ---@type any
-  if type(us) == "string" then
-    local digits, unit = us:sub(1, 40):match "^(%d+%.?%d*)(%l+)$"
-    us = UNITS[unit or ""] and tonumber(digits) * UNITS[unit]
-  end
+  local us = units.read(duration, units.DURATIONS) or duration
   if type(us) ~= "number" or not (us >= 0 and us < TIME_MAX) then
     invalid('a duration such as "30s", or microseconds', duration)
+  elseif us == duration and us >= 1 and us <= SECONDS_MAX then
+    running.warn("duration", "the duration " .. tostring(us) .. " is in"
+      .. ' microseconds; for seconds, write "' .. tostring(us) .. 's"')
   end
   return math.floor(us + 0.5)
+end
+
+--- Converts a size to bytes, or refuses the call.
+---@param size string|number such as "64MiB", or bytes
+---@param noun string for the message
+---@return integer
+function values.bytes(size, noun)
+  return values.whole(units.read(size, units.SIZES) or size, noun)
 end
 
 --- Returns a string, and refuses the call for any other value.
@@ -60,6 +72,29 @@ function values.whole(value, noun)
   return math.floor(value)
 end
 
+--- Returns the number that a client has put in quotes, as shells and templates
+-- tend to do. Returns any other value as it is.
+---@param value any
+---@return any
+function values.unquoted(value)
+  if type(value) == "string" and #value <= 16 and value:find "^%d+$" then
+    return tonumber(value)
+  end
+  return value
+end
+
+--- Returns whether any of the arguments is given.
+---@param ... any
+---@return boolean
+function values.has_any(...)
+  for i = 1, select("#", ...) do
+    if select(i, ...) ~= nil then
+      return true
+    end
+  end
+  return false
+end
+
 --- Returns a table of options, and refuses the call if it has an unknown one.
 ---@param given any nil stands for no options
 ---@param known table<string, true>
@@ -79,26 +114,74 @@ function values.options(given, known)
   return options
 end
 
+-- ---- sizes, as core/wire/value.h encodes values -----------------------------
+
+local function size_of_number(number)
+  if number % 1 ~= 0 or number > 0xffffffff or number < -2147483648 then
+    return 9
+  elseif number > 0xffff or number < -0x8000 then
+    return 5
+  elseif number > 0xff or number < -0x80 then
+    return 3
+  elseif number > 0x7f or number < -32 then
+    return 2
+  end
+  return 1
+end
+
+local function size_of_string(text)
+  if #text > 0xffff then
+    return 5 + #text
+  elseif #text > 0xff then
+    return 3 + #text
+  elseif #text > 31 or #text > 0 and math.max(byte(text, 1, -1)) > 0x7f then
+    return 2 + #text -- a short text that is valid UTF-8 has one byte less
+  end
+  return 1 + #text
+end
+
 local function size_of(value, depth)
-  if type(value) ~= "table" or value == null then
-    return 9 + (type(value) == "string" and #value or 0)
+  local kind = type(value)
+  if kind == "string" then
+    return size_of_string(value)
+  elseif kind == "number" then
+    return size_of_number(value)
+  elseif kind ~= "table" and kind ~= "userdata" or value == null then
+    return 1
   elseif depth == DEPTH_MAX then
     refuse("too_large", "expected at most " .. DEPTH_MAX .. " nested tables")
   end
-  local size = 5
-  for key, inner in pairs(value) do
-    size = size + size_of(key, depth + 1) + size_of(inner, depth + 1)
+  local keys = ordered.keys(value)
+  local size = #keys > 0xffff and 5 or #keys > 15 and 3 or 1
+  local is_list = keys[1] == 1 and keys[#keys] == #keys
+  for i = 1, #keys do
+    size = size + size_of(value[keys[i]], depth + 1)
+    if not is_list then
+      size = size + size_of(keys[i], depth + 1)
+    end
   end
   return size
 end
 
---- Returns an upper bound for the bytes of an encoded value. Refuses the call
--- if the value is nested too deeply to be stored and returned.
+--- Returns the bytes of an encoded value; never too few. Refuses the call if
+-- the value is nested too deeply to be stored and returned.
 ---@param value any
 ---@return integer
 function values.size(value)
   return size_of(value, 0)
 end
+
+--- Refuses the call unless an answer can hold so many bytes.
+---@param bytes integer
+---@param noun string for the message: "job"
+function values.check_answer(bytes, noun)
+  if bytes > ANSWER_BYTES then
+    refuse("too_large", "expected at most " .. ANSWER_BYTES .. " bytes as the "
+      .. noun .. ", so that it can be read back, got " .. tostring(bytes))
+  end
+end
+
+-- ---- keys -------------------------------------------------------------------
 
 --- Returns a whole number as text that sorts like the number. The sandbox's
 -- string.format would take several times as long.
@@ -112,10 +195,11 @@ end
 -- begins with it, and its value.
 ---@param map table
 ---@param prefix string
+---@param after string? skips the keys up to prefix .. after
 ---@return string? key
 ---@return any value
-function values.first(map, prefix)
-  local key, value = next(map, prefix)
+function values.first(map, prefix, after)
+  local key, value = next(map, after and prefix .. after or prefix)
   if key and sub(key, 1, #prefix) == prefix then
     return key, value
   end

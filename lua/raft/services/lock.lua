@@ -5,15 +5,36 @@
 -- A lock is not re-entrant, and only its token renews or releases it.
 
 local service = require "raft.service"
+local values = require "raft.service.values"
 
 local Lock = service.new()
+
+local LOCK_BYTES = 320 -- of memory with its timer, besides name and owner
 
 local function topic_of(name)
   return "lock/" .. service.text(name, "name")
 end
 
+local function bytes_of(name, owner)
+  return LOCK_BYTES + 3 * #name + service.size(owner)
+end
+
+service.account(Lock, "locks", function(self)
+  local bytes = 0
+  for name, lock in pairs(self.locks) do
+    bytes = bytes + bytes_of(name, lock.owner)
+  end
+  return bytes
+end)
+
+-- A client that has got no token may send null or an empty text for it.
 local function is_held(self, name, token)
   local lock = self.locks[service.text(name, "name")]
+  token = values.unquoted(token)
+  if token and token ~= "" and type(token) ~= "number" then
+    self:refuse("invalid", "expected the lock's name, and then the token that"
+      .. " its holder has got")
+  end
   return lock ~= nil and lock.token == token
 end
 
@@ -24,12 +45,15 @@ end
 function Lock.ready:acquire(name, _, ttl)
   local topic = topic_of(name)
   service.duration(ttl) -- refuses a mistake before the client waits
-  return not self.locks[name], topic
+  return not self.locks[name], topic, 1
 end
 
 function Lock.command:acquire(name, owner, ttl)
-  service.size(owner)
+  local bytes = bytes_of(name, owner)
+  values.check_answer(service.size(owner), "owner")
+  service.check_room(self, "locks", bytes)
   self:after(ttl, "unlock", name)
+  service.add_bytes(self, "locks", bytes)
   local token = self:token()
   self.locks[name] = { owner = owner, token = token }
   self:wake(topic_of(name))
@@ -54,6 +78,10 @@ function Lock.command:release(name, token)
 end
 
 function Lock.timer:unlock(name)
+  local lock = self.locks[name]
+  if lock then
+    service.add_bytes(self, "locks", -bytes_of(name, lock.owner))
+  end
   self.locks[name] = nil
   self:wake(topic_of(name))
 end
@@ -61,7 +89,7 @@ end
 -- Waits while the token is 'known'. A free lock has the token 0.
 function Lock.question:holder(name, known)
   local lock = self.locks[service.text(name, "name")] or { token = 0 }
-  if lock.token == known then
+  if lock.token == values.unquoted(known) then
     self:wait(topic_of(name))
   end
   return lock

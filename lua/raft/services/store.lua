@@ -7,11 +7,31 @@
 
 local null = require("raft").null
 local service = require "raft.service"
+local values = require "raft.service.values"
 
 local Store = service.new()
 
 local LIST_ITEMS, LIST_BYTES = 1000, 256 * 1024 -- of one answer
 local CHANGES_MAX = 1000 -- keys that one transaction sets
+local ITEM_BYTES = 96 -- of memory, besides the key and the value
+local TIMER_BYTES = 224 -- the same, for a key that expires
+local OPTIONS = { expect = true, set = true, ttl = true }
+
+local function bytes_of(key, value, ends)
+  if value == nil then
+    return 0
+  end
+  local bytes = ITEM_BYTES + #key + service.size(value)
+  return ends and bytes + TIMER_BYTES + 2 * #key or bytes
+end
+
+service.account(Store, "keys", function(self)
+  local bytes = 0
+  for key, item in pairs(self.items) do
+    bytes = bytes + bytes_of(key, item.value, item.ends)
+  end
+  return bytes
+end)
 
 -- The timer of an overdue key may still be to come.
 local function is_alive(self, item)
@@ -23,8 +43,29 @@ local function item_of(self, key)
   return is_alive(self, item) and item or { revision = 0 }
 end
 
-local function write(self, key, value, revision, ends)
-  if value == nil and not self.items[key] then
+-- Returns a change with the bytes that it adds. A value of nil deletes the key.
+local function change_of(self, key, value, ends)
+  local old = self.items[key]
+  local growth = bytes_of(key, value, ends)
+  if old then
+    growth = growth - bytes_of(key, old.value, old.ends)
+  end
+  return { key = key, value = value, ends = ends, old = old, growth = growth }
+end
+
+-- As change_of, for what a client has sent.
+local function checked_change(self, key, value, ends)
+  if value == null then
+    value = nil
+  end
+  service.check_event { key = service.text(key, "key"), value = value,
+    revision = values.TIME_MAX }
+  return change_of(self, key, value, ends)
+end
+
+local function write(self, change, revision)
+  local key, value, ends = change.key, change.value, change.ends
+  if value == nil and not change.old then
     return
   elseif value ~= nil and ends then
     self:at(ends, "expire", key)
@@ -33,7 +74,33 @@ local function write(self, key, value, revision, ends)
   end
   self.items[key] = value ~= nil
     and { value = value, revision = revision, ends = ends } or nil
+  service.add_bytes(self, "keys", change.growth)
   self:publish("changes", { key = key, value = value, revision = revision })
+end
+
+-- Makes all the changes, or refuses before the first.
+local function commit(self, changes)
+  local growth, timers = 0, 0
+  for _, change in ipairs(changes) do
+    growth = growth + change.growth
+    if change.ends and change.value ~= nil
+       and not (change.old and change.old.ends) then
+      timers = timers + 1
+    end
+  end
+  service.check_room(self, "keys", growth)
+  if timers > 0 then
+    self:check_timers(timers, "expire")
+  end
+  local revision = self:token "revisions"
+  for _, change in ipairs(changes) do
+    write(self, change, revision)
+  end
+  return revision
+end
+
+local function end_of(self, ttl)
+  return ttl and service.whole(self:time(ttl), "end")
 end
 
 local function map_of(self, value, noun)
@@ -47,40 +114,31 @@ function Store:init()
   self.items = service.compact()
 end
 
--- Everything that can refuse the transaction comes before its first change.
 function Store.command:transact(given)
-  given = service.options(given, { expect = true, set = true, ttl = true })
-  local changes, count = map_of(self, given.set, "set"), 0
-  local ends = given.ttl and service.whole(self:time(given.ttl), "end")
+  given = service.options(given, OPTIONS)
+  local wanted, changes = map_of(self, given.set, "set"), {}
+  local ends = end_of(self, given.ttl)
   for key, revision in pairs(map_of(self, given.expect, "expect")) do
-    if item_of(self, key).revision ~= service.whole(revision, "revision") then
+    revision = service.whole(values.unquoted(revision), "revision")
+    if item_of(self, key).revision ~= revision then
       self:refuse("changed", "the key " .. key .. " has another revision")
     end
   end
-  for key, value in pairs(changes) do
-    service.check_event { key = service.text(key, "key"), value = value,
-      revision = 0 }
-    count = count + 1
-  end
-  if count > CHANGES_MAX then
-    self:refuse("too_large", "expected at most 1000 keys in a transaction")
-  elseif ends then
-    self:check_timers(count)
-  end
-  local revision = self:token "revisions"
-  for key, value in pairs(changes) do
-    if value == null then
-      write(self, key, nil, revision)
-    else
-      write(self, key, value, revision, ends)
+  for key, value in pairs(wanted) do
+    if #changes == CHANGES_MAX then
+      self:refuse("too_large", "expected at most 1000 keys in a transaction")
     end
+    changes[#changes + 1] = checked_change(self, key, value, ends)
   end
-  return revision
+  return commit(self, changes)
 end
 
-function Store.command:set(key, value, ttl)
-  return self.command.transact(self, { ttl = ttl,
-    set = { [service.text(key, "key")] = value == nil and null or value } })
+function Store.command:set(key, value, ttl, ...)
+  if values.has_any(...) then
+    self:refuse("invalid", 'expected ["set", key, value, ttl], got more'
+      .. " arguments; for a condition, use transact")
+  end
+  return commit(self, { checked_change(self, key, value, end_of(self, ttl)) })
 end
 
 function Store.command:delete(key)
@@ -90,7 +148,7 @@ function Store.command:delete(key)
 end
 
 function Store.timer:expire(key)
-  write(self, key, nil, self:token "revisions")
+  write(self, change_of(self, key), self:token "revisions")
 end
 
 function Store.question:get(key)
@@ -101,10 +159,13 @@ end
 function Store.question:list(prefix, after)
   local items, bytes, seen, last = {}, 0, 0, nil
   prefix = service.text(prefix or "", "prefix")
+  if after and service.text(after, "key") < prefix then
+    after = nil -- all keys of the prefix come after it
+  end
   ---@type any, any
   local key, item = prefix, not after and self.items[prefix]
   if not item then
-    key, item = next(self.items, service.text(after or key, "key"))
+    key, item = next(self.items, after or key)
   end
   while key and key:sub(1, #prefix) == prefix do
     if seen == LIST_ITEMS or bytes >= LIST_BYTES then

@@ -7,7 +7,7 @@
 -- power of 1000 or of 1024.
 
 local messages = require "raft.support.messages"
-local parse_number = require("raft.support.number").parse
+local units = require "raft.service.units"
 
 local quantity = {}
 
@@ -15,36 +15,13 @@ quantity.MAX = 2 ^ 53 - 1 -- integers up to this are exact in every Lua
 
 local expected = messages.expected
 
-local DURATIONS = {
-  us = 1,
-  ms = 1000,
-  s = 1000 * 1000,
-  min = 60 * 1000 * 1000,
-  h = 3600 * 1000 * 1000,
-  d = 24 * 3600 * 1000 * 1000,
-}
+local DURATIONS, SIZES = units.DURATIONS, units.SIZES
 
-local SIZES = {
-  B = 1,
-  KiB = 1024,
-  MiB = 1024 ^ 2,
-  GiB = 1024 ^ 3,
-  TiB = 1024 ^ 4,
-}
-
--- Parses a number followed by one of 'units', such as "1.5s", and converts it
--- to the smallest unit. Returns nil for anything else.
-local function with_unit(value, units)
-  if type(value) ~= "string" then
-    return nil
+local function with_unit(value, factors)
+  local number = units.read(value, factors)
+  if number and number <= quantity.MAX then
+    return number
   end
-  local digits, unit = value:match("^(%d+%.?%d*) ?(%a+)$")
-  local factor = digits and units[unit]
-  local number = factor and (parse_number(digits) + 0.0) * factor
-  if not number or number > quantity.MAX then
-    return nil
-  end
-  return math.floor(number + 0.5)
 end
 
 --- Parses a duration into microseconds: "150ms" -> 150000. The units are us,
@@ -78,10 +55,10 @@ function quantity.size(value)
 end
 
 -- Writes a number with the largest unit that divides it: 60000000 -> "1min".
-local function with_largest(number, names, units)
+local function with_largest(number, names, factors)
   for _, name in ipairs(names) do
-    if number % units[name] == 0 then
-      return ("%.0f"):format(number / units[name]) .. name
+    if number % factors[name] == 0 then
+      return ("%.0f"):format(number / factors[name]) .. name
     end
   end
 end

@@ -1,0 +1,77 @@
+-- SPDX-License-Identifier: MIT
+--
+-- room.lua - the limits that the parts of a service share.
+--
+-- Bytes are counted in accounts, such as "jobs" and "locks". The count depends
+-- on the stored values alone, so all members refuse alike. At a limit, a user
+-- of less than a sixteenth of it can still grow: a full queue takes nothing
+-- from the locks.
+
+local refuse = require("raft.service.running").refuse
+
+local room = {}
+
+-- With all reserves and events, such a state needs up to 70% of the 1 GiB that
+-- a machine has by default.
+local DEFAULT_BYTES = 512 * 1024 * 1024
+local RESERVE_PARTS = 16
+local RESERVE_BYTES_MIN = 1024 * 1024
+
+--- Returns whether a limit on timers or waiters is exceeded.
+---@param limit integer
+---@param total integer the wanted number of all users together
+---@param own integer the wanted number of this user
+---@return boolean
+function room.exceeds(limit, total, own)
+  return total > limit and own > math.ceil(limit / RESERVE_PARTS)
+end
+
+--- Returns the bytes of all accounts, and their limit.
+---@param own raft.service.State
+---@return integer used
+---@return integer? limit
+function room.usage(own)
+  if own.limits.bytes or own.is_unlimited then
+    return own.bytes, own.limits.bytes
+  end
+  return own.bytes, DEFAULT_BYTES
+end
+
+--- Returns whether an account may grow by so many bytes.
+---@param own raft.service.State
+---@param account string
+---@param bytes integer
+---@return boolean
+function room.fits(own, account, bytes)
+  local used, limit = room.usage(own)
+  if bytes <= 0 or not limit or used + bytes <= limit then
+    return true
+  end
+  local reserve = math.max(limit / RESERVE_PARTS, RESERVE_BYTES_MIN)
+  return (own.accounts[account] or 0) + bytes <= math.min(reserve, limit)
+end
+
+--- Refuses the command unless an account may grow by so many bytes.
+---@param own raft.service.State
+---@param account string
+---@param bytes integer
+function room.check(own, account, bytes)
+  if not room.fits(own, account, bytes) then
+    local used, limit = room.usage(own)
+    refuse("full", "no room for more " .. account .. ": " .. tostring(used)
+      .. " bytes are stored, and the machine option bytes is "
+      .. tostring(limit))
+  end
+end
+
+--- Adds to an account. It stays at 0 if a handler frees what was not counted.
+---@param own raft.service.State
+---@param account string
+---@param bytes integer negative for what is freed
+function room.add(own, account, bytes)
+  local old = own.accounts[account] or 0
+  local new = math.max(0, old + bytes)
+  own.accounts[account], own.bytes = new, own.bytes + new - old
+end
+
+return room

@@ -1,0 +1,169 @@
+-- SPDX-License-Identifier: MIT
+--
+-- state.lua - the library's own state, the field '_service' of an instance: its
+-- options, and its way from one library to another.
+--
+-- Each library replaces the stored limits with its own when it restores a
+-- state. So the limits tell whether the last library kept the counts and the
+-- indexes that this one needs. That holds on the way back and forth, too.
+
+local lines = require "raft.service.lines"
+local ordered = require "raft.ordered"
+local room = require "raft.service.room"
+local running = require "raft.service.running"
+local timers = require "raft.service.timers"
+local topics = require "raft.service.topics"
+local turns = require "raft.service.turns"
+local values = require "raft.service.values"
+
+local state = {}
+
+---@class raft.service.Limits
+---@field claim integer microseconds
+---@field timers integer
+---@field waiters integer
+---@field bytes integer? as the option gives it
+---@field keep { events: integer, bytes: integer, has_bursts: boolean }
+---@field accounts string the names of those that are counted
+
+---@class raft.service.State
+---@field timers raft.service.Timers
+---@field topics raft.service.Topics
+---@field lines raft.service.Lines
+---@field tokens table<string, integer> by counter
+---@field fields table<string, true> those that init has made
+---@field maps table<string, table> of state.map
+---@field accounts table<string, integer> bytes
+---@field bytes integer their sum
+---@field is_unlimited true? it comes from a library without a limit on bytes
+---@field limits raft.service.Limits
+
+local accounts_of = {} -- by part: { name, count }
+
+--- Gives a part an account, in which its handlers count the bytes that they
+-- store.
+---@param part raft.Service
+---@param name string
+---@param count fun(self: raft.Service): integer counts all its bytes anew
+function state.add_account(part, name, count)
+  accounts_of[part] = accounts_of[part] or {}
+  table.insert(accounts_of[part], { name = name, count = count })
+end
+
+local function accounts_in(class)
+  local accounts = {}
+  for _, part in ipairs(class._parts) do
+    for _, account in ipairs(accounts_of[part] or {}) do
+      accounts[#accounts + 1] = account
+    end
+  end
+  return accounts
+end
+
+--- Returns a compact map of a part, which takes no name among the fields. The
+-- part's init must ask for it too.
+---@param self raft.Service
+---@param name string
+---@return table
+function state.map(self, name)
+  local maps = self._service.maps
+  maps[name] = maps[name] or ordered.compact {}
+  return maps[name]
+end
+
+-- ---- options ----------------------------------------------------------------
+
+-- The name 'bytes' belongs to a user's init, which may give it another meaning,
+-- unless that user counts bytes in an account.
+local function bytes_option(class, options)
+  if options["service.bytes"] ~= nil or options.bytes == nil then
+    return options["service.bytes"]
+  end
+  for _, part in ipairs(class._parts) do
+    if part.init and not accounts_of[part] then
+      if accounts_in(class)[1] then
+        running.warn("bytes", "the option bytes is left to the service's own"
+          .. ' init; to limit what is stored, name it "service.bytes"')
+      end
+      return nil
+    end
+  end
+  return options.bytes
+end
+
+---@return raft.service.Limits
+local function limits_of(class, options)
+  options = type(options) == "table" and options or {}
+  local keep = values.options(options.keep, { events = true, bytes = true })
+  local bytes, names = bytes_option(class, options), {}
+  for i, account in ipairs(accounts_in(class)) do
+    names[i] = account.name
+  end
+  return {
+    claim = values.duration(options.claim or "1s"),
+    timers = values.whole(options.timers or 2000000, "option timers"),
+    waiters = values.whole(options.waiters or 100000, "option waiters"),
+    bytes = bytes and values.bytes(bytes, "option bytes"),
+    keep = { events = values.whole(keep.events or 10000, "option events"),
+      bytes = values.bytes(keep.bytes or "16MiB", "option bytes"),
+      has_bursts = not (keep.events or keep.bytes) },
+    accounts = table.concat(names, " "),
+  }
+end
+
+-- ---- life cycle -------------------------------------------------------------
+
+---@param class raft.Service
+---@param options any
+---@return raft.service.State
+function state.new(class, options)
+  return { timers = timers.new(), topics = topics.new(), lines = lines.new(),
+    tokens = {}, fields = {}, maps = {}, accounts = {}, bytes = 0,
+    limits = limits_of(class, options) }
+end
+
+--- Counts the bytes of all accounts anew.
+---@param self raft.Service
+function state.count(self)
+  local own = self._service
+  own.accounts, own.bytes = {}, 0
+  room.add(own, turns.ACCOUNT, turns.count_bytes(own.lines))
+  for _, account in ipairs(accounts_in(self)) do
+    room.add(own, account.name, account.count(self))
+  end
+end
+
+--- Gives a restored state the options of this version, and what it lacks.
+---@param self raft.Service
+---@param fresh raft.service.State that of a new instance
+function state.adopt(self, fresh)
+  local own = self._service
+  local counted = own.limits.accounts
+  own.fields, own.limits, own.maps = fresh.fields, fresh.limits, own.maps or {}
+  for name, map in pairs(fresh.maps) do
+    own.maps[name] = own.maps[name] or map
+  end
+  if not counted then
+    own.is_unlimited = true -- it may be above the default, and has worked
+    timers.reindex(own.timers)
+    lines.reindex(own.lines)
+  end
+  if counted ~= fresh.limits.accounts then
+    state.count(self)
+  end
+end
+
+--- Returns what a member shows in its status and log. It changes no state.
+---@param self raft.Service
+---@return table
+function state.report(self)
+  local own = self._service
+  local bytes, limit = room.usage(own)
+  return { warnings = running.warnings, usage = {
+    bytes = { used = bytes, limit = limit },
+    timers = { used = own.timers.count, limit = own.limits.timers },
+    waiters = { used = own.lines.count, limit = own.limits.waiters },
+  } }
+end
+
+return state

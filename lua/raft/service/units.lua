@@ -1,0 +1,37 @@
+-- SPDX-License-Identifier: MIT
+--
+-- units.lua - reads durations such as "1.5s" and sizes such as "64MiB".
+--
+-- Flags, options and the commands of services all use this reader. It is part
+-- of the service library because a machine version stores only those files. It
+-- also runs outside the sandbox, so it requires nothing, and does not depend on
+-- the locale.
+
+local units = {}
+
+local LENGTH_MAX = 40
+
+--- Microseconds by unit.
+units.DURATIONS = { us = 1, ms = 1e3, s = 1e6, min = 6e7, h = 36e8, d = 864e8 }
+
+--- Bytes by unit.
+units.SIZES = { B = 1, KiB = 1024, MiB = 1048576, GiB = 1073741824,
+  TiB = 1099511627776 }
+
+--- Converts a number with a unit to a whole number of the smallest unit.
+---@param text any
+---@param factors table<string, number> units.DURATIONS or units.SIZES
+---@return integer? number nil: 'text' is not of that form
+function units.read(text, factors)
+  if type(text) ~= "string" or #text > LENGTH_MAX then
+    return nil
+  end
+  local whole, fraction, unit = text:match "^(%d+)%.?(%d*) ?(%a+)$"
+  if not (unit and factors[unit]) then
+    return nil
+  end
+  local number = tonumber(whole .. fraction .. "e-" .. #fraction)
+  return math.floor(number * factors[unit] + 0.5)
+end
+
+return units
