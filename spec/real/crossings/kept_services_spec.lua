@@ -1,0 +1,102 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Opens the services that commit c24d013f stored, with running timers, waiters
+-- and events. Never change the archive; spec/fixture/services/make.lua says
+-- what it holds.
+--
+-- A real member opens and upgrades each state. The timers run for hours, so
+-- that member's snapshot then goes on in a rig, which has a clock of its own.
+
+local Cluster = require "spec.real.cluster"
+local Rig = require "spec.services.rig"
+local inspect = require "raft.inspect"
+local player = require "raft.upgrade.player"
+local raft = require "raft"
+local stories = require "spec.services.kept_stories"
+
+local FOLDER, LIMITS = "spec/fixture/services/", { segment_bytes = 32768 }
+local MACHINES = { services = "raft.services", mail = FOLDER .. "mail.lua",
+  seats = FOLDER .. "seats.lua" }
+
+describe("a service of commit c24d013f", function()
+  local dir, node, rig
+
+  before_each(function()
+    dir, node, rig = Cluster.folder(), nil, nil
+    assert.same({ 0, "" }, { Cluster.sh(("tar xzmf %sc24d013f.tar.gz -C %s")
+      :format(FOLDER, dir)) })
+  end)
+
+  after_each(function()
+    if node then
+      node:close()
+    end
+    if rig then
+      rig.machine:close()
+    end
+    Cluster.sh("rm -rf " .. dir)
+  end)
+
+  local function data_of(name, source)
+    local folder = dir .. "/" .. name
+    if source == "directory" then
+      return folder .. "/data"
+    end
+    assert(raft.backup.restore { file = folder .. "/backup", limits = LIMITS,
+      dir = folder .. "/new", id = 1, members = { "127.27.0.1:7101" } })
+    return folder .. "/new"
+  end
+
+  local function known_of(name)
+    local file = assert(io.open(("%s/%s/known"):format(dir, name), "rb"))
+    local bytes = file:read "*a"
+    file:close()
+    return (select(2, assert(raft.core.decode(bytes))))
+  end
+
+  -- Serves a directory, upgrades it to 'machine' if given, and saves it.
+  local function serve(data, machine)
+    node = assert(raft.node { dir = data, limits = LIMITS,
+      listen = Cluster.host() .. ":7101" })
+    local client = assert(raft.client { node:address(), timeout = "60s" })
+    assert(client:propose { "line.leave", "no ticket" })
+    client:close()
+    local admin = assert(raft.admin(data))
+    if machine then
+      assert(admin:upgrade { machine = machine, backup = false })
+    end
+    local status = select(2, assert(node:status()))
+    local applied, ends = status.applied, Cluster.now() + 60
+    repeat -- an upgrade starts a snapshot of its own
+      local ok, message = admin:snapshot()
+      assert(ok or Cluster.now() < ends, message)
+      node:step "5ms"
+      status = select(2, assert(node:status()))
+    until status.snapshot_index >= applied
+    assert.same({ 0 }, { status.tick_failures, status.last_error })
+    node:close()
+  end
+
+  local function rig_of(data)
+    local _, directory = assert(inspect.open(data))
+    local last = directory.snapshots[#directory.snapshots]
+    local played = player.new(directory, last.index, { unversioned = true,
+      sandbox = true, machine = "raft.kv" })
+    directory.survey:close()
+    return setmetatable({ machine = played.machine, index = last.index,
+      time = last.time }, Rig)
+  end
+
+  for _, name in ipairs { "services", "mail", "seats" } do
+    for _, source in ipairs { "directory", "backup" } do
+      for _, how in ipairs { "as it is", "after an upgrade" } do
+        it(("goes on from its %s %s: %s"):format(source, how, name), function()
+          local data = data_of(name, source)
+          serve(data, how ~= "as it is" and MACHINES[name])
+          rig = rig_of(data)
+          stories[name](rig, known_of(name))
+        end)
+      end
+    end
+  end
+end)
