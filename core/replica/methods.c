@@ -16,6 +16,8 @@
 **   backup, backup_read                see snapshot/backup.c
 **   first_entry    []                  -> entry 1, for members that join
 **
+** The notification "cancel" ends queries that wait (requests/cancel.c).
+**
 ** Only for operators, who have the role admin or connect through the socket in
 ** the member's directory:
 **
@@ -40,6 +42,7 @@
 
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
+#include "replica/requests/cancel.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
@@ -101,11 +104,15 @@ static const struct service_method methods[] = {
   { "read_log", RAFT_RIGHT_ADMIN, NULL, replica_admin_read_log },
 };
 
+static bool is_named (struct wire_view method, const char *name) {
+  return method.size == strlen (name)
+         && memcmp (method.data, name, method.size) == 0;
+}
+
 static const struct service_method *find_method (struct wire_view name) {
   size_t i;
   for (i = 0; i < sizeof methods / sizeof methods[0]; i++) {
-    if (strlen (methods[i].name) == name.size
-        && memcmp (methods[i].name, name.data, name.size) == 0) {
+    if (is_named (name, methods[i].name)) {
       return &methods[i];
     }
   }
@@ -126,6 +133,17 @@ static bool is_allowed (const struct replica *replica,
                              right);
 }
 
+/* Only the long form of a query can have a wait, so most are decoded once. */
+static bool has_wait (struct wire_view params) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  struct wire_value list;
+  struct wire_query query;
+  struct raft_detail why;
+  return wire_cursor_next (&cursor, &list) == RAFT_OK && list.count > 2
+         && wire_query_decode (params, &query, &why) == RAFT_OK
+         && query.wait_us > 0;
+}
+
 static void serve_request (struct replica *replica,
                            struct replica_connection *connection,
                            const struct raft_client *client,
@@ -138,6 +156,9 @@ static void serve_request (struct replica *replica,
     method == NULL                           ? COUNTED_NOWHERE
     : method->serve == replica_serve_propose ? COUNTED_COMMAND
     : method->serve == replica_serve_query   ? COUNTED_QUERY : COUNTED_NOWHERE);
+  request.caller.may_wait = method != NULL
+                            && method->serve == replica_serve_query
+                            && has_wait (rpc->params);
   request.is_check = false;
   request.sender.data = (const uint8_t *)client->name;
   request.sender.size = strlen (client->name);
@@ -150,7 +171,8 @@ static void serve_request (struct replica *replica,
                            method->right);
   } else if (size > UINT32_MAX) {
     replica_answer_error (replica, &request.caller, RAFT_ETOO_LARGE, NULL);
-  } else if (replica_connection_is_full (replica, connection, size)) {
+  } else if (replica_connection_is_full (replica, connection, &request.caller,
+                                         size)) {
     replica_answer_error (replica, &request.caller, RAFT_EOVERLOADED, NULL);
   } else if (method->serve != NULL) {
     method->serve (replica, &request);
@@ -176,10 +198,6 @@ static int serve_greeting (struct replica *replica,
   }
   replica_connection_greeted (connection, &greeting);
   return RAFT_OK;
-}
-
-static bool is_greeting (struct wire_view method) {
-  return method.size == 5 && memcmp (method.data, "hello", 5) == 0;
 }
 
 /* Refuses a malformed request. The request is still a complete MessagePack
@@ -214,8 +232,10 @@ static int serve (struct replica *replica, uint64_t number,
     refuse_malformed (replica, connection, id, &why);
   } else if (rpc.type == WIRE_REQUEST) {
     serve_request (replica, connection, client, &rpc, bytes->size);
-  } else if (is_greeting (rpc.method)) {
+  } else if (is_named (rpc.method, WIRE_GREETING_METHOD)) {
     return serve_greeting (replica, connection, rpc.params);
+  } else if (is_named (rpc.method, WIRE_CANCEL_METHOD)) {
+    replica_cancel_waits (replica, connection, rpc.params);
   }
   return RAFT_OK;
 }

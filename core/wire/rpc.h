@@ -59,6 +59,11 @@ struct wire_propose {
   struct wire_view key; /* an idempotency key instead of a session; or empty */
 };
 
+/* A client's notification, whose params are the ids of queries with a wait that
+** it has given up. Older members ignore it, like every unknown notification. */
+#define WIRE_CANCEL_METHOD "cancel"
+#define WIRE_CANCEL_MAX 256 /* ids in one notification */
+
 enum wire_read {
   WIRE_READ_LINEAR = 0,
   WIRE_READ_STALE = 1,   /* reads this member's state, which may be stale */

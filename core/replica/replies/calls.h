@@ -20,6 +20,9 @@ struct replica_connection {
   raft_time keep_alive_us; /* interval of keep-alives (keep_alive.c); 0: none */
   raft_time sent_at; /* when the last answer or keep-alive was sent */
   uint32_t requests; /* number of unanswered requests */
+  /* The part of 'requests' and 'bytes' that is queries with a wait. */
+  uint32_t waits;
+  uint64_t wait_bytes;
   /* The client has sent a greeting, so error responses to it may include
   ** details such as the leader's address. */
   bool greeted;

@@ -32,6 +32,11 @@ struct replica_replies {
 
 RAFT_HIDDEN_BEGIN
 
+/* ---- replies.c -------------------------------------------------------- */
+/* Takes an admitted request off its connection's counts. */
+void replica_connection_discount (struct replica_connection *connection,
+                                  const struct replica_caller *caller);
+
 /* ---- keep_alive.c ----------------------------------------------------- */
 /* Sets the keep-alive interval that the client has requested, raised to
 ** KEEP_ALIVE_MIN if it is shorter. 0 disables keep-alives. */

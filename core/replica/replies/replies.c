@@ -99,11 +99,19 @@ struct replica_caller replica_connection_caller (
 
 bool replica_connection_is_full (const struct replica *replica,
                                  const struct replica_connection *connection,
+                                 const struct replica_caller *caller,
                                  size_t size) {
   const struct raft_limits *limits = &replica->options.limits;
-  return connection->requests >= limits->connection_requests
-         || (connection->requests > 0
-             && connection->bytes + size > limits->connection_bytes);
+  uint64_t count = connection->requests - connection->waits;
+  uint64_t bytes = connection->bytes - connection->wait_bytes;
+  uint64_t most = limits->connection_requests;
+  if (caller->may_wait) {
+    count = connection->waits;
+    bytes = connection->wait_bytes;
+    most = limits->waits > most ? limits->waits : most;
+  }
+  return count >= most
+         || (count > 0 && bytes + size > limits->connection_bytes);
 }
 
 void replica_connection_admit (struct replica *replica,
@@ -112,12 +120,26 @@ void replica_connection_admit (struct replica *replica,
   caller->bytes = size;
   connection->requests++;
   connection->bytes += size;
+  if (caller->may_wait) {
+    connection->waits++;
+    connection->wait_bytes += size;
+  }
   replica_keep_alive_start (replica, connection);
+}
+
+void replica_connection_discount (struct replica_connection *connection,
+                                  const struct replica_caller *caller) {
+  raft_assert (connection->requests > 0 && connection->bytes >= caller->bytes);
+  connection->requests--;
+  connection->bytes -= caller->bytes;
+  if (caller->may_wait) {
+    connection->waits--;
+    connection->wait_bytes -= caller->bytes;
+  }
 }
 
 void replica_connection_withdraw (struct replica_connection *connection,
                                   struct replica_caller *caller) {
-  connection->requests--;
-  connection->bytes -= caller->bytes;
+  replica_connection_discount (connection, caller);
   caller->bytes = 0;
 }

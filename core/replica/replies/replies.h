@@ -35,6 +35,7 @@ struct replica_caller {
   uint32_t id;         /* id of the request */
   /* Bytes that the request counts towards its connection's limit. */
   uint32_t bytes;
+  bool may_wait; /* a query with a wait, which has limits of its own */
   struct replica_outcomes *outcomes; /* where the answer is counted, or NULL */
   raft_time arrived;
 };
@@ -69,9 +70,11 @@ struct replica_caller replica_connection_caller (
   struct replica *replica, const struct replica_connection *connection,
   uint32_t id, enum replica_counted counted);
 /* Returns whether a request of 'size' bytes would exceed a limit of the
-** connection. */
+** connection. Queries with a wait are counted apart, so that they never take
+** the place of another request. */
 bool replica_connection_is_full (const struct replica *replica,
                                  const struct replica_connection *connection,
+                                 const struct replica_caller *caller,
                                  size_t size);
 /* Counts a request of 'size' bytes towards those limits until it is answered or
 ** withdrawn. */

@@ -25,10 +25,7 @@ static struct replica_connection *answer_settle (
     return NULL;
   }
   if (caller->bytes > 0) {
-    raft_assert (connection->requests > 0
-                 && connection->bytes >= caller->bytes);
-    connection->requests--;
-    connection->bytes -= caller->bytes;
+    replica_connection_discount (connection, caller);
   }
   connection->sent_at = replica->now;
   return connection;

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT
+**
+** cancel.c - ends the waiting queries that their client has given up.
+**
+** A cancelled query is still answered, so the client knows that its place is
+** free. One notification names many queries, because it costs a pass over all
+** reads. */
+
+#include "replica/requests/cancel.h"
+
+#include "replica/inside.h"
+#include "replica/requests/inside.h"
+
+struct cancelled {
+  uint32_t ids[WIRE_CANCEL_MAX];
+  size_t count;
+};
+
+/* A notification has no response, so reading just stops at a mistake. */
+static void read_ids (struct wire_view params, struct cancelled *cancelled) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  struct wire_value value;
+  cancelled->count = 0;
+  if (wire_cursor_next (&cursor, &value) != RAFT_OK) {
+    return;
+  }
+  while (cancelled->count < WIRE_CANCEL_MAX
+         && wire_cursor_next (&cursor, &value) == RAFT_OK
+         && value.type == WIRE_INTEGER && value.integer >= 0
+         && value.integer <= UINT32_MAX) {
+    cancelled->ids[cancelled->count++] = (uint32_t)value.integer;
+  }
+}
+
+static bool is_listed (const struct cancelled *cancelled, uint32_t id) {
+  for (size_t i = 0; i < cancelled->count; i++) {
+    if (cancelled->ids[i] == id) {
+      return true;
+    }
+  }
+  return false;
+}
+
+static void cancel (struct replica *replica, uint32_t slot) {
+  struct replica_reads *reads = &replica->requests->reads;
+  struct replica_read *read = replica_reads_at (reads, slot);
+  struct replica_caller caller = read->caller;
+  if (read->state == READ_ASKED) {
+    read->wait_until = 0; /* the machine has it, and its answer is sent */
+    return;
+  }
+  caller.outcomes = NULL; /* no failure of the member */
+  replica_reads_end (reads, slot);
+  replica_answer_error (replica, &caller, RAFT_ECANCELLED, NULL);
+}
+
+void replica_cancel_waits (struct replica *replica,
+                           const struct replica_connection *connection,
+                           struct wire_view params) {
+  const struct replica_reads *reads = &replica->requests->reads;
+  uint64_t serial
+    = replica_connection_caller (replica, connection, 0, COUNTED_NOWHERE)
+        .serial;
+  struct cancelled cancelled;
+  read_ids (params, &cancelled);
+  for (uint32_t slot = 1; slot < reads->used; slot++) {
+    const struct replica_read *read = replica_reads_at (reads, slot);
+    if (read->state != READ_FREE && read->caller.may_wait
+        && read->caller.serial == serial
+        && is_listed (&cancelled, read->caller.id)) {
+      cancel (replica, slot);
+    }
+  }
+}
