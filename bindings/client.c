@@ -5,10 +5,11 @@
 **
 ** These methods start a call and return a number that identifies it:
 **
-**   handle:propose (value, deadline_us)
+**   handle:propose (value, deadline_us, key, lane, patience_us)
 **   handle:query (value, read, deadline_us, max_age_us, index, wait_us)
 **   handle:ask (endpoint, method, params, deadline_us)
 **
+** 'lane' is "plain", "paced" or "urgent" (client/call.h).
 ** ask sends a request to one member, whose index in the client's list of
 ** addresses is 'endpoint'.
 **
@@ -39,6 +40,7 @@
 #include "bindings/value/value.h"
 #include "uv/client.h"
 #include "uv/clock.h"
+#include "uv/fork.h"
 #include "wire/value.h"
 
 #define CLIENT "raft.client"
@@ -95,11 +97,19 @@ static int encode (lua_State *L, struct client_box *box, int index,
   return binding_value_encode (L, index, &box->bytes, detail);
 }
 
-static int started (lua_State *L, const struct client_box *box, int status,
+static int started (lua_State *L, const struct client_box *box,
+                    enum client_lane lane, int status,
                     struct raft_detail *detail, uint64_t number) {
+  static const char *const nouns[CLIENT_LANES] = {
+    [CLIENT_LANE_PLAIN] = "calls",
+    [CLIENT_LANE_PACED] = "commands with a wait",
+    [CLIENT_LANE_URGENT] = "commands of locks and lines",
+    [CLIENT_LANE_WAIT] = "waiting calls",
+  };
   if (status == RAFT_EOVERLOADED) {
-    (void)raft_fail (detail, status, "expected at most %d calls of a client"
-                     " under way, got one more", CLIENT_OUTSTANDING_MAX);
+    (void)raft_fail (detail, status, "expected at most %u %s of a client under"
+                     " way, got one more", client_lane_limit (lane),
+                     nouns[lane]);
   } else if (status == RAFT_ETOO_LARGE) {
     (void)raft_fail (detail, status, "expected a value of at most %zu bytes,"
                      " got one of %zu", (size_t)CLIENT_COMMAND_MAX,
@@ -118,13 +128,20 @@ static struct wire_view encoded (const struct client_box *box) {
 }
 
 static int client_handle_propose (lua_State *L) {
+  static const char *const lanes[] = { "plain", "paced", "urgent", NULL };
   struct client_box *box = check_open (L);
   struct raft_detail detail;
   raft_time deadline = check_time (L, 3);
   size_t key_size;
   const char *key = luaL_optlstring (L, 4, NULL, &key_size);
+  struct real_proposal proposal = { .has_key = key != NULL };
   uint64_t number = 0;
-  int status = encode (L, box, 2, &detail);
+  int status;
+  if (!lua_isnoneornil (L, 5)) {
+    proposal.lane = (enum client_lane)luaL_checkoption (L, 5, NULL, lanes);
+    proposal.patience_us = check_time (L, 6);
+  }
+  status = encode (L, box, 2, &detail);
   if (status == RAFT_OK && key != NULL
       && (wire_value_map (&box->bytes, 1) != RAFT_OK
           || wire_value_string (&box->bytes, "key", 3) != RAFT_OK
@@ -132,10 +149,10 @@ static int client_handle_propose (lua_State *L) {
     status = RAFT_ENOMEM;
   }
   if (status == RAFT_OK) {
-    status = real_client_propose (&box->caller, encoded (box), key != NULL,
-                                  deadline, &number);
+    proposal.command = encoded (box);
+    status = real_client_propose (&box->caller, &proposal, deadline, &number);
   }
-  return started (L, box, status, &detail, number);
+  return started (L, box, proposal.lane, status, &detail, number);
 }
 
 static int client_handle_query (lua_State *L) {
@@ -156,7 +173,9 @@ static int client_handle_query (lua_State *L) {
     query.question = encoded (box);
     status = real_client_query (&box->caller, &query, deadline, &number);
   }
-  return started (L, box, status, &detail, number);
+  return started (L, box,
+                  query.wait_us != 0 ? CLIENT_LANE_WAIT : CLIENT_LANE_PLAIN,
+                  status, &detail, number);
 }
 
 static int client_handle_ask (lua_State *L) {
@@ -171,7 +190,7 @@ static int client_handle_ask (lua_State *L) {
     status = real_client_invoke (&box->caller, endpoint, method, encoded (box),
                                  deadline, &number);
   }
-  return started (L, box, status, &detail, number);
+  return started (L, box, CLIENT_LANE_PLAIN, status, &detail, number);
 }
 
 static int client_handle_cancel (lua_State *L) {
@@ -426,6 +445,14 @@ static int clock_wall (lua_State *L) {
   return 1;
 }
 
+/* core.forks () returns a number that is higher in the child of a fork. */
+static int count_forks (lua_State *L) {
+  unsigned generation = 0;
+  (void)real_fork_watch (&generation); /* cannot fail once a client exists */
+  lua_pushinteger (L, (lua_Integer)generation);
+  return 1;
+}
+
 void binding_client_open (lua_State *L) {
   if (luaL_newmetatable (L, CLIENT)) {
     luaL_newlibtable (L, methods);
@@ -444,6 +471,8 @@ void binding_client_open (lua_State *L) {
   lua_pop (L, 1);
   lua_pushcfunction (L, client_make);
   lua_setfield (L, -2, "client");
+  lua_pushcfunction (L, count_forks);
+  lua_setfield (L, -2, "forks");
   lua_pushcfunction (L, clock_now);
   lua_setfield (L, -2, "now");
   lua_pushcfunction (L, clock_wall);

@@ -295,10 +295,14 @@ void client_on_answer (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc) {
   struct client_call *request = client_request_find (client, rpc->id);
   if (request == NULL) {
+    client_cancels_on_late (client, endpoint);
     return;
   }
   if (rpc->error != RAFT_OK) {
     on_error (client, request, endpoint, rpc);
+    if (rpc->error == RAFT_EOVERLOADED) {
+      client_cancels_on_full (client, endpoint);
+    }
     return;
   }
   client_endpoint_succeeded (client, endpoint);

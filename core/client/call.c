@@ -38,6 +38,36 @@ void client_request_move (struct client *client, struct client_call *request,
   }
 }
 
+void client_slots_free (struct client *client) {
+  if (client->slots != client->first_slots) {
+    raft_release (client->options.memory, client->slots,
+                  client->slot_count * sizeof *client->slots);
+  }
+}
+
+/* Ids in different slots are also in different slots of a table of twice the
+** size. One slot is kept for the request that opens a session. */
+int client_slots_reserve (struct client *client) {
+  uint32_t count = 2 * client->slot_count;
+  struct client_call **slots;
+  if (client->outstanding + 1 < client->slot_count) {
+    return RAFT_OK;
+  }
+  slots = raft_allocate_zeroed (client->options.memory, count * sizeof *slots);
+  if (slots == NULL) {
+    return RAFT_ENOMEM;
+  }
+  for (uint32_t i = 0; i < client->slot_count; i++) {
+    if (client->slots[i] != NULL) {
+      slots[client->slots[i]->id % count] = client->slots[i];
+    }
+  }
+  client_slots_free (client);
+  client->slots = slots;
+  client->slot_count = count;
+  return RAFT_OK;
+}
+
 /* Returns the next id whose place in client->slots is free. The id 0 is
 ** reserved for requests whose results the client ignores: close_session, and
 ** the status request of client_probe. */
@@ -45,7 +75,7 @@ static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;
   } while (client->last_id == 0
-           || client->slots[client->last_id % CLIENT_SLOTS] != NULL);
+           || client->slots[client->last_id % client->slot_count] != NULL);
   return client->last_id;
 }
 
@@ -58,7 +88,7 @@ int client_request_start (struct client *client, struct client_call *request,
   client_list_init (&request->link);
   client_list_init (&request->ordered);
   request->id = next_id (client);
-  client->slots[request->id % CLIENT_SLOTS] = request;
+  client->slots[request->id % client->slot_count] = request;
   request->result = (struct wire_view){ NULL, 0 };
   request->leader = RAFT_ID_NONE;
   request->kind = kind;
@@ -79,19 +109,20 @@ int client_request_start (struct client *client, struct client_call *request,
 
 struct client_call *client_request_find (const struct client *client,
                                          uint32_t id) {
-  struct client_call *request = client->slots[id % CLIENT_SLOTS];
+  struct client_call *request = client->slots[id % client->slot_count];
   return request != NULL && request->id == id ? request : NULL;
 }
 
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text) {
   link_remove (&request->ordered);
-  client->slots[request->id % CLIENT_SLOTS] = NULL;
+  client->slots[request->id % client->slot_count] = NULL;
   client_message_release (client, request);
   if (request->kind == CLIENT_OPEN) {
     client_request_move (client, request, CLIENT_FREE);
     return;
   }
+  client_lane_finish (client, request);
   request->status = status;
   request->retry_us = status == RAFT_EOVERLOADED ? request->retry_us : 0;
   request->detail.text[0] = '\0';

@@ -18,8 +18,18 @@ enum client_kind {
   CLIENT_OPEN /* opens the client's own session */
 };
 
-enum client_place { CLIENT_FREE, CLIENT_WAITING, CLIENT_SENT,
-                    CLIENT_FINISHED };
+/* Each lane has a limit of its own, so that calls of one kind cannot keep those
+** of another from being sent (lanes.c). */
+enum client_lane {
+  CLIENT_LANE_PLAIN,
+  CLIENT_LANE_PACED,  /* a proposal that is queued while many are under way */
+  CLIENT_LANE_URGENT, /* the same, but it passes those of CLIENT_LANE_PACED */
+  CLIENT_LANE_WAIT,   /* a query with a wait */
+  CLIENT_LANES
+};
+
+enum client_place { CLIENT_FREE, CLIENT_QUEUED, CLIENT_QUEUED_URGENT,
+                    CLIENT_WAITING, CLIENT_SENT, CLIENT_FINISHED };
 
 struct client_link {
   struct client_link *next;
@@ -27,8 +37,8 @@ struct client_link {
 };
 
 /* One call. The application sets all fields to zero, sets 'done' and optionally
-** 'owner', 'deadline_us' and 'has_key', and keeps the struct valid until 'done'
-** is called. */
+** the others before the result, and keeps the struct valid until 'done' is
+** called. */
 struct client_call {
   void (*done) (struct client_call *call);
   void *owner;
@@ -37,6 +47,10 @@ struct client_call {
   /* A proposal's bytes are the command and then the map {"key": key}, so it
   ** needs no session. */
   bool has_key;
+  enum client_lane lane; /* the application chooses it only for a proposal */
+  /* If a proposal's outcome is unknown at its deadline, the client goes on for
+  ** this much longer. */
+  raft_time patience_us;
   /* The result, valid during 'done': */
   /* 0 or an error code. RAFT_EAPPLY_FAILED: the machine raised an error, and
   ** 'result' is its message. */

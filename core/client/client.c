@@ -19,6 +19,13 @@ void client_enter (struct client *client) {
   client->depth++;
 }
 
+/* Gives a finished call back to the application. */
+static void give_back (struct client *client, struct client_call *call) {
+  client_request_move (client, call, CLIENT_FREE);
+  client->outstanding--;
+  client->in_lane[call->lane]--;
+}
+
 /* Calls the 'done' callback of one finished call. Returns false if no call has
 ** finished, or if the callback freed the client. */
 static bool complete_one (struct client *client) {
@@ -28,8 +35,7 @@ static bool complete_one (struct client *client) {
   if (request == NULL) {
     return false;
   }
-  client_request_move (client, request, CLIENT_FREE);
-  client->outstanding--;
+  give_back (client, request);
   client->freed = &freed;
   request->done (request);
   if (freed) {
@@ -45,6 +51,7 @@ static bool complete_one (struct client *client) {
 void client_leave (struct client *client) {
   raft_assert (client->depth > 0);
   if (client->depth == 1 && !client->closing) {
+    client_lanes_advance (client);
     client_send_waiting (client);
   }
   client->depth--;
@@ -87,6 +94,8 @@ int client_new (struct client **client,
   }
   made->options = *options;
   made->options.addresses = NULL;
+  made->slots = made->first_slots;
+  made->slot_count = CLIENT_SLOTS;
   made->target = CLIENT_NO_ENDPOINT;
   made->reader = CLIENT_NO_ENDPOINT;
   if (made->options.deadline_us == 0) {
@@ -152,6 +161,8 @@ void client_free (struct client *client) {
   client->closing = true;
   finish_all (client, CLIENT_WAITING);
   finish_all (client, CLIENT_SENT);
+  finish_all (client, CLIENT_QUEUED_URGENT);
+  finish_all (client, CLIENT_QUEUED);
   while (complete_one (client)) {
   }
   if (client->freed != NULL) {
@@ -166,6 +177,7 @@ void client_free (struct client *client) {
   for (i = 0; i < client->spare_count; i++) {
     raft_block_release (client->spare[i]);
   }
+  client_slots_free (client);
   raft_buffer_free (&client->envelope);
   raft_buffer_free (&client->result);
   raft_release (memory, client, sizeof *client);
@@ -185,20 +197,21 @@ static int accept (struct client *client, struct client_call *call,
   if (client->closing) {
     return RAFT_ECLOSED;
   }
-  if (client->outstanding >= CLIENT_OUTSTANDING_MAX) {
+  if (client->in_lane[call->lane] >= client_lane_limit (call->lane)) {
     return RAFT_EOVERLOADED;
   }
   if (body.size > CLIENT_COMMAND_MAX) {
     return RAFT_ETOO_LARGE;
   }
-  if (client_request_start (client, call, kind, body) != RAFT_OK) {
+  if (client_slots_reserve (client) != RAFT_OK
+      || client_request_start (client, call, kind, body) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
   call->deadline = length > RAFT_TIME_MAX - client->now
                       ? RAFT_TIME_MAX : client->now + length;
   call->silence_us
     = client_clamp (length / 4, CLIENT_SILENCE_MIN, CLIENT_SILENCE_MAX);
-  client->outstanding++;
+  client_lane_enter (client, call);
   return RAFT_OK;
 }
 
@@ -206,6 +219,9 @@ int client_propose (struct client *client, struct client_call *call,
                     struct wire_view command) {
   int status;
   client_enter (client);
+  if (call->lane == CLIENT_LANE_WAIT) {
+    call->lane = CLIENT_LANE_PLAIN; /* the struct was last used for a query */
+  }
   status = accept (client, call, CLIENT_PROPOSE, command);
   if (status == RAFT_OK) {
     call->checksum = raft_checksum (command.data, command.size, 0);
@@ -218,6 +234,7 @@ int client_query (struct client *client, struct client_call *call,
                   const struct wire_query *query) {
   int status;
   client_enter (client);
+  call->lane = query->wait_us != 0 ? CLIENT_LANE_WAIT : CLIENT_LANE_PLAIN;
   status = accept (client, call, CLIENT_QUERY, query->question);
   if (status == RAFT_OK) {
     call->query = *query;
@@ -239,6 +256,7 @@ int client_invoke (struct client *client, struct client_call *call,
   int status = RAFT_EINVALID;
   client_enter (client);
   if (endpoint < client->endpoint_count && size < CLIENT_METHOD_MAX) {
+    call->lane = CLIENT_LANE_PLAIN;
     status = accept (client, call, CLIENT_INVOKE, params);
   }
   if (status == RAFT_OK) {
@@ -255,11 +273,11 @@ void client_cancel (struct client *client, struct client_call *call) {
   }
   client_enter (client);
   if (call->place != CLIENT_FINISHED) {
+    client_cancels_add (client, call);
     client_finish (client, call, RAFT_ECANCELLED,
                    client_outcome_is_unknown (call) ? NULL : "cancelled");
   }
-  client_request_move (client, call, CLIENT_FREE);
-  client->outstanding--;
+  give_back (client, call);
   client_leave (client);
   call->done (call);
 }
@@ -294,12 +312,16 @@ static void lose_sent (struct client *client, unsigned endpoint) {
   }
 }
 
-void client_hang_up (struct client *client, unsigned endpoint,
-                     const char *reason) {
+void client_reconnect (struct client *client, unsigned endpoint) {
   client->options.dial->disconnect (client->options.dial, endpoint);
-  client_endpoint_failed (client, endpoint, reason);
   client->endpoints[endpoint].state = ENDPOINT_IDLE;
   lose_sent (client, endpoint);
+}
+
+void client_hang_up (struct client *client, unsigned endpoint,
+                     const char *reason) {
+  client_endpoint_failed (client, endpoint, reason);
+  client_reconnect (client, endpoint);
 }
 
 static void fail_invocations (struct client *client, unsigned endpoint) {
@@ -384,7 +406,7 @@ unsigned client_waiting_queries (const struct client *client) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   unsigned count = 0;
   for (; request != NULL; request = client_next (client, request)) {
-    count += request->kind == CLIENT_QUERY && request->query.wait_us != 0;
+    count += request->lane == CLIENT_LANE_WAIT;
   }
   return count;
 }

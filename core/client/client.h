@@ -28,8 +28,6 @@
 #include "wire/rpc.h"
 
 #define CLIENT_ENDPOINTS_MAX 64
-/* Maximum number of pending calls; further calls fail with RAFT_EOVERLOADED. */
-#define CLIENT_OUTSTANDING_MAX 1024
 /* In its greeting, the client asks the member to send keep-alives at this
 ** interval while a request waits for its response (wire/greeting.h). */
 #define CLIENT_KEEP_ALIVE_MS 100
@@ -83,7 +81,8 @@ int client_invoke (struct client *client, struct client_call *call,
                    unsigned endpoint, const char *method,
                    struct wire_view params);
 /* Completes the call immediately. The call gets its real result if the response
-** has already arrived, and RAFT_ECANCELLED otherwise. */
+** has already arrived, and RAFT_ECANCELLED otherwise. A member that has a query
+** with a wait is told at the next client_on_time. */
 void client_cancel (struct client *client, struct client_call *call);
 
 /* ---- events from the runtime -------------------------------------------- */
@@ -115,6 +114,9 @@ raft_time client_deadline (const struct client *client);
 ** them may time out before 'limit'. */
 raft_time client_deadline_until (struct client *client, raft_time limit);
 
+/* Returns how many calls of a lane may be pending. Further calls fail with
+** RAFT_EOVERLOADED. */
+unsigned client_lane_limit (enum client_lane lane);
 /* Returns the number of calls that have not completed. */
 unsigned client_outstanding (const struct client *client);
 /* Returns how many of them are queries with a wait that a member has got. */

@@ -120,6 +120,10 @@ static const char *denial_of (const struct client *client,
 void client_expire (struct client *client, struct client_call *request) {
   if (client_outcome_is_unknown (request)) {
     client_finish (client, request, RAFT_ETIMEOUT, NULL);
+  } else if (client_is_queued (request)) {
+    finish (client, request, RAFT_EOVERLOADED,
+            "earlier calls of this client were under way until the deadline, "
+            "nothing was sent: ");
   } else if (is_slow (client, request)) {
     finish (client, request, RAFT_ETIMEOUT,
             "the deadline passed before a response arrived: ");

@@ -11,6 +11,8 @@
 ** finished ones. Completion comes last because the application may do anything
 ** in the callback 'done', including freeing the client.
 **
+** Paced and urgent proposals are "queued" before they are waiting (lanes.c).
+**
 ** A "request" is either a call that the application has started, or the
 ** client's own call that opens a session. An "endpoint" is a member's address
 ** and the connection to it.
@@ -23,30 +25,16 @@
 #define RAFT_CLIENT_INSIDE_H
 
 #include "base/panic.h"
+#include "client/cancel.h"
 #include "client/client.h"
+#include "client/lanes.h"
+#include "client/timeout.h"
 #include "wire/configuration.h"
 
-/* Enough slots for CLIENT_OUTSTANDING_MAX calls and a request that opens a
+#define CLIENT_PLAIN_MAX 1024 /* the limit of CLIENT_LANE_PLAIN */
+/* The first number of slots: for those calls, and a request that opens a
 ** session. */
-#define CLIENT_SLOTS (CLIENT_OUTSTANDING_MAX + 1)
-/* An attempt times out if nothing arrives on its connection for the request's
-** silence timeout plus two round trips. The silence timeout starts at a quarter
-** of the time allowed for the call, clamped between the minimum and maximum
-** below. Members send keep-alives at a shorter interval. The maximum is low so
-** that the client soon gives up on a failed leader. The silence timeout doubles
-** whenever an attempt times out, because members of older versions send no
-** keep-alives and may just be slow. */
-#define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
-#define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
-#define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
-/* The client avoids a member that stopped responding for about as long as a few
-** elections take. This time is limited to half of the request's remaining time.
-** So the request can still try that member again, in case it is the leader. */
-#define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
-/* Decides which error a call reports at its deadline. If the last attempt has
-** been unanswered for at least this long, the call reports a timeout instead of
-** the error of an earlier attempt. */
-#define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
+#define CLIENT_SLOTS (CLIENT_PLAIN_MAX + 1)
 /* The timeout for connecting. TCP, TLS and the greeting need a round trip each,
 ** so the timeout grows up to CLIENT_DIAL_MAX_US if the latency to the cluster
 ** is high. */
@@ -84,6 +72,8 @@ struct client_endpoint {
   ** (target.c). */
   raft_time silent_until;
   bool is_probing; /* client_probe began the latest connection attempt */
+  /* Cancelled queries that the member has not answered on this connection. */
+  unsigned abandoned;
 };
 
 struct client {
@@ -93,10 +83,16 @@ struct client {
   bool *freed;
   raft_time now;
   raft_time dial_us;      /* timeout for connecting; 0: not determined yet */
-  /* The waiting and sent requests, indexed by their id modulo CLIENT_SLOTS. */
-  struct client_call *slots[CLIENT_SLOTS];
+  /* The unfinished requests, indexed by their id modulo 'slot_count'. This
+  ** points to 'first_slots' until those are too few. */
+  struct client_call **slots;
+  uint32_t slot_count;
+  struct client_call *first_slots[CLIENT_SLOTS];
   uint32_t last_id;
   unsigned outstanding;   /* number of calls not yet completed */
+  unsigned in_lane[CLIENT_LANES]; /* the same, by lane */
+  unsigned paced;         /* paced and urgent calls that are waiting or sent */
+  struct client_cancels cancels;
   struct client_link lists[CLIENT_FINISHED + 1]; /* indexed by 'place' */
   /* The session's unanswered proposals, sorted by sequence number. */
   struct client_link ordered;
@@ -133,20 +129,16 @@ raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
 /* Closes the connection to a failed endpoint, and retries its requests. */
 void client_hang_up (struct client *client, unsigned endpoint,
                      const char *reason);
-
-/* ---- timeout.c ---------------------------------------------------------- */
-/* Returns the time at which a sent request times out if nothing arrives on its
-** connection. */
-raft_time client_silence_end (const struct client *client,
-                              const struct client_call *request);
-/* Returns the time at which a sent request reaches its deadline or its
-** connection has to be checked for silence, whichever is earlier. */
-raft_time client_sent_due (const struct client *client,
-                           const struct client_call *request);
+/* Closes a connection without blaming the endpoint, and retries its
+** requests. */
+void client_reconnect (struct client *client, unsigned endpoint);
 
 /* ---- call.c: slots and lists -------------------------------------------- */
 void client_list_init (struct client_link *list);
 bool client_list_is_empty (const struct client_link *list);
+/* Makes sure that there are slots for one more call. Errors: RAFT_ENOMEM. */
+int client_slots_reserve (struct client *client);
+void client_slots_free (struct client *client);
 /* Copies 'body' into the request and adds the request to the waiting list.
 ** Errors: RAFT_ENOMEM. */
 int client_request_start (struct client *client, struct client_call *request,

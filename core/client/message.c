@@ -66,10 +66,10 @@ int client_message_store (struct client *client, struct client_call *request,
 
 void client_message_release (struct client *client,
                              struct client_call *request) {
-  if (request->block->size > KEPT_BYTES || is_shared (request->block)) {
+  if (request->block->size > KEPT_BYTES || is_shared (request->block)
+      || client->spare_count == CLIENT_SLOTS) {
     raft_block_release (request->block);
   } else {
-    raft_assert (client->spare_count < CLIENT_SLOTS);
     client->spare[client->spare_count++] = request->block;
   }
   request->block = NULL;

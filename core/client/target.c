@@ -105,6 +105,7 @@ void client_endpoint_connected (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   at->state = ENDPOINT_CONNECTED;
   at->last_received = client->now;
+  at->abandoned = 0;
   at->reason = NULL;
   at->failed_to_connect = false;
   if (at->is_probing) {

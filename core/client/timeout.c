@@ -12,10 +12,7 @@ raft_time client_silence_end (const struct client *client,
   return since + request->silence_us + 2 * at->connect_us;
 }
 
-/* Returns whether the client may close the connection. The connection must stay
-** open if it carries an unanswered request that cannot be sent again, because
-** the response may still arrive. */
-static bool may_hang_up (const struct client *client, unsigned endpoint) {
+bool client_may_hang_up (const struct client *client, unsigned endpoint) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint
                              || client_may_resend (client, request))) {
@@ -55,7 +52,7 @@ static void on_no_response (struct client *client,
     return;
   }
   be_patient (client, request->endpoint);
-  if (may_hang_up (client, request->endpoint)) {
+  if (client_may_hang_up (client, request->endpoint)) {
     client_hang_up (client, request->endpoint, "no response");
   } else {
     client_endpoint_failed (client, request->endpoint, "no response");
@@ -85,10 +82,20 @@ static void time_out (struct client *client, struct client_call *request) {
   if (request->kind == CLIENT_INVOKE || !is_silent (client, endpoint)) {
     return;
   }
-  if (may_hang_up (client, endpoint)) {
+  if (client_may_hang_up (client, endpoint)) {
     client_hang_up (client, endpoint, "no response");
   } else {
     client_endpoint_failed (client, endpoint, "no response");
+  }
+}
+
+static void maybe_extend (const struct client *client,
+                          struct client_call *request) {
+  if (request->deadline <= client->now && client_outcome_is_unknown (request)
+      && client_may_resend (client, request)) {
+    request->deadline = client_clamp (request->deadline + request->patience_us,
+                                      0, RAFT_TIME_MAX);
+    request->patience_us = 0;
   }
 }
 
@@ -97,6 +104,7 @@ static void on_time_list (struct client *client,
   struct client_call *request = client_first (client, place);
   while (request != NULL) {
     struct client_call *next = client_next (client, request);
+    maybe_extend (client, request);
     if (request->deadline <= client->now && place == CLIENT_SENT) {
       time_out (client, request);
     } else if (request->deadline <= client->now) {
@@ -116,6 +124,9 @@ void client_on_time (struct client *client) {
   client_endpoints_on_time (client);
   on_time_list (client, CLIENT_SENT);
   on_time_list (client, CLIENT_WAITING);
+  on_time_list (client, CLIENT_QUEUED_URGENT);
+  on_time_list (client, CLIENT_QUEUED);
+  client_cancels_send (client);
   client_leave (client);
 }
 
@@ -136,14 +147,11 @@ static raft_time sent_deadline (const struct client *client) {
   return deadline;
 }
 
-/* Returns the earlier of 'deadline' and the timeouts of waiting requests. */
-static raft_time waiting_deadline (const struct client *client,
-                                   raft_time deadline) {
-  const struct client_call *request = client_first (client, CLIENT_WAITING);
-  if (request != NULL) {
-    raft_time due = client_endpoints_deadline (client);
-    deadline = due < deadline ? due : deadline;
-  }
+/* Returns the earlier of 'deadline' and the timeouts in a list of requests that
+** are not sent. */
+static raft_time list_deadline (const struct client *client,
+                                enum client_place place, raft_time deadline) {
+  const struct client_call *request = client_first (client, place);
   for (; request != NULL; request = client_next (client, request)) {
     raft_time due = request->deadline;
     if (request->pause_until > client->now && request->pause_until < due) {
@@ -152,6 +160,21 @@ static raft_time waiting_deadline (const struct client *client,
     deadline = due < deadline ? due : deadline;
   }
   return deadline;
+}
+
+/* Returns the earlier of 'deadline' and the time for all that is not sent. */
+static raft_time waiting_deadline (const struct client *client,
+                                   raft_time deadline) {
+  if (client->cancels.count > 0) {
+    return client->now;
+  }
+  if (client_first (client, CLIENT_WAITING) != NULL) {
+    raft_time due = client_endpoints_deadline (client);
+    deadline = due < deadline ? due : deadline;
+  }
+  deadline = list_deadline (client, CLIENT_WAITING, deadline);
+  deadline = list_deadline (client, CLIENT_QUEUED_URGENT, deadline);
+  return list_deadline (client, CLIENT_QUEUED, deadline);
 }
 
 raft_time client_deadline (const struct client *client) {

@@ -44,7 +44,7 @@ struct event {
   enum event_kind kind;
   struct client_call *call;
   struct wire_view bytes;
-  bool has_key;
+  struct real_proposal proposal;
   const struct wire_query *query;
   unsigned endpoint;
   enum net_down why;
@@ -55,7 +55,7 @@ struct event {
 static int perform (struct client *client, const struct event *event) {
   switch (event->kind) {
     case EVENT_PROPOSE:
-      return client_propose (client, event->call, event->bytes);
+      return client_propose (client, event->call, event->proposal.command);
     case EVENT_QUERY:
       return client_query (client, event->call, event->query);
     case EVENT_INVOKE:
@@ -402,7 +402,9 @@ static int start (struct real_client *caller, struct event *event,
     return RAFT_ENOMEM;
   }
   call->is_command = event->kind == EVENT_PROPOSE;
-  call->call.has_key = event->has_key;
+  call->call.has_key = event->proposal.has_key;
+  call->call.lane = event->proposal.lane;
+  call->call.patience_us = event->proposal.patience_us;
   event->call = &call->call;
   status = guarded (caller, event);
   if (status != RAFT_OK && !caller->is_broken) {
@@ -414,11 +416,10 @@ static int start (struct real_client *caller, struct event *event,
   return RAFT_OK;
 }
 
-int real_client_propose (struct real_client *caller, struct wire_view command,
-                         bool has_key, raft_time deadline_us,
-                         uint64_t *number) {
-  struct event event = { .kind = EVENT_PROPOSE, .bytes = command,
-                         .has_key = has_key };
+int real_client_propose (struct real_client *caller,
+                         const struct real_proposal *proposal,
+                         raft_time deadline_us, uint64_t *number) {
+  struct event event = { .kind = EVENT_PROPOSE, .proposal = *proposal };
   return start (caller, &event, deadline_us, number);
 }
 

@@ -40,6 +40,14 @@ struct real_call {
   bool is_command;            /* started by real_client_propose */
 };
 
+/* The fields after 'command' are those of struct client_call. */
+struct real_proposal {
+  struct wire_view command;
+  bool has_key;
+  enum client_lane lane;
+  raft_time patience_us;
+};
+
 struct real_client_options {
   const char *const *addresses;
   unsigned address_count;
@@ -93,9 +101,9 @@ int real_client_init (struct real_client *caller,
 ** deadline of 0 selects the client's default.
 ** Errors: those of client_propose; RAFT_ECLOSED after real_client_close or a
 ** failed assertion. */
-int real_client_propose (struct real_client *caller, struct wire_view command,
-                         bool has_key, raft_time deadline_us,
-                         uint64_t *number);
+int real_client_propose (struct real_client *caller,
+                         const struct real_proposal *proposal,
+                         raft_time deadline_us, uint64_t *number);
 int real_client_query (struct real_client *caller,
                        const struct wire_query *query, raft_time deadline_us,
                        uint64_t *number);

@@ -60,6 +60,7 @@ local await, track, type = calls.await, calls.track, type
 ---@field waits raft.client.Waits?
 ---@field scheduler raft.client.Scheduler? with the option poll
 ---@field is_watched boolean? the host has called client:fd
+---@field watched_locks integer see client/lock.lua
 local Client = {}
 Client.__index = Client
 
@@ -376,6 +377,7 @@ function client.new(given, level)
     spare_calls = {}, spare_queue = false,
     tasks = setmetatable({}, { __mode = "k" }),
     numbers = {}, results = {}, batch_size = 0, finished = 0,
+    watched_locks = 0,
   }, Client)
   self.scheduler = read.poll and schedulers.new(self, read.poll)
   is_open[self] = true

@@ -25,7 +25,7 @@
 #include "client/client.h"
 
 #define CLIENT_NAME "raft.probe.client"
-#define CLIENT_CALLS_MAX 3000 /* maximum for one spec */
+#define CLIENT_CALLS_MAX 15000 /* maximum for one spec */
 
 void raft_probe_client (lua_State *L);
 
@@ -280,8 +280,11 @@ static int push_called (lua_State *L, const struct probe_call *call,
 
 static int client_l_propose (lua_State *L) {
   struct probe_client *owner = client_at (L);
+  static const char *const lanes[] = { "plain", "paced", "urgent", NULL };
   struct wire_view command = view_at (L, 2);
   struct probe_call *call = new_call (L, owner, 3);
+  call->call.lane = (enum client_lane)luaL_checkoption (L, 4, "plain", lanes);
+  call->call.patience_us = (raft_time)luaL_optnumber (L, 5, 0);
   return push_called (L, call,
                       client_propose (owner->client, &call->call, command));
 }

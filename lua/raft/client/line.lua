@@ -19,13 +19,19 @@ line.PAUSE_US = 100 * 1000
 local PASSING = { busy = true, not_leader = true, overloaded = true,
   unreachable = true }
 
+-- A service's refusal may have any code. And a client that is at its own limit
+-- must say so, because no member would.
+local function is_final(detail)
+  return detail ~= nil and (detail.refused or detail.client_is_full)
+end
+
 --- Returns whether a failed query is worth repeating.
 ---@param code string?
 ---@param detail table?
 ---@return boolean
 function line.may_ask_again(code, detail)
   return (PASSING[code] or code == "timeout" or code == "unknown")
-    and not (detail and detail.refused)
+    and not is_final(detail)
 end
 
 --- Returns the idempotency key of an attempt. A repeated call makes the same
@@ -90,8 +96,7 @@ function line.propose(link, command, wait_us)
     elseif ok then
       ticket, attempt = answer.ticket, attempt + 1
       ok, answer, code, detail = await_turn(link, ticket, ends)
-    elseif PASSING[code] and not (detail and detail.refused)
-       and link.now() < ends then
+    elseif PASSING[code] and not is_final(detail) and link.now() < ends then
       link.sleep(line.PAUSE_US)
       ok = true
     end

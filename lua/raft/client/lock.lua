@@ -5,6 +5,7 @@
 -- The cluster keeps a lease for its ttl after the command was sent. So the
 -- holder counts from the time of sending, on its own monotonic clock.
 
+local calls = require("raft.client.calls")
 local core = require("raft.core")
 local line = require("raft.client.line")
 local messages = require("raft.support.messages")
@@ -27,6 +28,9 @@ local lock = {}
 
 -- The part of a lease that the holder relies on: clocks differ in speed.
 local TRUSTED = 0.99
+-- So many locks of a client keep a query waiting at the leader. The others need
+-- no place there, and notice a new holder at their next renewal.
+local WATCHED_MAX = 512
 
 local VERBS = {
   [false] = { acquire = "acquire", renew = "renew", release = "release",
@@ -69,39 +73,61 @@ end
 function Lock:release()
   self.ends = 0
   self.renewal:cancel()
-  if self.client.handle:is_closed() then
+  local handle = self.client.handle
+  if handle:is_closed() then
     return nil, "the client was closed", "closed"
   end
-  return self.client:propose { self.verbs.release, self.name, self.token }
+  return calls.await(self.client, handle:propose(
+    { self.verbs.release, self.name, self.token }, nil, nil, "urgent"))
 end
 
 Lock.__close = Lock.release
 
--- Renews after a third of the lease. Until then it waits for the holder to
--- change, so that it notices at once if someone releases the lock by its token.
-local function renew(self, task)
+-- Waits for 'idle' microseconds, or until someone has released the lock by its
+-- token. Returns nil if a request has failed, and else whether it is held.
+local function rest(self, task, idle)
+  local client = self.client
+  if client.watched_locks >= WATCHED_MAX then
+    task:sleep(idle)
+    return true
+  end
+  client.watched_locks = client.watched_locks + 1
+  local ok, holder = task:send("query", { self.verbs.holder, self.name,
+    self.token }, "linear", math.ceil(self.ttl / 12), nil, nil, idle)
+  client.watched_locks = client.watched_locks - 1
+  return ok and (type(holder) ~= "table" or holder.token == self.token)
+end
+
+-- Asks for a new lease. Returns true and its end, or true and false if the
+-- token has lost the lock, or the results of a failure.
+local function renew(self, task, timeout)
+  local sent = core.now()
+  local ok, answer, code, detail = task:send("propose", { self.verbs.renew,
+    self.name, self.token, self.ttl }, timeout, nil, "urgent")
+  if ok then
+    return true, answer and sent + self.ttl * TRUSTED
+  end
+  return nil, answer, code, detail
+end
+
+-- Renews after each third of the lease, until the lock is lost or released.
+local function keep(self, task)
   local third = math.ceil(self.ttl / 3)
-  while self:held() and not task.is_cancelled do
-    local sent = core.now()
-    local ok, answer, is_lost
-    local idle = self.ends - 2 * third - sent
+  while self:held() and not task:is_over() do
+    local idle = self.ends - 2 * third - core.now()
+    local ok, ends
     if idle >= 1 then
-      ok, answer = task:send("query", { self.verbs.holder, self.name,
-        self.token }, "linear", math.ceil(third / 4), nil, nil, idle)
-      is_lost = ok and type(answer) == "table" and answer.token ~= self.token
+      ok = rest(self, task, idle)
+      if ok == false then
+        self.ends = 0
+      end
     else
-      ok, answer = task:send("propose", { self.verbs.renew, self.name,
-        self.token, self.ttl }, third)
-      is_lost = ok and not answer
+      ok, ends = renew(self, task, third)
       if ok and self:held() then
-        self.ends = sent + self.ttl * TRUSTED
+        self.ends = ends or 0
       end
     end
-    if is_lost then
-      self.ends = 0
-    elseif self.client.handle:is_closed() then
-      return
-    elseif not ok and not task.is_cancelled then
+    if ok == nil and not task:is_over() then
       task:sleep(math.min(line.PAUSE_US, third / 4))
     end
   end
@@ -124,7 +150,7 @@ function lock.start(client, name, given, on_held)
           verbs = verbs, ttl = o.ttl,
           ends = core.now() - more.age_us + o.ttl * TRUSTED }, Lock)
         self.renewal = tasks.start(client, nil, function(task)
-          return renew(self, task)
+          return keep(self, task)
         end)
         on_held(self)
       end

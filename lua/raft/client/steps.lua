@@ -62,8 +62,9 @@ local function link_of(task, o)
       if not attempt then
         task.is_cancelled = false -- a cancelled call still leaves the line
       end
+      -- A waiter that has a ticket must answer within its claim.
       return task:send("propose", command, o.timeout,
-        (line.key_of(o.key, attempt)))
+        line.key_of(o.key, attempt), attempt == 1 and "paced" or "urgent")
     end,
   }
 end

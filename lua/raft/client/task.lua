@@ -4,10 +4,12 @@
 
 local calls = require("raft.client.calls")
 local core = require("raft.core")
+local waits = require("raft.client.waits")
 
 ---@class raft.client.Task: raft.client.Steps
 ---@field client raft.Client
 ---@field request raft.Call? the latest request
+---@field sleeper raft.client.Sleeper? the latest sleep
 ---@field is_cancelled boolean?
 local Task = {}
 Task.__index = Task
@@ -26,13 +28,22 @@ function Task:send(method, ...)
   elseif self.is_cancelled then
     return nil, "the call was cancelled", "cancelled"
   end
-  self.request = calls.track(self.client, nil, handle[method](handle, ...))
+  local number, message, code = handle[method](handle, ...)
+  self.request = calls.track(self.client, nil, number, message, code)
+  if code == "overloaded" then
+    self.request:wait()
+    return nil, message, code, { client_is_full = true }
+  end
   return self.request:wait()
 end
 
+--- Waits for a time, or until the call is cancelled or the client closed.
 ---@param us number
 function Task:sleep(us)
-  calls.sleep(self.client, core.now() + us)
+  local client, thread = self.client, coroutine.running()
+  self.sleeper = waits.sleep(client, thread, core.now() + us)
+  client.tasks[thread] = "waiting"
+  coroutine.yield()
 end
 
 ---@return number
@@ -65,6 +76,21 @@ function task.check_client(client, method)
   end
 end
 
+local function cancel(self)
+  local client, was_active = self.client, not self.is_cancelled
+  self.is_cancelled = true
+  if self.request then
+    self.request:cancel()
+  end
+  if self.sleeper then
+    waits.end_sleep(client, self.sleeper)
+  end
+  if client.scheduler then
+    client.scheduler:ring()
+  end
+  return was_active
+end
+
 --- Runs body(task) in a coroutine of the client. Its results end the call.
 ---@param client raft.Client
 ---@param callback function?
@@ -73,10 +99,7 @@ end
 function task.start(client, callback, body)
   local self = setmetatable({ client = client }, Task)
   local call, finish = calls.open(client, callback, function()
-    local was_active = not self.is_cancelled
-    self.is_cancelled = true
-    self.request:cancel()
-    return was_active
+    return cancel(self)
   end)
   calls.resume(client, coroutine.create(function()
     finish(body(self))

@@ -13,7 +13,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 local POLL_US = 2000
 
 ---@class raft.client.Sleeper
----@field task thread
+---@field task thread? nil: the sleep is over
 ---@field due number monotonic time, in microseconds
 
 ---@class raft.client.Waits
@@ -51,6 +51,7 @@ end
 ---@param client raft.Client
 ---@param task thread
 ---@param due number
+---@return raft.client.Sleeper
 function waits.sleep(client, task, due)
   local heap = waits_of(client).sleepers
   local at = #heap + 1
@@ -58,6 +59,17 @@ function waits.sleep(client, task, due)
     heap[at], at = heap[math.floor(at / 2)], math.floor(at / 2)
   end
   heap[at] = { task = task, due = due }
+  return heap[at]
+end
+
+--- Makes a sleeping coroutine ready, unless its sleep is over. The sleeper
+-- stays in the heap until it is the earliest.
+---@param client raft.Client
+---@param sleeper raft.client.Sleeper
+function waits.end_sleep(client, sleeper)
+  if sleeper.task then
+    client.ready[#client.ready + 1], sleeper.task = sleeper.task, nil
+  end
 end
 
 local function pack(...)
@@ -126,7 +138,7 @@ function waits.wake(client)
   local heap = own.sleepers
   local now = client.handle:is_closed() and math.huge or core.now()
   while heap[1] and heap[1].due <= now do
-    client.ready[#client.ready + 1] = pop(heap).task
+    waits.end_sleep(client, pop(heap))
   end
   if own.controller then
     step(own.controller)
@@ -157,6 +169,9 @@ function waits.timeout(client)
   local own = client.waits
   if not own then
     return nil
+  end
+  while own.sleepers[1] and not own.sleepers[1].task do
+    pop(own.sleepers)
   end
   local left = own.sleepers[1] and math.max(0, own.sleepers[1].due - core.now())
   return own.controller and math.min(left or POLL_US, POLL_US) or left

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT
+**
+** cancel.c - frees the places that cancelled queries have at a member.
+**
+** The client sends their ids in the notification "cancel", and the member
+** answers those queries. An older member ignores the notification, and counts
+** the queries against the connection's limit until their waits end. If it
+** reaches that limit, the client makes a new connection. */
+
+#include "client/inside.h"
+#include "wire/value.h"
+
+static int encode (const struct client_cancels *cancels,
+                   struct raft_buffer *out) {
+  int status;
+  out->size = 0;
+  status = wire_value_array (out, 3);
+  status |= wire_value_unsigned (out, WIRE_NOTIFICATION);
+  status |= wire_value_string (out, WIRE_CANCEL_METHOD,
+                               sizeof WIRE_CANCEL_METHOD - 1);
+  status |= wire_value_array (out, cancels->count);
+  for (unsigned i = 0; i < cancels->count; i++) {
+    status |= wire_value_unsigned (out, cancels->ids[i]);
+  }
+  return status;
+}
+
+/* If memory runs out, the queries stay as they do at an older member. */
+void client_cancels_send (struct client *client) {
+  struct client_cancels *cancels = &client->cancels;
+  struct raft_buffer *out = &client->envelope;
+  struct raft_slice bytes;
+  if (cancels->count > 0
+      && client->endpoints[cancels->endpoint].state == ENDPOINT_CONNECTED
+      && encode (cancels, out) == RAFT_OK
+      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
+           == RAFT_OK) {
+    client->options.dial->send (client->options.dial, cancels->endpoint, bytes);
+  }
+  cancels->count = 0;
+}
+
+void client_cancels_add (struct client *client,
+                         const struct client_call *call) {
+  struct client_cancels *cancels = &client->cancels;
+  if (call->lane != CLIENT_LANE_WAIT || call->place != CLIENT_SENT) {
+    return;
+  }
+  if (cancels->count == WIRE_CANCEL_MAX
+      || cancels->endpoint != call->endpoint) {
+    client_cancels_send (client);
+  }
+  cancels->endpoint = call->endpoint;
+  cancels->ids[cancels->count++] = call->id;
+  client->endpoints[call->endpoint].abandoned++;
+}
+
+void client_cancels_on_late (struct client *client, unsigned endpoint) {
+  if (client->endpoints[endpoint].abandoned > 0) {
+    client->endpoints[endpoint].abandoned--;
+  }
+}
+
+void client_cancels_on_full (struct client *client, unsigned endpoint) {
+  if (client->endpoints[endpoint].abandoned > 0
+      && client_may_hang_up (client, endpoint)) {
+    client_reconnect (client, endpoint);
+  }
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT
+**
+** cancel.h - frees the places that cancelled queries have at a member. */
+
+#ifndef RAFT_CLIENT_CANCEL_H
+#define RAFT_CLIENT_CANCEL_H
+
+#include "client/client.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* The cancelled queries that one endpoint has yet to hear of (cancel.c). */
+struct client_cancels {
+  unsigned endpoint;
+  unsigned count;
+  uint32_t ids[WIRE_CANCEL_MAX];
+};
+
+/* ---- cancel.c ----------------------------------------------------------- */
+/* Called before a call is cancelled. */
+void client_cancels_add (struct client *client, const struct client_call *call);
+/* Tells the member of the cancelled queries. */
+void client_cancels_send (struct client *client);
+/* Called when a member has answered a request that has finished. */
+void client_cancels_on_late (struct client *client, unsigned endpoint);
+/* Called when a member has answered 'overloaded'. */
+void client_cancels_on_full (struct client *client, unsigned endpoint);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT
+**
+** timeout.h - deadlines of calls, and members that do not respond. */
+
+#ifndef RAFT_CLIENT_TIMEOUT_H
+#define RAFT_CLIENT_TIMEOUT_H
+
+#include "client/client.h"
+
+/* An attempt times out if nothing arrives on its connection for the request's
+** silence timeout plus two round trips. The silence timeout starts at a quarter
+** of the time allowed for the call, clamped between the minimum and maximum
+** below. Members send keep-alives at a shorter interval. The maximum is low so
+** that the client soon gives up on a failed leader. The silence timeout doubles
+** whenever an attempt times out, because members of older versions send no
+** keep-alives and may just be slow. */
+#define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
+#define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
+#define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
+/* The client avoids a member that stopped responding for about as long as a few
+** elections take. This time is limited to half of the request's remaining time.
+** So the request can still try that member again, in case it is the leader. */
+#define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
+/* Decides which error a call reports at its deadline. If the last attempt has
+** been unanswered for at least this long, the call reports a timeout instead of
+** the error of an earlier attempt. */
+#define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns whether the connection may be closed. It must stay open if it carries
+** a request that cannot be sent again, whose response may still arrive. */
+bool client_may_hang_up (const struct client *client, unsigned endpoint);
+/* Returns the time at which a sent request times out if nothing arrives on its
+** connection. */
+raft_time client_silence_end (const struct client *client,
+                              const struct client_call *request);
+/* Returns the time at which a sent request reaches its deadline or its
+** connection has to be checked for silence, whichever is earlier. */
+raft_time client_sent_due (const struct client *client,
+                           const struct client_call *request);
+
+RAFT_HIDDEN_END
+
+#endif

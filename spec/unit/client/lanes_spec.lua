@@ -1,0 +1,97 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests that calls of one kind leave room for the others, also when cancelled.
+
+local Runtime = require "spec.support.client_runtime"
+
+local encode = Runtime.encode
+
+local function wait(runtime)
+  return runtime.client:query(encode "q", "linear", 1e6, 30e6)
+end
+
+describe("client: lanes", function()
+  it("send a command although the most queries wait", function()
+    local runtime, endpoint = Runtime.ready()
+    for _ = 1, 12288 do
+      assert(wait(runtime))
+    end
+    assert.equal("overloaded", select(3, wait(runtime)))
+    local sent = runtime:did()
+    assert(runtime.client:propose(encode "x"))
+    assert.equal("x", select(2, runtime:did_one "send").params[1])
+    for _, i in ipairs { 1, 1500, 12288 } do
+      runtime:answer(endpoint, sent[i][3].id, i)
+      assert.equal(i, runtime:completed_one().result)
+    end
+  end)
+
+  it("send an urgent command although the most calls are pending", function()
+    local runtime = Runtime.ready()
+    for _ = 1, 1024 do
+      assert(runtime.client:propose(encode "x"))
+    end
+    runtime:did()
+    assert(runtime.client:propose(encode "renew", 0, "urgent"))
+    assert.equal("renew", select(2, runtime:did_one "send").params[1])
+  end)
+
+  it("queue a burst, and send its urgent commands first", function()
+    local runtime, endpoint = Runtime.ready()
+    for _ = 1, 2000 do
+      assert(runtime.client:propose(encode "try", 0, "paced"))
+    end
+    assert(runtime.client:propose(encode "renew", 0, "urgent"))
+    local sent = runtime:did()
+    assert.equal(256, #sent)
+    for i, expected in ipairs { "renew", "try" } do
+      runtime:answer(endpoint, sent[i][3].id, true)
+      assert.equal(expected, select(2, runtime:did_one "send").params[1])
+    end
+    runtime.client:free()
+    assert.equal(2001, #runtime:completed())
+  end)
+
+  it("end a queued command at its deadline", function()
+    local runtime = Runtime.ready()
+    for _ = 1, 256 do
+      runtime.client:propose(encode "try", 0, "paced")
+    end
+    runtime.client:propose(encode "late", 1e5, "paced")
+    runtime.client:advance(1e5)
+    assert.equal("overloaded", runtime:completed_one().code)
+  end)
+end)
+
+describe("client: cancelled queries that wait", function()
+  -- Cancels two, and sends a command. Returns their ids, and that request.
+  local function cancel_two(runtime)
+    local calls, sent = { wait(runtime), wait(runtime) }, runtime:did()
+    runtime.client:cancel(calls[1])
+    runtime.client:cancel(calls[2])
+    runtime.client:advance(0)
+    local ids = { sent[1][3].id, sent[2][3].id }
+    local _, notice = runtime:did_one "send"
+    assert.same({ "cancel", ids }, { notice.method, notice.params })
+    runtime.client:propose(encode "x")
+    return ids, (select(2, runtime:did_one "send"))
+  end
+
+  it("cost their connection if an older member keeps them", function()
+    local runtime, endpoint = Runtime.ready()
+    local _, request = cancel_two(runtime)
+    runtime:refuse(endpoint, request.id, "overloaded")
+    assert.equal(endpoint, (runtime:did_one "disconnect"))
+    runtime.client:advance(1e5)
+    assert.equal(endpoint, (runtime:did_one "connect"))
+  end)
+
+  it("are forgotten once the member has answered them", function()
+    local runtime, endpoint = Runtime.ready()
+    local ids, request = cancel_two(runtime)
+    runtime:refuse(endpoint, ids[1], "cancelled")
+    runtime:refuse(endpoint, ids[2], "cancelled")
+    runtime:refuse(endpoint, request.id, "overloaded")
+    assert.same({}, runtime:did())
+  end)
+end)
