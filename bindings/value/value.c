@@ -53,16 +53,26 @@ void binding_value_push_null (lua_State *L) {
   }
 }
 
-bool binding_value_is_null (lua_State *L, int index) {
+/* Where Neovim keeps vim.NIL, and the metatable of vim.empty_dict (). */
+#define NEOVIM_NULL "mpack.NIL"
+#define NEOVIM_MAP "mpack.empty_dict"
+
+/* 'index' must be an absolute stack index. */
+static bool is_registered (lua_State *L, int index, const char *name) {
   bool same;
+  lua_getfield (L, LUA_REGISTRYINDEX, name);
+  same = !lua_isnil (L, -1) && lua_rawequal (L, -1, index);
+  lua_pop (L, 1);
+  return same;
+}
+
+bool binding_value_is_null (lua_State *L, int index) {
   if (lua_type (L, index) == LUA_TLIGHTUSERDATA) {
     return lua_touserdata (L, index) == NULL;
   }
   index = lua_absindex (L, index);
-  lua_getfield (L, LUA_REGISTRYINDEX, NULL_VALUE);
-  same = lua_type (L, -1) == LUA_TUSERDATA && lua_rawequal (L, -1, index);
-  lua_pop (L, 1);
-  return same;
+  return is_registered (L, index, NULL_VALUE)
+         || is_registered (L, index, NEOVIM_NULL);
 }
 
 /* The __newindex of the metatable that marks an empty table as a map. Adding
@@ -93,9 +103,9 @@ static void push_map_metatable (lua_State *L) {
 bool binding_value_is_map (lua_State *L, int index) {
   bool marked = false;
   if (lua_getmetatable (L, index)) {
-    luaL_getmetatable (L, MAP_NAME);
-    marked = lua_rawequal (L, -1, -2);
-    lua_pop (L, 2);
+    marked = is_registered (L, lua_gettop (L), MAP_NAME)
+             || is_registered (L, lua_gettop (L), NEOVIM_MAP);
+    lua_pop (L, 1);
   }
   return marked;
 }

@@ -48,11 +48,12 @@ void binding_value_open (lua_State *L);
 /* Pushes raft.null. */
 void binding_value_push_null (lua_State *L);
 
-/* Whether the value at 'index' is raft.null, or the null pointer that cjson
-** and others use. */
+/* Whether the value at 'index' is raft.null, Neovim's vim.NIL, or the null
+** pointer that cjson and others use. */
 bool binding_value_is_null (lua_State *L, int index);
 
-/* Whether the table at 'index' was marked with raft.map. */
+/* Whether the table at 'index' was marked with raft.map, or comes from
+** Neovim's vim.empty_dict. */
 bool binding_value_is_map (lua_State *L, int index);
 
 /* Returns NULL if the value at 'index' is not a compact map. */

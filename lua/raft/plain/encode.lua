@@ -117,8 +117,20 @@ local function key_text(key)
   return ('["%s"]'):format((key:sub(1, 32):gsub("[^ !#-~]", "?")))
 end
 
+local vim = rawget(_G, "vim")
+local NEOVIM_NULL = type(vim) == "table" and vim.NIL or nil
+local NEOVIM_MAP = NEOVIM_NULL and getmetatable(vim.empty_dict())
+
+local function is_marked_as_map(t)
+  local mark = getmetatable(t)
+  return mark == "raft.map" or mark ~= nil and rawequal(mark, NEOVIM_MAP)
+end
+
 -- The light userdata NULL is ngx.null and cjson.null.
 local function is_null(value)
+  if rawequal(value, NEOVIM_NULL) then
+    return true
+  end
   return getmetatable(value) == "raft.null" or type(value) == "userdata"
     and not getmetatable(value) and (tostring(value):find ": NULL$"
       or tostring(value):find ": %(nil%)$" or tostring(value):find ": 0x0+$")
@@ -144,7 +156,7 @@ local function put_table(out, t, open, depth)
     keys[count] = key
     last = math.max(last, type(key) == "number" and key > 0 and key or EXACT)
   end
-  local is_map = last ~= count or count == 0 and getmetatable(t) == "raft.map"
+  local is_map = last ~= count or count == 0 and is_marked_as_map(t)
   if is_map then
     table.sort(keys, is_before)
   end

@@ -70,6 +70,24 @@ describe("a member in the loop of #once", function ()
       .. " -c qa", BUILD, dir)
   end)
 
+  it("both clients know the null and the empty map of Neovim", function ()
+    if Cluster.sh(("command -v nvim && test -e %s/lua-jit/raft/core.so")
+        :format(BUILD)) ~= 0 then
+      pending "needs nvim, and a build for LuaJIT"
+      return
+    end
+    local file = assert(io.open(dir .. "/values.lua", "w"))
+    file:write [=[
+      local value = vim.json.decode '[null, {}, []]'
+      local bytes = "\147\192\128\144"
+      io.write(tostring(require "raft.plain.encode"(value) == bytes), " ",
+        tostring(select(2, require "raft.core".encode(value)) == bytes))]=]
+    file:close()
+    assert.same({ 0, "true true" }, { Cluster.sh(("LUA_PATH='lua/?.lua'"
+      .. " LUA_CPATH='%s/lua-jit/?.so' nvim --headless -u NONE -c 'luafile"
+      .. " %s/values.lua' -c qa"):format(BUILD, dir)) })
+  end)
+
   it("a C program logs, proposes and exits", function ()
     local code, out = Cluster.sh(("cc -Wall -Wextra -Werror"
       .. " docs/examples/loop_poll.c $(pkg-config --cflags --libs %s)"
