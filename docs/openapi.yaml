@@ -91,7 +91,7 @@ paths:
         "200":
           description: >-
             Server-sent events. Each has its position as the id, and {index, position, value} as data.
-            An event of the type failure, whose data is an error, ends the stream.
+            An event of the type failure, with the last id and an error as data, ends the stream.
           content:
             text/event-stream: {schema: {type: string}}
         "422": {$ref: "#/components/responses/raised"}
@@ -271,6 +271,7 @@ components:
       properties:
         error: {type: string, description: "A code of docs/protocol.md, such as not_leader."}
         message: {type: string}
+        refused: {type: string, description: "With apply_failed: the code with which a service has refused the call, such as not_ready."}
         detail:
           type: object
           properties:

@@ -271,15 +271,42 @@ static int greet_member (struct bridge_link *link,
   return status;
 }
 
+/* Answers a call that the member has not taken, for example because it is
+** stopping. A client could not tell a closed connection from a lost answer. But
+** an assertion may have failed in the middle of the call, and then its outcome
+** is unknown. */
+static void refuse_call (struct bridge_link *link,
+                         const struct http_message *call, int error) {
+  struct wire_view no_detail = { NULL, 0 };
+  struct raft_buffer bytes;
+  struct wire_rpc rpc;
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  if (!link->bridge->server->is_broken
+      && wire_rpc_decode (call->data, call->size, &rpc) == RAFT_OK
+      && wire_rpc_error (&bytes, rpc.id, error, NULL, no_detail) == RAFT_OK) {
+    on_rpc_response (link, bytes.data, bytes.size);
+  } else {
+    real_connection_hang_up (link->connection);
+  }
+  raft_buffer_free (&bytes);
+}
+
 static void pass_call (struct bridge_link *link,
                        const struct http_message *call) {
   struct raft_client client = link->link.client;
+  int status;
+  if (link->connection == NULL) {
+    return;
+  }
   client.access = call->access;
-  if (link->connection != NULL
-      && ((!link->has_greeted && greet_member (link, &client) != RAFT_OK)
-          || real_connection_request (link->connection, &client, call->data,
-                                      call->size) != RAFT_OK)) {
-    real_connection_hang_up (link->connection);
+  status = link->has_greeted ? RAFT_OK : greet_member (link, &client);
+  if (status == RAFT_OK) {
+    status = real_connection_request (link->connection, &client, call->data,
+                                      call->size);
+  }
+  if (status != RAFT_OK) {
+    link->has_greeted = false; /* the member has forgotten the connection */
+    refuse_call (link, call, status);
   }
 }
 

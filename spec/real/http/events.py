@@ -9,6 +9,7 @@ import os
 import signal
 import socket
 import sys
+import time
 
 case, address = sys.argv[1:3]
 
@@ -91,5 +92,36 @@ def stop():
     return [event(response)["event"], block(response) == {}]
 
 
+def stopping():
+    """Asks for events while a command that never ends delays the stop."""
+    early, writer = (http.client.HTTPConnection(address, timeout=60)
+                     for _ in range(2))
+
+    def is_applying():
+        early.request("GET", "/status?timeout=1min")
+        status = json.load(early.getresponse())
+        return status["commit"] > status["applied"]
+
+    def is_listening():
+        with socket.socket() as probe:
+            host, port = address.rsplit(":", 1)
+            return probe.connect_ex((host, int(port))) == 0
+
+    signal.alarm(60)
+    writer.request("POST", "/propose?timeout=1min", "1",
+                   {"Content-Type": "application/json"})
+    for _ in range(3):
+        time.sleep(0.05)
+        while not is_applying():
+            time.sleep(0.01)
+    os.kill(int(sys.argv[3]), signal.SIGTERM)
+    while is_listening():
+        time.sleep(0.01)
+    early.request("GET", "/events?topic=t", headers={"Last-Event-ID": "7-7"})
+    response = early.getresponse()
+    last = block(response)
+    return [response.status, last["id"], last["event"], last["data"]["error"]]
+
+
 print(json.dumps({"follow": follow, "crowd": crowd, "slow": slow,
-                  "stop": stop}[case]()))
+                  "stop": stop, "stopping": stopping}[case]()))

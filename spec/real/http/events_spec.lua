@@ -83,6 +83,8 @@ describe("a service over HTTP", function ()
     local lost = get(url, "-H", "Last-Event-ID: 1-1")
     assert.equal("422 apply_failed", outcome(lost))
     assert.matches("^refused%(position_lost%)", lost.json.message)
+    assert.equal("position_lost", lost.json.refused)
+    assert.is_nil(get(follower .. "/events").json.refused)
   end)
 
   it("answers a long poll at a follower, and counts it", function ()
@@ -134,7 +136,51 @@ describe("a service over HTTP", function ()
     assert.is_true(get(url).status >= 503)
     local resumed = get(url, "-H", "Last-Event-ID: " .. position)
     assert.equal(200, resumed.status)
-    assert.matches("^event: failure\n", resumed.body)
+    assert.equal(position, resumed.body:match "^id: (%S+)\nevent: failure\n")
+  end)
+end)
+
+describe("a member that stops serving", function ()
+  it("refuses a call while it waits for its machine to stop", function ()
+    local cluster = web.cluster(1, function (_, made)
+      made.member.machine = web.write(made.dir .. "/endless.lua", [[
+        local Endless = {}
+        Endless.__index = Endless
+        function Endless.new() return setmetatable({}, Endless) end
+        function Endless:apply() while true do end end
+        function Endless:query() end
+        function Endless:snapshot() return 0 end
+        function Endless:restore() end
+        return Endless]])
+      return { limits = { close = "1min" } }
+    end)
+    finally(function () cluster:close() end)
+    web.wait_for(cluster, cluster.addresses[1] .. "/health?linear")
+    assert.same({ 200, "7-7", "failure", "closed" },
+      web.python("events", "stopping", cluster.addresses[1], cluster.pids[1]))
+  end)
+
+  it("ends long polls and streams after the limit wait", function ()
+    local cluster = start(2, function ()
+      return { limits = { wait = "50ms" } }
+    end)
+    local child
+    finally(function ()
+      cluster:kill(2, "CONT")
+      cluster:close()
+      return child and child:close()
+    end)
+    local leader = cluster.addresses[1]
+    web.wait_for(cluster, leader .. "/health?linear")
+    local await
+    child, await = curl(cluster, "stream", "--retry", "9",
+      leader .. "/events?topic=changes&timeout=1s")
+    await "id: 0%-0\n"
+    web.pause(cluster, 2) -- the leader can confirm no read any more
+    assert.equal("504 timeout", outcome(post(leader
+      .. "/query?wait=1h&timeout=100ms", '["events", "changes", "0-0"]',
+      "-m", "20")))
+    await "id: 0%-0\nevent: failure\n"
   end)
 end)
 

@@ -40,6 +40,7 @@ static bool is_waiting_phase (enum http_phase phase) {
 static raft_time phase_time (const struct http_connection *connection) {
   const struct raft_limits *limits
     = &connection->daemon->context->options->limits;
+  const struct http_parameters *given = &connection->request.parameters;
   switch (connection->phase) {
     case HTTP_IDLE:
       return connection->is_read ? limits->http_idle_us
@@ -47,9 +48,10 @@ static raft_time phase_time (const struct http_connection *connection) {
     case HTTP_OPENING:
     case HTTP_HEADERS:
     case HTTP_LINGERING: return limits->http_request_us;
-    case HTTP_CALLING:
-      return connection->request.parameters.timeout_us
-             + connection->request.parameters.query.wait_us;
+    case HTTP_CALLING: /* a member that works answers after limits->wait_us */
+      return given->timeout_us
+             + (given->query.wait_us < limits->wait_us ? given->query.wait_us
+                                                       : limits->wait_us);
     case HTTP_SENDING: return limits->http_idle_us;
     default: return RAFT_TIME_MAX;
   }

@@ -12,6 +12,7 @@
 #define JSON_TYPE "application/json"
 #define ADDRESS_CHARACTERS                                                    \
   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]"
+#define CODE_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789_"
 /* This Content-Security-Policy keeps the status web page from loading external
 ** resources, and keeps its script from turning text into markup. */
 #define PAGE_POLICY                                                           \
@@ -85,14 +86,39 @@ void http_respond (struct http_connection *connection) {
 
 /* ---- errors ------------------------------------------------------------- */
 
+/* Returns the CODE of a service's refusal, which is an error of its machine with
+** the text "refused(CODE): MESSAGE". It is empty for any other error. */
+static struct wire_view refusal_of (const struct wire_rpc *rpc) {
+  static const char prefix[] = "refused(";
+  struct wire_view text = rpc->message, none = { NULL, 0 };
+  size_t first = sizeof prefix - 1, end = first;
+  if (rpc->error != RAFT_EAPPLY_FAILED || text.size < first
+      || memcmp (text.data, prefix, first) != 0) {
+    return none;
+  }
+  while (end < text.size
+         && memchr (CODE_CHARACTERS, text.data[end], sizeof CODE_CHARACTERS - 1)
+              != NULL) {
+    end++;
+  }
+  if (text.size - end < 3 || memcmp (text.data + end, "): ", 3) != 0) {
+    return none;
+  }
+  return (struct wire_view){ text.data + first, end - first };
+}
+
 /* Replaces the contents of 'out' with the error as JSON. Leaves 'out' empty if
 ** memory runs out. */
 static void write_error (struct raft_buffer *out, const struct wire_rpc *rpc) {
+  struct wire_view refusal = refusal_of (rpc);
   out->size = 0;
   if (!(http_put (out, "{\"error\":\"")
         && http_put (out, raft_error_name (rpc->error))
         && http_put (out, "\",\"message\":")
         && http_json_write_text (out, rpc->message)
+        && (refusal.size == 0
+            || (http_put (out, ",\"refused\":")
+                && http_json_write_text (out, refusal)))
         && (rpc->detail.size <= 1
             || (http_put (out, ",\"detail\":")
                 && http_json_write (out, rpc->detail)))

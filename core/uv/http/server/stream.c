@@ -147,6 +147,11 @@ static void send_part (struct http_connection *connection) {
   http_connection_become (connection, HTTP_SENDING);
 }
 
+static bool put_id (struct raft_buffer *out, const char *position) {
+  return http_put (out, "id: ") && http_put (out, position)
+         && http_put (out, "\n");
+}
+
 /* Writes the position of an event or an answer as the id, and remembers it. */
 static int write_id (struct http_request *request, struct wire_view map) {
   struct wire_view found = wire_map_find (map, "position"), text;
@@ -155,9 +160,8 @@ static int write_id (struct http_request *request, struct wire_view map) {
       || !set_position (request->stream, (const char *)text.data, text.size)) {
     return RAFT_EUNSUPPORTED;
   }
-  return http_put (&request->bytes, "id: ")
-             && http_put (&request->bytes, request->stream->position)
-             && http_put (&request->bytes, "\n") ? RAFT_OK : RAFT_ENOMEM;
+  return put_id (&request->bytes, request->stream->position) ? RAFT_OK
+                                                             : RAFT_ENOMEM;
 }
 
 static int write_event (struct http_request *request,
@@ -194,10 +198,15 @@ static int write_answer (struct http_request *request,
 
 void http_stream_on_result (struct http_connection *connection,
                             struct wire_view result) {
-  int status = write_answer (&connection->request, result);
+  struct http_stream *stream = connection->request.stream;
+  char before[POSITION_MAX];
+  int status;
+  memcpy (before, stream->position, sizeof before);
+  status = write_answer (&connection->request, result);
   if (status == RAFT_OK) {
     send_part (connection);
   } else {
+    memcpy (stream->position, before, sizeof before); /* no event is sent */
     (void)http_refuse (connection, 0, status, "%s",
                        status == RAFT_ENOMEM
                          ? "out of memory"
@@ -213,7 +222,9 @@ bool http_stream_is_open (const struct http_connection *connection) {
 }
 
 /* A browser never connects again after an error status. So if it has had a
-** stream before, it gets an error that will pass as an event too. */
+** stream before, it gets an error that will pass as an event too. That
+** event repeats the id, because an event without one, as the first of a stream,
+** resets the client's Last-Event-ID (WHATWG HTML, 9.2.6). */
 bool http_stream_fail (struct http_connection *connection, unsigned status) {
   struct http_stream *stream = connection->request.stream;
   struct raft_buffer *out = &connection->request.bytes, error = *out;
@@ -223,7 +234,8 @@ bool http_stream_fail (struct http_connection *connection, unsigned status) {
     return false;
   }
   raft_buffer_init (out, &raft_memory_plain);
-  if (!(http_put (out, "event: failure\ndata: ")
+  if (!((stream->position[0] == '\0' || put_id (out, stream->position))
+        && http_put (out, "event: failure\ndata: ")
         && raft_buffer_append (out, error.data, error.size) == RAFT_OK
         && http_put (out, "\n"))) {
     out->size = 0;
