@@ -6,10 +6,20 @@ local core = require "raft.core"
 local refusal = require "raft.support.refusal"
 local workshop = require "spec.support.workshop"
 
-local TICK_US = 10000 -- the least time between two ticks
-
 local Rig = {}
 Rig.__index = Rig
+
+--- Returns the file of a service S whose handlers are in 'source'.
+function Rig.file_of(source)
+  return 'local service = require "raft.service"\nlocal S = service.new()\n'
+    .. source .. "\nreturn S"
+end
+
+--- Makes a rig of an open machine.
+function Rig.of(machine)
+  return setmetatable({ machine = machine, index = 0, time = 1700000000000000 },
+    Rig)
+end
 
 --- Opens a module, or a service S whose handlers are in 'source'.
 function Rig.new(source, options)
@@ -17,12 +27,9 @@ function Rig.new(source, options)
   if source:find "^raft%." then
     machine, message = core.machine_open { machine = source, options = options }
   else
-    machine, message = workshop.open('local service = require "raft.service"\n'
-      .. "local S = service.new()\n" .. source .. "\nreturn S",
-      { options = options })
+    machine, message = workshop.open(Rig.file_of(source), { options = options })
   end
-  return machine and setmetatable({ machine = machine, index = 0,
-    time = 1700000000000000 }, Rig), message
+  return machine and Rig.of(machine), message
 end
 
 -- A refusal is returned as nil and its code, an error as nil and its text.
@@ -51,17 +58,14 @@ function Rig:ask(...)
   return result_of(status, value)
 end
 
---- Applies the ticks that the machine wants within 'us', as a leader would.
+--- Lets 'us' pass, and applies a tick if the machine wants one by then.
 function Rig:idle(us)
-  local left = us
-  while self.next_tick and math.max(self.next_tick, TICK_US) <= left do
-    local elapsed = math.max(self.next_tick, TICK_US)
-    self.time, left = self.time + elapsed, left - elapsed
+  self.time = self.time + us
+  self.untold = self.next_tick and (self.untold or 0) + us or 0
+  if self.next_tick and self.next_tick <= self.untold then
+    local elapsed = self.untold
+    self.untold = 0
     assert(not select(2, self:apply { elapsed = elapsed }))
-  end
-  self.time = self.time + left
-  if self.next_tick then
-    self:apply { elapsed = left }
   end
 end
 

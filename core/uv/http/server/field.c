@@ -78,6 +78,8 @@ bool http_read_number (const char *text, uint64_t *number) {
   return true;
 }
 
+/* Has the forms of lua/raft/service/units.lua, except for days, which are
+** above the limit. */
 bool http_read_duration (const char *text, raft_time *us) {
   static const struct {
     char name[4];
@@ -96,6 +98,7 @@ bool http_read_duration (const char *text, raft_time *us) {
     digits = i == point ? digits : digits * 10 + (uint64_t)(text[i] - '0');
     divisor *= i > point ? 10 : 1;
   }
+  size += text[size] == ' ' ? 1 : 0;
   for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
     if (strcmp (text + size, units[i].name) == 0) {
       *us = digits * units[i].us / divisor;

@@ -30,7 +30,8 @@ from typing import Any, Callable, Dict, Sequence, Union
 Message = Dict[str, Any]
 Name = Union[str, int]
 
-_UNITS = {"us": 1, "ms": 1000, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6}
+_UNITS = {"us": 1, "ms": 1000, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6,
+          "d": 86400 * 10**6}
 _UNAVAILABLE = 11  # Maelstrom's code for a request that had no effect
 
 _encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
@@ -225,7 +226,7 @@ def _checked(name: Name) -> Name:
 
 
 def _microseconds(text: object) -> int:
-    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?(us|ms|s|min|h)", str(text))
+    match = re.fullmatch(r"(\d+\.?\d*) ?(us|ms|s|min|h|d)", str(text))
     if not match:
         raise ValueError('expected a time such as "50ms" or ("1s", "2s"),'
                          f" got {text!r:.80}")

@@ -1,0 +1,42 @@
+-- SPDX-License-Identifier: MIT
+--
+-- first_library.lua - rigs that run the library of commit c24d013f, whose text
+-- is taken from the machine version in that commit's fixture.
+
+local Rig = require "spec.services.rig"
+local core = require "raft.core"
+local inspect = require "raft.inspect"
+local player = require "raft.upgrade.player"
+local shell = require "raft.support.shell"
+local version = require "raft.upgrade.version"
+
+local first_library = {}
+
+local code
+
+local function read_code()
+  local dir = os.tmpname()
+  shell.run("rm %s && mkdir %s && tar xzmf %s -C %s", dir, dir,
+    "spec/fixture/services/c24d013f.tar.gz", dir)
+  local _, directory = assert(inspect.open(dir .. "/services/data"))
+  local machine = player.new(directory, directory.snapshots[1].index,
+    { unversioned = true, sandbox = true, machine = "raft.kv" }).machine
+  local bytes = machine:code()
+  machine:close()
+  directory.survey:close()
+  shell.run("rm -r %s", dir)
+  return version.decode(bytes)
+end
+
+--- As Rig.new, for a service S whose handlers are in 'source'.
+function first_library.rig(source, options)
+  code = code or read_code()
+  code.sources["raft.services"] = code.sources["raft.services"]
+    or code.sources[""]
+  code.sources[""] = Rig.file_of(source)
+  code.module, code.options = nil, options
+  return Rig.of(assert(core.machine_open({ machine = "raft.services" },
+    version.encode(code), 1)))
+end
+
+return first_library

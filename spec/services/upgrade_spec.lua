@@ -1,0 +1,97 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A state passes between this library and that of commit c24d013f.
+
+local Crowd = require "spec.services.crowd"
+local Rig = require "spec.services.rig"
+local first_library = require "spec.services.first_library"
+
+local S = 1000 * 1000
+local SOURCE = [[
+  S = service.new((require "raft.services"))
+  function S.command:admit(name) self.admitted = name self:wake "door" end
+  function S.ready:enter()
+    return self.admitted and self.admitted == self:caller(), "door"
+  end
+  function S.command:enter() return true end
+  function S.question:usage() return self["service.report"](self).usage end
+]]
+
+describe("a state of the first library", function()
+  local crowd
+
+  before_each(function()
+    crowd = Crowd.new(SOURCE)
+    crowd:attach(first_library.rig(SOURCE))
+  end)
+
+  it("is counted, and has no limit on bytes until one is given", function()
+    local twin = Rig.new(SOURCE)
+    for _, command in ipairs { { "put", "q", "job" }, { "set", "k", 1, "1h" },
+      { "acquire", "x", "ann", "1h" }, { "permit", "p", 1, "1h" },
+      { "line.try", { "enter" } } } do
+      crowd.rig:apply { command = command }
+      twin:apply { command = command }
+    end
+    crowd:move_to(Rig.new(SOURCE))
+    crowd:move_to(Rig.new(SOURCE)) -- a restart
+    assert.same({ used = twin:ask("usage").bytes.used },
+      crowd.rig:ask("usage").bytes)
+    crowd:move_to(Rig.new(SOURCE, { bytes = 500 }))
+    assert.same({ nil, "full" }, { crowd.rig:run("put", "q", "job") })
+  end)
+
+  it("learns the names of its waiters", function()
+    local bob = crowd:join({ "enter" }, "bob")
+    crowd:answer()
+    crowd:move_to(Rig.new(SOURCE))
+    crowd:answer()
+    crowd.rig:run("admit", "bob")
+    assert.equal(0, crowd:seconds_until(bob, 1))
+  end)
+
+  it("keeps the order of those that wait for a permit", function()
+    local clients = {}
+    for i = 1, 4 do
+      clients[i] = crowd:join { "permit", "p", 1, "1s" }
+    end
+    crowd:answer()
+    crowd:move_to(Rig.new(SOURCE))
+    crowd:pass(4 * S)
+    assert.same(clients, crowd.served)
+  end)
+
+  it("has jobs without a receipt", function()
+    local id = crowd.rig:run("put", "q", "job")
+    crowd:move_to(Rig.new(SOURCE))
+    assert.same({ id = id, value = "job", attempt = 1 },
+      crowd.rig:run("take", "q", "1s"))
+    assert.is_false(crowd.rig:run("done", ("%.0f@0"):format(id)))
+    assert.is_true(crowd.rig:run("done", id))
+  end)
+end)
+
+describe("the way back to the first library", function()
+  it("is open amid a roll call, and the waiters go on", function()
+    local crowd = Crowd.new(SOURCE)
+    crowd:join_dead(2, { "take", "q", "1h" })
+    local live = crowd:join { "take", "q", "1h" }
+    local other = crowd:join { "take", "r", "1h" }
+    crowd.rig:run("put", "q", "job")
+    crowd:pass(S / 2)
+    crowd:move_to(first_library.rig(SOURCE))
+    assert.is_number(crowd:seconds_until(live, 2))
+    crowd.rig:run("put", "r", "job")
+    assert.equal(0, crowd:seconds_until(other, 1))
+  end)
+
+  it("is closed while permits share a timer", function()
+    local rig = Rig.new(SOURCE)
+    rig:run("permit", "few", 64, "1h")
+    rig:run("permit", "many", 65, "1s")
+    assert.matches("timers of the kind rate.refill",
+      (select(2, first_library.rig(SOURCE):restore(rig))))
+    rig:pass(S)
+    assert(first_library.rig(SOURCE):restore(rig))
+  end)
+end)
