@@ -198,6 +198,8 @@ struct machine_request {
   /* OPEN sets this to the hash of the machine's source code, and DIGEST to the
   ** hash of its state. */
   uint64_t hash;
+  /* QUERY: how long the machine ran, if the runtime measures that. */
+  raft_time took_us;
   struct machine_state_request state; /* SNAPSHOT, PULL, DIGEST */
   struct machine_signals signals;
   char vm[16];              /* OPEN: "Lua 5.4", "LuaJIT", "C" */

@@ -240,6 +240,7 @@ void cluster_machine_perform (struct cluster_member *member,
       perform_apply (member, request);
       break;
     case MACHINE_QUERY:
+      request->took_us = member->query_us;
       answer_one (member, &request->entries[0], false, &request->bytes,
                   &request->results[0]);
       break;
@@ -323,6 +324,11 @@ static int cluster_l_set_copy_us (lua_State *L) {
   return 0;
 }
 
+static int cluster_l_set_query_us (lua_State *L) {
+  cluster_member_at (L, 2)->query_us = (raft_time)luaL_checknumber (L, 3);
+  return 0;
+}
+
 static int cluster_l_set_vm (lua_State *L) {
   struct cluster_member *member = cluster_member_at (L, 2);
   (void)snprintf (member->vm, sizeof member->vm, "%s",
@@ -355,6 +361,7 @@ void cluster_machine_add_methods (lua_State *L) {
     { "skew", cluster_l_skew },
     { "set_image_hash", cluster_l_set_image_hash },
     { "set_copy_us", cluster_l_set_copy_us },
+    { "set_query_us", cluster_l_set_query_us },
     { "set_vm", cluster_l_set_vm },
     { "set_source", cluster_l_set_source },
     { "fail_machine", cluster_l_fail_machine },

@@ -9,6 +9,8 @@
 **       enough. Stale reads without a maximum age go to the machine at once.
 ** Rule: the machine has at most READS_ASKED_MAX queries at a time. Further
 **       queries are queued, up to limits.reads pending reads in total.
+** Rule: commands and ticks wait for the queries that the machine has, so it
+**       gets fewer if they are slow: work for about BACKLOG_US.
 ** Rule: an event wakes many equal queries, so queries with a wait share an
 **       answer if it comes from a state that is recent enough for each. */
 
@@ -21,6 +23,8 @@
 #include "replica/replies/replies.h"
 #include "replica/requests/inside.h"
 #include "replica/upward.h"
+
+#define BACKLOG_US (10 * RAFT_MILLISECOND)
 
 /* ---- asking the engine to confirm reads ------------------------------- */
 
@@ -295,6 +299,10 @@ static void on_answered (struct machine_request *request) {
   replica_enter (replica);
   reads->asked[i] = 0;
   reads->asked_count--;
+  reads->cost_us = reads->cost_us * 7 / 8;
+  if (request->took_us > reads->cost_us) {
+    reads->cost_us = request->took_us;
+  }
   reads->progress_at = replica->now;
   replica_claim_if (replica, ACTIVITY_QUERY, reads->asked_count > 0);
   if (may_share (replica_reads_at (reads, slot))) {
@@ -340,6 +348,10 @@ static void ask (struct replica *replica, uint32_t slot) {
     replica_reads_end (reads, slot);
     return;
   }
+  if (!replica_is_connected (replica, &read->caller)) {
+    replica_reads_end (reads, slot); /* it would only delay the others */
+    return;
+  }
   while (reads->asked[i] != 0) {
     i++;
     raft_assert (i < READS_ASKED_MAX);
@@ -358,6 +370,7 @@ static void ask (struct replica *replica, uint32_t slot) {
   read->time = replica_machine_time (replica);
   replica_read_describe (read, &reads->questions[i]);
   request->signals.topic = 0;
+  request->took_us = 0;
   request->entries = &reads->questions[i];
   request->entry_count = 1;
   request->results = &reads->results[i];
@@ -367,6 +380,11 @@ static void ask (struct replica *replica, uint32_t slot) {
   request->done = on_answered;
   request->owner = replica;
   replica->options.machine->submit (replica->options.machine, request);
+}
+
+static bool has_room (const struct replica_reads *reads) {
+  return reads->asked_count < READS_ASKED_MAX
+         && reads->asked_count * reads->cost_us < BACKLOG_US;
 }
 
 bool replica_may_query (const struct replica *replica) {
@@ -385,8 +403,8 @@ bool replica_process_reads (struct replica *replica) {
               <= replica_applied (replica)) {
     replica_reads_move (reads, slot, READ_READY);
   }
-  while ((slot = reads->lists[READ_READY].first) != 0
-         && reads->asked_count < READS_ASKED_MAX && ask_reserve (replica)) {
+  while ((slot = reads->turns.first) != 0 && has_room (reads)
+         && ask_reserve (replica)) {
     ask (replica, slot);
     moved = true;
   }

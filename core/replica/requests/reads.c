@@ -54,6 +54,8 @@ struct read_list *replica_reads_bucket (const struct replica_reads *reads,
   return &reads->buckets[topic % READS_BUCKETS];
 }
 
+/* ---- lists ------------------------------------------------------------- */
+
 static void link_last (struct replica_reads *reads, struct read_list *list,
                        enum read_link link, uint32_t slot) {
   struct replica_read *read = replica_reads_at (reads, slot);
@@ -86,6 +88,53 @@ static void unlink_from (struct replica_reads *reads, struct read_list *list,
   list->count--;
 }
 
+/* ---- turns ------------------------------------------------------------- */
+
+static struct read_list *lane_of (struct replica_reads *reads,
+                                  const struct replica_read *read) {
+  return &reads->lanes[read->caller.serial % READS_LANES];
+}
+
+/* Returns the first read of the connection 'serial' in a lane, from 'slot' on;
+** or 0. */
+static uint32_t lane_find (const struct replica_reads *reads, uint32_t slot,
+                           uint64_t serial) {
+  while (slot != 0 && reads->slots[slot].caller.serial != serial) {
+    slot = reads->slots[slot].links[READ_LINK_LANE].next;
+  }
+  return slot;
+}
+
+static void give_turn (struct replica_reads *reads, uint32_t slot) {
+  replica_reads_at (reads, slot)->has_turn = true;
+  link_last (reads, &reads->turns, READ_LINK_TURN, slot);
+}
+
+static void lane_join (struct replica_reads *reads, uint32_t slot) {
+  const struct replica_read *read = replica_reads_at (reads, slot);
+  struct read_list *lane = lane_of (reads, read);
+  if (lane_find (reads, lane->first, read->caller.serial) == 0) {
+    give_turn (reads, slot);
+  }
+  link_last (reads, lane, READ_LINK_LANE, slot);
+}
+
+static void lane_leave (struct replica_reads *reads, uint32_t slot) {
+  struct replica_read *read = replica_reads_at (reads, slot);
+  if (read->has_turn) {
+    uint32_t next = lane_find (reads, read->links[READ_LINK_LANE].next,
+                               read->caller.serial);
+    read->has_turn = false;
+    unlink_from (reads, &reads->turns, READ_LINK_TURN, slot);
+    if (next != 0) {
+      give_turn (reads, next);
+    }
+  }
+  unlink_from (reads, lane_of (reads, read), READ_LINK_LANE, slot);
+}
+
+/* ---- states ------------------------------------------------------------ */
+
 static void list_push (struct replica_reads *reads, uint32_t slot,
                        enum read_state state) {
   struct replica_read *read = replica_reads_at (reads, slot);
@@ -94,6 +143,8 @@ static void list_push (struct replica_reads *reads, uint32_t slot,
   if (state == READ_PARKED) {
     link_last (reads, replica_reads_bucket (reads, read->topic),
                READ_LINK_TOPIC, slot);
+  } else if (state == READ_READY) {
+    lane_join (reads, slot);
   }
 }
 
@@ -103,6 +154,8 @@ static void list_remove (struct replica_reads *reads, uint32_t slot) {
   if (read->state == READ_PARKED) {
     unlink_from (reads, replica_reads_bucket (reads, read->topic),
                  READ_LINK_TOPIC, slot);
+  } else if (read->state == READ_READY) {
+    lane_leave (reads, slot);
   }
 }
 

@@ -12,7 +12,11 @@
 ** finally for the machine's answer. Stale reads without a maximum age and
 ** requests for the state hash need no read index from the engine.
 ** A query with a wait may also be parked or behind, and then goes back to an
-** earlier state (waits.c). */
+** earlier state (waits.c).
+**
+** Connections take turns at the machine. The list 'turns' has the oldest ready
+** read of each connection. When that read leaves, the connection's next one
+** joins the end of the list. */
 
 #ifndef RAFT_REPLICA_REQUESTS_READS_H
 #define RAFT_REPLICA_REQUESTS_READS_H
@@ -24,6 +28,7 @@
 #include "replica/replies/replies.h"
 
 #define READS_ASKED_MAX 32 /* limit of queries pending in the machine */
+#define READS_LANES 256
 
 enum read_state {
   READ_FREE,
@@ -37,8 +42,14 @@ enum read_state {
   READ_STATES
 };
 
-/* A parked read is also in the list of its topic's bucket. */
-enum read_link { READ_LINK_STATE, READ_LINK_TOPIC, READ_LINKS };
+/* The lists that a read is in. */
+enum read_link {
+  READ_LINK_STATE,
+  READ_LINK_TOPIC, /* a parked read: its topic's bucket */
+  READ_LINK_LANE,  /* a ready read: its connection's lane */
+  READ_LINK_TURN,  /* a ready read with 'has_turn' */
+  READ_LINKS
+};
 
 struct replica_read {
   enum read_state state;
@@ -64,6 +75,7 @@ struct replica_read {
   raft_time wait_until;     /* 0: the query does not wait */
   uint64_t topic;
   bool has_waited;
+  bool has_turn;
 };
 
 struct read_list {
@@ -80,6 +92,7 @@ struct replica_reads {
   struct read_list lists[READ_STATES];
   /* The parked reads by topic; allocated when the first read is parked. */
   struct read_list *buckets;
+  struct read_list turns;
   uint32_t waited_count;      /* reads with 'has_waited' */
   /* An array of READS_ASKED_MAX requests to the state machine, allocated for
   ** the first read. Request i serves the read in slot asked[i]. */
@@ -90,9 +103,12 @@ struct replica_reads {
   uint32_t asked_count;
   /* When the machine last answered a query, or got one while it had none. */
   raft_time progress_at;
+  raft_time cost_us; /* the time that the slowest recent query took */
   /* The number of reads served, by kind, since the start. */
   uint64_t served[RAFT_READ_STALE + 1];
   uint64_t leases_missed; /* lease reads that needed a heartbeat round */
+  /* The ready reads by connection. Several connections may share a lane. */
+  struct read_list lanes[READS_LANES];
 };
 
 RAFT_HIDDEN_BEGIN

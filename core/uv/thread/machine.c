@@ -52,6 +52,8 @@ static void perform (void *owner, void *job) {
   apply->machine->perform (apply->machine, request);
   if (request->operation == MACHINE_APPLY) {
     apply->batch_us = (uv_hrtime () - started) / 1000;
+  } else if (request->operation == MACHINE_QUERY) {
+    request->took_us = (uv_hrtime () - started) / 1000;
   }
   if (request->operation != MACHINE_APPLY || request->status != RAFT_OK) {
     return;
