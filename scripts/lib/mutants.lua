@@ -106,6 +106,7 @@ local BY_SPEC = {
   no_tick_after_restore = "spec/ticks/ticks_bugs_spec only",
   no_wake_after_restore = "spec/ticks/waits_bugs_spec only",
   parked_without_leader = "spec/ticks/waits_bugs_spec only",
+  stuck_follower = "spec/services/progress_bugs_spec only",
 }
 
 -- ---- the search -----------------------------------------------------------

@@ -73,6 +73,11 @@ describe("the bound of a workload #once", function()
       "lock", { keys = 1, ttl = "100ms", within = "1s" }))
   end)
 
+  it("is not needed to find a lock that never becomes free", function()
+    assert.matches("k1 never becomes free", verdict_on("lock",
+      "function S:after() end", "lock", { keys = 1 }))
+  end)
+
   it("finds a job that is offered late", function()
     assert.matches("for a job of k1", verdict_on("queue", [[
       function S:after(_, ...) return Part.after(self, "9s", ...) end]],

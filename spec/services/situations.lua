@@ -4,12 +4,13 @@
 
 local situations = { NAMES = { "lock", "jobs", "watch", "tick", "hand_over",
   "lease_expired", "job_offered_again", "event", "position_lost", "clock_jump",
-  "upgrade", "snapshot", "snapshot_restored", "failover" } }
+  "upgrade", "snapshot", "snapshot_restored", "failover", "dead_waiters",
+  "full_disk", "stalled_machine", "paused_member" } }
 
 local WORKLOADS = { acquire = "lock", take = "jobs", read = "watch" }
 
 local function in_history(operations)
-  local seen, has_ticket, is_held = {}, {}, false
+  local seen, joined, is_held = {}, {}, false
   for _, one in ipairs(operations) do
     local output = type(one.output) == "table" and one.output or {}
     seen[WORKLOADS[one.f] or false] = true
@@ -17,13 +18,15 @@ local function in_history(operations)
       or one.reason == "position_lost" and type(one.process) == "number"
     seen.event = seen.event or output.events and output.events[1]
     if output.result then
-      seen.hand_over = seen.hand_over or has_ticket[one.process]
+      seen.hand_over = seen.hand_over or joined[one.process]
       seen.lease_expired = seen.lease_expired or one.f == "acquire" and is_held
       seen.job_offered_again = seen.job_offered_again
         or one.f == "take" and output.result.attempt > 1
     end
+    -- Only a client that dies gets that many tickets in a row.
+    joined[one.process] = output.ticket and (joined[one.process] or 0) + 1
+    seen.dead_waiters = seen.dead_waiters or (joined[one.process] or 0) > 16
     is_held = one.f ~= "release" and (is_held or output.result ~= nil)
-    has_ticket[one.process] = output.ticket
   end
   return seen
 end
@@ -39,6 +42,10 @@ function situations.run(storm, seed, counts)
   seen.snapshot = result.snapshots_taken > 0
   seen.snapshot_restored = result.snapshots_restored > 0
   seen.failover = result.leaders > 1
+  seen.full_disk, seen.stalled_machine = result.verbs.disk, result.verbs.machine
+  for _, note in ipairs(result.notes) do
+    seen.paused_member = seen.paused_member or note.text:find "is paused"
+  end
   for _, name in ipairs(situations.NAMES) do
     counts[name] = (counts[name] or 0) + (seen[name] and 1 or 0)
   end

@@ -152,21 +152,20 @@ end)
 -- The third value of a row is the first seed of storm.lua that finds it.
 describe("the workloads of services #once", function()
   for _, row in ipairs {
-    { "a timer that starts at its command", "two ", 8, "service/timers.lua",
+    { "a timer that starts at its command", "two ", 7, "service/timers.lua",
       "set(self, NEW, 0,", "set(self, STEADY, self.steady + duration," },
-    { "leases that follow the wall clock", "two ", 11, "service/timers.lua",
+    { "leases that follow the wall clock", "two ", 37, "service/timers.lua",
       "+ entry.elapsed,",
       "+ math.max(entry.elapsed, math.min(entry.time - self.wall, 9e6))," },
-    { "a restore that drops the timers", "never becomes free", 7,
-      "service.lua", "  self._service.fields, self._service.limits =",
-      "  self._service.timers = timers.new()\n"
-        .. "  self._service.fields, self._service.limits =" },
-    { "a hand-over that wakes nobody", "wait", 7, "service/dispatch.lua",
-      'then\n    running.entry.wake("line " .. ticket)', "then" },
+    { "a restore that drops the timers", "_service.timers", 1,
+      "service.lua", "function Machine:restore(image)\n",
+      "function Machine:restore(image) image._service.timers = timers.new()" },
+    { "a hand-over that wakes nobody", "wait", 7, "service/rollcall.lua",
+      'running.entry.wake("line " .. ticket)', "" },
     { "tokens that shrink", "lock: t", 7, "services/lock.lua", "self:token()",
       "2 ^ 50 - self:token()" },
     { "a job that stays visible", "two workers", 14, "services/queue.lua",
-      "= job, nil", "= job, id" },
+      "= job\n  set_free(self, name, id, false)", "= job" },
     { "a job that is not offered again", "is lost", 14, "services/queue.lua",
       '  self:after(ttl, "offer", id)\n', "" },
     { "dropped events that are skipped", "a gap", 1, "service/topics.lua",
@@ -175,6 +174,10 @@ describe("the workloads of services #once", function()
         .. " elseif false then" },
     { "events that are dropped early", "too early", 1, "service/topics.lua",
       "> keep.events", "> 0" },
+    { "a dead waiter that never leaves", "has waited", 7, "service/turns.lua",
+      "    on_claim(self, ticket)\n", "" },
+    { "dead waiters that cost a claim each", "has waited", 8,
+      "service/rollcall.lua", "local FAN = 16", "local FAN = 0" },
   } do
     it("find " .. row[1], function()
       assert.matches(row[2], with_mistake(row[4], row[5], row[6], function()
@@ -182,6 +185,16 @@ describe("the workloads of services #once", function()
       end))
     end)
   end
+
+  it("find a client that starves while others are served", function()
+    local crowded = raft.scenario { machine = "raft.services.lock",
+      concurrency = 6, duration = "5s", workload = raft.workload.lock {
+        keys = 1, ttl = "200ms", pause = "5ms", within = "1s" } }
+    assert.equal("none", (violation_of(crowded, 1, 1)))
+    assert.matches("has waited", with_mistake("service/lines.lua",
+      "values.sortable(self.last)", "values.sortable(2 ^ 52 - self.last)",
+      function() return (violation_of(crowded, 1, 1)) end))
+  end)
 end)
 
 describe("lint on a service #once", function()

@@ -2,7 +2,9 @@
 --
 -- storm.lua - the workloads lock, jobs and watch on raft.services, amid
 -- failovers, clock jumps, snapshots and upgrades. The seed chooses the
--- workload. Leases and elections are short, so that a run has few entries.
+-- workload. After the storm, a minority is still broken and clients still die,
+-- but the others must be served. Leases and elections are short, so that a run
+-- has few entries.
 -- seeds.lua runs many seeds; to look at one:
 --
 --   scripts/luaraft sim spec/services/storm.lua --seed 17 --trace text
@@ -12,7 +14,7 @@ local raft = require "raft"
 local nemesis = raft.nemesis
 
 local TIMES = { keys = 1, ttl = "150ms", pause = "100ms", timeout = "300ms",
-  keep = 1 }
+  keep = 1, churn = 30, broken = "any", within = "1500ms" }
 local WORKLOADS = { raft.workload.lock(TIMES), raft.workload.jobs(TIMES),
   raft.workload.watch(TIMES) }
 local BY_OPERATION = { acquire = 1, put = 2, take = 2, read = 3, write = 3 }
@@ -54,13 +56,16 @@ end
 
 return raft.scenario {
   machine = "raft.services", machine_options = options_of(1),
-  workload = workload, concurrency = 4, duration = "800ms",
-  nemesis = nemesis.all {
+  workload = workload, concurrency = 4, duration = "4s",
+  nemesis = nemesis.during("0s", "800ms", nemesis.all {
     nemesis.mix { at_leader(nemesis.partition, "isolate"),
       at_leader(nemesis.crash), at_leader(nemesis.pause),
       nemesis.transfer { target = "follower" }, every = { "200ms", "600ms" } },
-    nemesis.clock { kind = "jump", by = "9s", every = { "100ms", "400ms" } } },
+    nemesis.clock { kind = "jump", by = "9s",
+      every = { "100ms", "400ms" } } }),
   sim_options = { format = 2, heartbeat = "20ms", election_us = 80000,
     election_spread_us = 40000, calm_us = 200000,
-    limits = { snapshot_bytes = 2048, retained_entries = 2 } },
+    limits = { snapshot_bytes = 2048, retained_entries = 2,
+      apply_stall = "200ms", transfer_interval = "200ms",
+      segment_bytes = 8192, batch_bytes = 1024 } },
 }
