@@ -3,6 +3,7 @@
 -- subjects.lua - what can be played: the engine, a machine, a program, a story,
 -- a scenario or a challenge. Each becomes a scenario and a schedule.
 
+local guard = require "raft.machine.guard"
 local limits = require "raft.support.limits"
 local picture = require "raft.scenario.result.picture"
 local program = require "raft.program"
@@ -222,18 +223,28 @@ local function has_function(value)
   return false
 end
 
+-- Returns whether a file uses its arguments, as a program does with its node.
+-- Such a text compiles, but not as the body of a function without "...".
+---@param text string
+---@return boolean
+local function uses_arguments(text)
+  return guard.compile(text, "=file", {}) ~= nil
+    and not guard.compile("return function() " .. text .. "\nend", "=file", {})
+end
+
 local function of_file(choice, path)
   local text, message = source.read(path)
   if not text then
     error(message, 0)
-  elseif path:find "%.py$" or ("\n" .. text):find "\nlocal +[%w_]+ *= *%.%.%."
-  then
+  elseif path:find "%.py$" then
     return of_program(choice, path, text)
   end
   local loaded
   loaded, message = scenario_file.load(path)
   if scenario.is(loaded) then
     return of_scenario(choice, loaded)
+  elseif not loaded and uses_arguments(text) then
+    return of_program(choice, path, text)
   elseif not loaded then
     error(message, 0)
   elseif has_function(loaded) then

@@ -227,6 +227,18 @@ describe("a failed run", function()
     player:replay()
   end)
 
+  it("is told from a program by what the file does", function()
+    for source, is_program in pairs {
+      ["(...).state.n = 1"] = true,
+      ["local node, unused = ...\nnode.state.n = 1"] = true,
+      ["local name = ...\nreturn require 'raft'.scenario { run = type }"]
+        = false } do
+      local subject = assert(require("raft.play.subjects").of {
+        file = file(source) })
+      assert.equal(is_program, subject.scenario:resolved().program ~= nil)
+    end
+  end)
+
   it("or a file that does not load is named in one line #once", function()
     for source, expected in pairs { ["return ("] = "unexpected symbol",
       ["return 7"] = "expected the file to return",
