@@ -255,6 +255,8 @@ function output.swap(path, kind, text)
     ok, message = os.rename(new, target)
     if not ok then
       os.remove(new)
+      -- Some versions of Lua put the name of the new file before the reason.
+      message = path .. ": " .. tostring(message):gsub("^.*: ", "")
     end
   end
   return ok and true or nil, message

@@ -81,6 +81,12 @@ describe("--junit and --tap #once", function()
     assert.equal("luaraft sim has not finished", xml()[2][3])
   end)
 
+  it("make their directories", function()
+    assert.equal(0, (folder:sim "good.lua --junit a/b/out.xml --tap c/out.tap"))
+    assert.matches("<testsuite", folder:read "a/b/out.xml")
+    assert.matches("\nok 1", folder:read "c/out.tap")
+  end)
+
   it("fail the command if the last write fails", function()
     local code, _, err = folder:sim "good.lua --junit /dev/full"
     assert.equal(1, code)
@@ -90,7 +96,8 @@ describe("--junit and --tap #once", function()
   it("are refused before the run if they cannot be written", function()
     for words, text in pairs { ["--junit read.py"] = "is not a JUnit report",
       ["--tap good.lua"] = "this command reads it",
-      ["--tap no/dir"] = "cannot write",
+      ["--tap good.lua/dir"] = "cannot write good.lua/dir",
+      ["--junit ./"] = "cannot write ./: ",
       ["--tap - --junit -"] = "expected different files" } do
       local code, out, err = folder:sim("good.lua " .. words)
       assert.same({ 2, "" }, { code, out })

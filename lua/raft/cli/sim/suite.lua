@@ -9,6 +9,7 @@
 local core = require "raft.core"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
+local shell = require "raft.support.shell"
 
 ---@class SuiteCase
 ---@field name string
@@ -178,6 +179,10 @@ function suite.open(name, given)
     local ok, message = output.check(path or "-", format, given.files)
     if not ok then
       return nil, ("--%s: %s"):format(format, message)
+    end
+    local folder = path and path:match "^(.+)/"
+    if folder and not core.file_look(folder) then
+      shell.finish("mkdir -p -- %s", folder) -- writing reports a failure
     end
   end
   local self = setmetatable({ name = name, cases = {}, printed = {},
