@@ -50,6 +50,7 @@
 ---@field pull fun(self): string?, string?, string?
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table
+---@field warnings fun(self): string[]?
 ---@field code fun(self): string
 ---@field prepare fun(self, version: table): string?, string?, string?
 ---@field preflight fun(self, version: table?): any, string?, string?

@@ -41,7 +41,8 @@
 ** the highest memory use. 'instructions' is the instruction count of the
 ** longest call of the machine's code since the previous status (). The count
 ** grows in steps of 1000, and is 0 if the machine has no instruction limit.
-** 'has_second_result' says whether apply () has ever returned two values. */
+** 'has_second_result' says whether apply () has ever returned two values.
+** warnings () returns the list of a service's warnings, or nil. */
 
 #include <string.h>
 
@@ -489,6 +490,15 @@ static int machine_status (lua_State *L) {
   return 1;
 }
 
+static int machine_warnings (lua_State *L) {
+  struct machine_handle *self = check (L);
+  struct machine_report report;
+  luaL_argcheck (L, self->is_lua, 1, "expected a machine in Lua");
+  binding_machine_usage (self->machine, &report);
+  binding_machine_push_warnings (L, &report);
+  return 1;
+}
+
 static int machine_close (lua_State *L) {
   struct machine_handle *self = luaL_checkudata (L, 1, MACHINE);
   if (self->machine != NULL) {
@@ -514,6 +524,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "switch", machine_switch },
                                     { "discard", machine_discard },
                                     { "status", machine_status },
+                                    { "warnings", machine_warnings },
                                     { "reopen", machine_reopen },
                                     { "close", machine_close },
                                     { "__gc", machine_close },

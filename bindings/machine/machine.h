@@ -89,6 +89,10 @@ void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
 void binding_machine_usage (const struct machine *machine,
                             struct machine_report *report);
 
+/* Pushes the list of the warnings in 'report', or nil if it has none. */
+void binding_machine_push_warnings (lua_State *L,
+                                    const struct machine_report *report);
+
 /* Returns the largest number of Lua instructions that one call into the machine
 ** has executed since this function was last called. The count is a multiple of
 ** 1000. Returns 0 if the machine has no instruction limit. */

@@ -2,9 +2,9 @@
 **
 ** report.c - the report of a Lua machine (port/report.h).
 **
-** The usage and the warnings of a service come from the function _report of its
-** class, which the service library defines. A library that is stored in the log
-** may be too old to have it. */
+** The usage and the warnings of a service come from the function
+** "service.report" of its class (lua/raft/service/state.lua). A library that is
+** stored in the log may be too old to have it. */
 
 #include "bindings/machine/report.h"
 
@@ -104,7 +104,7 @@ static void body_report (lua_State *L, struct machine_job *job) {
   int answer;
   report->is_service
     = push_library_function (L, machine_method_name (METHOD_APPLY));
-  if (!push_library_function (L, "_report")) {
+  if (!push_library_function (L, "service.report")) {
     return;
   }
   lua_pushvalue (L, MACHINE_SLOT_BEGIN);
@@ -133,4 +133,17 @@ void machine_report_service (struct lua_machine *self,
   (void)machine_optional_call (&job.job, body_report);
   (void)uselocale (outer);
   self->spent = spent;
+}
+
+void binding_machine_push_warnings (lua_State *L,
+                                    const struct machine_report *report) {
+  if (report->warning_count == 0) {
+    lua_pushnil (L);
+    return;
+  }
+  lua_createtable (L, (int)report->warning_count, 0);
+  for (uint32_t i = 0; i < report->warning_count; i++) {
+    lua_pushstring (L, report->warnings[i]);
+    lua_rawseti (L, -2, (int)i + 1);
+  }
 }

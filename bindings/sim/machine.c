@@ -18,11 +18,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/checksum.h"
 #include "bindings/machine/machine.h"
 #include "bindings/sim/sim.h"
 #include "bindings/system/time_limit.h"
+#include "sim/member/member.h"
 
 struct lua_provider {
   struct sim_provider provider; /* must be the first field */
@@ -32,6 +34,8 @@ struct lua_provider {
   /* Counts the starts of members, so that each simulated process gets a
   ** different seed from process_salt. */
   uint64_t processes;
+  /* The warnings of all machines of the run. Its other fields are unused. */
+  struct machine_report heard;
 };
 
 struct checked_machine {
@@ -42,10 +46,30 @@ struct checked_machine {
   bool is_inside;
 };
 
+/* Adds a machine's warnings to those of the run. They end with the Lua state of
+** its code, so this is called before that state is closed. */
+static void keep_warnings (struct checked_machine *self) {
+  struct machine_report *heard = &self->provider->heard, report;
+  binding_machine_usage (self->inner, &report);
+  for (uint32_t i = 0; i < report.warning_count; i++) {
+    if (heard->warning_count < MACHINE_WARNINGS_MAX
+        && !machine_report_has_warning (heard, report.warnings[i])) {
+      memcpy (heard->warnings[heard->warning_count++], report.warnings[i],
+              MACHINE_WARNING_BYTES);
+    }
+  }
+}
+
 static void perform (struct machine *machine,
                      struct machine_request *request) {
   struct checked_machine *self = (struct checked_machine *)machine;
-  struct timed_turn outer = binding_time_limit_begin (
+  enum machine_operation operation = request->operation;
+  struct timed_turn outer;
+  if (operation == MACHINE_OPEN || operation == MACHINE_PREPARE
+      || operation == MACHINE_CLOSE) {
+    keep_warnings (self);
+  }
+  outer = binding_time_limit_begin (
     (struct timed_turn){ binding_machine_state (self->inner), "@raft/", 1 });
   self->is_inside = true;
   self->inner->perform (self->inner, request);
@@ -64,6 +88,7 @@ static void perform (struct machine *machine,
 static void release (struct machine *machine) {
   struct checked_machine *self = (struct checked_machine *)machine;
   if (!self->is_inside) {
+    keep_warnings (self);
     self->inner->free (self->inner);
   }
   free (self);
@@ -121,6 +146,19 @@ bool binding_sim_provider_asks (const struct sim_provider *provider) {
 void binding_sim_provider_join (struct sim_provider *provider,
                                 struct simulation *sim) {
   ((struct lua_provider *)provider)->sim = sim;
+}
+
+void binding_sim_provider_push_warnings (lua_State *L,
+                                         struct sim_provider *provider) {
+  struct lua_provider *own = (struct lua_provider *)provider;
+  for (raft_id id = 1; id <= own->sim->member_count; id++) {
+    struct checked_machine *running
+      = (struct checked_machine *)own->sim->members[id]->machine.machine;
+    if (running != NULL && !running->is_inside) {
+      keep_warnings (running);
+    }
+  }
+  binding_machine_push_warnings (L, &own->heard);
 }
 
 void binding_sim_provider_free (struct sim_provider *provider) {

@@ -316,6 +316,10 @@ static int method_result (lua_State *L) {
     sim_check_final_states (sim);
   }
   binding_sim_push_result (L, sim);
+  if (sim->provider != NULL) {
+    binding_sim_provider_push_warnings (L, sim->provider);
+    lua_setfield (L, -2, "warnings");
+  }
   return 1;
 }
 

@@ -8,6 +8,8 @@
 #ifndef RAFT_PORT_REPORT_H
 #define RAFT_PORT_REPORT_H
 
+#include <string.h>
+
 #include "base/types.h"
 
 #define MACHINE_WARNINGS_MAX 16
@@ -42,9 +44,19 @@ struct machine_report {
   uint32_t warning_count;
 };
 
+static inline bool machine_report_has_warning (
+  const struct machine_report *report, const char *text) {
+  for (uint32_t i = 0; i < report->warning_count; i++) {
+    if (strcmp (report->warnings[i], text) == 0) {
+      return true;
+    }
+  }
+  return false;
+}
+
 /* Returns the use above which a member warns that 'limit' is near: 80%. */
 static inline uint64_t raft_warning_level (uint64_t limit) {
-  return limit - limit / 5;
+  return limit / 5 * 4 + limit % 5 * 4 / 5;
 }
 
 #endif

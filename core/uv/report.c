@@ -14,22 +14,13 @@
 
 /* ---- warnings ------------------------------------------------------------ */
 
-static bool has_warning (const struct machine_report *report,
-                         const char *text) {
-  for (uint32_t i = 0; i < report->warning_count; i++) {
-    if (strcmp (report->warnings[i], text) == 0) {
-      return true;
-    }
-  }
-  return false;
-}
-
 static unsigned long long in_mib (uint64_t bytes) {
   return (bytes + RAFT_MIB - 1) / RAFT_MIB;
 }
 
 /* Describes in *advice how a service's limit 'bytes' and the memory limit do
-** not fit. Returns false if they do. */
+** not fit. Returns false if they do. Half of the memory is for what 'bytes'
+** does not count: reserves, events, and garbage. */
 static bool advise (const struct machine_report *report,
                     struct raft_detail *advice) {
   const struct machine_usage *bytes = &report->usage.bytes;
@@ -38,10 +29,11 @@ static bool advise (const struct machine_report *report,
   } else if (!bytes->has_limit) {
     (void)raft_fail (advice, RAFT_OK, "the service's state comes from an older "
                      "library and has no limit, so it can grow until all "
-                     "members stop with no_memory; set one: luaraft upgrade "
-                     "MACHINE --machine-options '{\"bytes\":%llu}'",
-                     (unsigned long long)report->bytes_limit / 2);
-  } else if (bytes->limit > report->bytes_limit / 4 * 3) {
+                     "members stop with no_memory; add bytes to its options: "
+                     "luaraft upgrade MACHINE --machine-options "
+                     "'{\"bytes\":\"%lluMiB\"}'",
+                     in_mib (report->bytes_limit) / 2);
+  } else if (bytes->limit > report->bytes_limit / 2) {
     (void)raft_fail (advice, RAFT_OK, "the service's option bytes (%llu MiB) "
                      "does not fit into --memory (%llu MiB), so this member "
                      "may stop with no_memory before the service refuses; "
@@ -66,7 +58,7 @@ static void log_news (struct real_server *server,
   struct real_report *report = &server->report;
   struct raft_detail advice;
   for (uint32_t i = 0; i < made->warning_count; i++) {
-    if (!has_warning (&report->latest, made->warnings[i])) {
+    if (!machine_report_has_warning (&report->latest, made->warnings[i])) {
       replica_warn (server->replica, made->warnings[i]);
     }
   }

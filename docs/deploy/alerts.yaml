@@ -108,7 +108,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The service of {{ $labels.cluster }} may soon refuse commands with full ({{ $labels.trouble }}): see luaraft status."
+          summary: "The service of {{ $labels.cluster }} may soon refuse commands ({{ $labels.trouble }}): see luaraft status."
       - alert: RaftSyncSlow
         expr: histogram_quantile(0.99, rate(raft_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -134,6 +134,9 @@ local function remarks_of(path, given, drive, commands)
       text = "a second result is dropped: the client gets the first, even nil,"
         .. " as a success; return a table, or refuse with error(message, 0)" }
   end
+  for _, text in ipairs(drive.first and drive.first:warnings() or {}) do
+    remarks[#remarks + 1] = { place = path, text = text }
+  end
   if drive.stateless then
     remarks[#remarks + 1] = { place = path, text = "neither digest() nor"
       .. " snapshot(): states were not compared" }

@@ -9,12 +9,13 @@
 -- the second is the command that repeats it.
 --
 -- Exit codes: 0: all runs pass; 1: a run fails; 2: wrong usage, or a file
---             cannot be read; 3: a run is inconclusive or not applicable, or
---             the command was interrupted.
+--             cannot be read or names a wrong member; 3: a run is inconclusive
+--             or not applicable, or the command was interrupted.
 
 local core = require "raft.core"
 local jobs = require "raft.cli.sim.jobs"
 local json = require "raft.support.json"
+local ordered = require "raft.ordered"
 local prints = require "raft.support.prints"
 local processes = require "raft.scenario.processes"
 local results = require "raft.cli.sim.result"
@@ -23,6 +24,7 @@ local subjects = require "raft.cli.sim.subjects"
 local suite = require "raft.cli.sim.suite"
 local totals = require "raft.cli.sim.totals"
 local limits = require "raft.support.limits"
+local warnings = require "raft.support.warnings"
 
 local cli_sim = {}
 
@@ -37,7 +39,8 @@ local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 -- field 'code' is the exit code. Returns nil if the run succeeded.
 local function failure_of(result, seed)
   if result.violation then
-    return { code = FAILED, seed = seed, name = result.violation.name,
+    return { code = result.violation.is_misuse and USAGE or FAILED,
+             seed = seed, name = result.violation.name,
              text = result.violation.text, time = result.violation.time,
              is_endless = result.violation.is_endless,
              stderr = result.violation.stderr, traceback = result.traceback }
@@ -166,7 +169,7 @@ local function sweep(io, subject, seeds, total, given)
   io.progress(nil)
   all.is_late = all.is_late or not failure and total.seeds < count
   if failure then
-    totals.add_failure(all, failure.name, failure.code == FAILED)
+    totals.add_failure(all, failure.name, failure.code ~= UNKNOWN)
   end
   return failure
 end
@@ -200,6 +203,9 @@ local function run_one(io, subject, given)
     print_failure(print_text, subject, failure, given)
   end
   print_text(totals.summary(total, subject, core.now() - began))
+  for _, text in ipairs(ordered.keys(total.warnings)) do
+    warnings.once(subject.label .. ": " .. text)
+  end
   if needs_output(given, failure) then
     prints.mute(true) -- the first run has already printed the scenario's output
     local ok, message = require("raft.cli.sim.views").show(
@@ -249,6 +255,7 @@ function cli_sim.run(io, given)
     io.err("luaraft sim: " .. message .. "\n")
     return USAGE
   end
+  warnings.mute(given.lines == true)
   list, message = subjects.of(given)
   if given.json and given.trace == "text" then
     list, message = nil, "expected --trace json beside --json, got text"

@@ -30,6 +30,7 @@ local shorten = require "raft.support.shorten"
 ---@field worst { instructions: integer, index: integer? } the most expensive
 --- command
 ---@field has_second_result boolean? apply has returned two values
+---@field first raft.core.Machine? the instance that gets commands and questions
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots
 ---@field finding table? the first problem, see raft.lint.Report
@@ -277,6 +278,7 @@ function Drive:members(commands, count, has_time)
     end
     members[number] = handle
   end
+  self.first = members[1]
   for index = 1, count do
     local command, message = commands:next()
     if message then

@@ -23,7 +23,8 @@ local KINDS = { "crashes", "kills", "pauses", "partitions", "resets", "wipes",
 ---@return table
 function totals.new()
   return { seeds = 0, events = 0, simulated = 0, faults = core.map {},
-           nemeses = core.map {}, commands = 0, commands_failed = 0 }
+           nemeses = core.map {}, commands = 0, commands_failed = 0,
+           warnings = core.map {} }
 end
 
 local function sum(counts, more)
@@ -57,6 +58,9 @@ function totals.add(self, result, start)
   for _, row in ipairs(result.nemeses or {}) do
     sum(self.nemeses, { [row.name] = row.count })
   end
+  for _, text in ipairs(result.warnings or {}) do
+    sum(self.warnings, { [text] = 1 })
+  end
 end
 
 --- Adds the counters that a worker process has reported.
@@ -70,6 +74,7 @@ function totals.merge(self, other)
   add_commands(self, other)
   sum(self.faults, other.faults)
   sum(self.nemeses, other.nemeses)
+  sum(self.warnings, other.warnings)
 end
 
 -- ---- output ---------------------------------------------------------------

@@ -1,0 +1,175 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests what members, luaraft sim and luaraft lint tell about a service: how
+-- full it is, and its warnings.
+
+local Cluster = require "spec.real.cluster"
+local exposition = require "spec.support.exposition"
+local raft = require "raft"
+local sim_command = require "spec.support.sim_command"
+local workshop = require "spec.support.workshop"
+
+local SECONDS = 'the duration 30 is in microseconds; for seconds, write "30s"'
+
+describe("a member of a service", function ()
+  local dir, node, client, warnings
+
+  local function serve(given)
+    given.dir = given.dir or dir .. "/1"
+    given.listen = Cluster.host() .. ":7101"
+    function given.on_log(record)
+      if record.kind == "server.warning" then
+        table.insert(warnings, record.fields.why)
+      end
+    end
+    if given.machine then
+      assert(raft.init { id = 1, dir = given.dir, members = { given.listen } })
+    else
+      given.addresses = { given.listen }
+    end
+    node = assert(raft.node(given))
+    client = assert(raft.client { given.listen, timeout = "60s" })
+  end
+
+  local function stop()
+    client:close()
+    node:close()
+  end
+
+  local function await(holds)
+    local ends = Cluster.now() + 60
+    while true do
+      local _, status = assert(node:status())
+      assert(node:step "10ms")
+      if holds(status) then
+        return status
+      end
+      assert(Cluster.now() < ends, table.concat(warnings, "\n"))
+    end
+  end
+
+  -- Returns all warnings, after a report of the present state.
+  local function warnings_so_far()
+    assert(client:propose { "put", "marks", ("x"):rep(10000) })
+    local before = await(function (status) return status.service_bytes end)
+    assert(client:propose { "put", "marks", ("x"):rep(20000) })
+    await(function (status)
+      return status.service_bytes > before.service_bytes + 20000
+    end)
+    return table.concat(warnings, "\n")
+  end
+
+  before_each(function ()
+    dir, warnings = Cluster.folder(), {}
+  end)
+
+  after_each(function ()
+    stop()
+    Cluster.sh("rm -r " .. dir)
+  end)
+
+  it("shows the usage, and has a trouble before each limit", function ()
+    serve { machine = "raft.services", machine_options = { bytes = 100000,
+      timers = 1, waiters = 1, claim = "1h" } }
+    await(function (s) return s.service_bytes and not s.troubles[1] end)
+    assert(client:propose { "put", "mail", ("x"):rep(85000) })
+    assert(client:propose { "acquire", "a", "ann", "1h" })
+    assert(client:propose { "line.try", { "acquire", "a", "bob", "1h" } })
+    local status = await(function (s) return s.service_waiters == 1 end)
+    local names = {}
+    for i, trouble in ipairs(status.troubles) do
+      names[i] = trouble.name
+    end
+    assert.same({ "service_almost_full", "waiters_almost_full",
+      "timers_almost_full" }, names)
+    assert.equal(100000, status.service_bytes_limit)
+    local served = exposition.read(select(2, node:metrics()))
+    for name in ("bytes limit_bytes waiters waiters_limit timers timers_limit")
+      :gmatch "%S+" do
+      assert.truthy(served["raft_service_" .. name], name)
+    end
+  end)
+
+  it("logs a warning once, and none of the default limits", function ()
+    serve { machine = "raft.services" }
+    assert(client:propose { "acquire", "a", "ann", 30 })
+    await(function () return warnings[1] end)
+    assert(client:propose { "acquire", "b", "ann", 30 })
+    assert.equal(SECONDS, warnings_so_far())
+  end)
+
+  for memory, advice in pairs { ["512MiB"] = "give %-%-memory 1024MiB",
+    ["2GiB"] = "raise bytes" } do
+    it("warns if bytes does not fit --memory " .. memory, function ()
+      serve { machine = "raft.services", memory = memory }
+      assert.matches("^[^\n]*" .. advice .. "[^\n]*$", warnings_so_far())
+    end)
+  end
+
+  it("warns of a state without a limit, until it has one", function ()
+    Cluster.sh("tar -xzf spec/fixture/services/c24d013f.tar.gz -C " .. dir)
+    local data = dir .. "/services/data"
+    serve { dir = data }
+    local options = await(function () return warnings[1] end)
+      and warnings[1]:match "no limit.*%-%-machine%-options ('.*')$"
+    assert.same({ 0 }, { (Cluster.sh(("%s upgrade raft.services --dir %s"
+      .. " --machine-options %s"):format(Cluster.COMMAND, data, options))) })
+    stop()
+    warnings = {}
+    serve { dir = data }
+    assert.equal("", warnings_so_far())
+  end)
+end)
+
+describe("a service's warning", function ()
+  local WARNS = [[
+    local running = require "raft.service.running"
+    local Own = require("raft.service").new()
+    function Own.command:warn(text) running.warn("spec", text) end
+    return Own]]
+
+  it("cannot forge a line", function ()
+    local machine = assert(workshop.open(WARNS))
+    machine:apply { { command = { "warn", "a\n\0\27\226" .. ("b"):rep(999) } } }
+    assert.same({ "a????" .. ("b"):rep(234) }, machine:warnings())
+    machine:close()
+  end)
+
+  it("is not asked of a function of the user", function ()
+    local machine = assert(workshop.open((WARNS:gsub("return Own", [[
+      Own["service.report"] = function (self) self.asked = true end
+      return Own]]))))
+    local before = machine:digest()
+    assert.is_nil(machine:warnings())
+    assert.equal(before, machine:digest())
+    machine:close()
+  end)
+
+  it("outlives the simulated members that had it", function ()
+    local result = raft.scenario { machine = "raft.services", settle = false,
+      members = 1, run = function (cluster)
+        cluster:client():propose { "acquire", "a", "ann", 30 }
+        cluster:kill(1)
+      end }:run()
+    assert.same({ SECONDS }, result.warnings)
+  end)
+
+  it("is printed once by sim and by lint, which pass #once", function ()
+    local folder = sim_command.open()
+    finally(function () folder:close() end)
+    folder:write("m.lua", [[
+      local service = require "raft.service"
+      local Own = service.new()
+      function Own.command:nap(time) return service.duration(time) end
+      function Own.commands() return { "nap", 30 } end
+      return Own]])
+    folder:write("s.lua", [[return require "raft".scenario { machine = "m.lua",
+      run = function (cluster) cluster:client():propose { "nap", 30 } end }]])
+    local code, out, err = folder:sim "s.lua --seeds 1..4 --jobs 2"
+    assert.same({ 0, "warning: s.lua: " .. SECONDS .. "\n" }, { code, err })
+    assert.matches("\n4 seeds ran; failures: none\n$", out)
+    code, out = folder:shell "luaraft lint m.lua --commands 10"
+    assert.equal(0, code, out)
+    assert.matches("^remark: [^\n]*" .. SECONDS .. "\n.*: fine after", out)
+  end)
+end)
