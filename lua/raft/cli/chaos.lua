@@ -41,7 +41,8 @@ local LONG_US = 3600 * 1000 * 1000
 local function verdict_of(result)
   local violation = result.violation
   if violation then
-    return FAILED, violation.name, violation.text, violation.time
+    return violation.is_misuse and USAGE or FAILED, violation.name,
+      violation.text, violation.time
   elseif result.not_applicable then
     return UNKNOWN, "not applicable", result.not_applicable
   elseif result.unknown then
@@ -252,7 +253,7 @@ local function run_seed(io, subject, seed, given)
     local verdict, name, text = verdict_of(one.result)
     given.all.totals[1].seeds = given.all.totals[1].seeds + 1
     if name then
-      totals.add_failure(given.all, name, verdict == FAILED)
+      totals.add_failure(given.all, name, verdict ~= UNKNOWN)
     end
     io.text(one.head)
     if given.traceback and one.result.traceback then

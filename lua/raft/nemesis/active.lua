@@ -22,6 +22,7 @@ local messages = require "raft.support.messages"
 --- see ActiveFaults:take
 ---@field bands table[] the time spans of faults
 ---@field has_unnamed boolean? a schedule has had a fault without a time span
+---@field is_misused boolean? a schedule has named a member that does not exist
 ---@field healed integer? when the end of the workload ended all faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults

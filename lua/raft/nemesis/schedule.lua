@@ -11,7 +11,10 @@ local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
+local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
+local user_line = require "raft.support.user_line"
+local warnings = require "raft.support.warnings"
 
 ---@class ScheduledFault a list of calls such as { at = "1s", "kill", 2 }, or
 --- just one call
@@ -64,6 +67,23 @@ local function check_call(call)
   return quantity.duration(call.at)
 end
 
+-- A schedule may have such a field for its own use, so it is no error.
+---@param where string
+---@param call table
+local function warn_of_fields(where, call)
+  local names = {}
+  for key in pairs(call) do
+    if type(key) == "string" and key ~= "at" then
+      names[key] = true
+    end
+  end
+  for _, name in ipairs(ordered.keys(names)) do
+    warnings.once(('%s%s: the field "%s" is ignored: a call has only "at", a'
+      .. " method and its arguments"):format(user_line.place() or "", where,
+      name))
+  end
+end
+
 -- Returns all calls in the order of their times, as steps.
 local function steps_of(faults, level)
   local steps = {}
@@ -82,6 +102,7 @@ local function steps_of(faults, level)
       if not us then
         error(where .. ": " .. message, level + 2)
       end
+      warn_of_fields(where, call)
       steps[#steps + 1] = { us = us, number = #steps, call = call,
                             about = about }
     end
@@ -128,10 +149,29 @@ local function begin(cluster, about, ids)
       leader = about.leader and (ids[about.leader] or 0) } }
 end
 
+-- A wrong member is a mistake in the file, and says nothing about the cluster.
+---@param cluster Cluster
+---@param verb string
+---@param value any an argument that stands for members
+local function check_members(cluster, verb, value)
+  local takes_sides = VERBS[verb][1] > 1
+  local list = takes_sides and type(value) == "table" and value or { value }
+  for _, id in ipairs(list) do
+    local is_member = type(id) == "number" and id % 1 == 0 and id >= 1
+      and id <= cluster.nodes
+    if id and not is_member and not (takes_sides and id == "clients") then
+      active_faults.of(cluster).is_misused = true
+      user_line.raise(("nemesis.schedule: %s: %s"):format(verb, select(2,
+        messages.expected(("a member, 1 to %d"):format(cluster.nodes), id))))
+    end
+  end
+end
+
 local function perform(cluster, call, ids)
   local arguments = { unpack(call, 2) }
   for i = 1, math.min(#arguments, VERBS[call[1]][1]) do
     arguments[i] = renamed(arguments[i], ids)
+    check_members(cluster, call[1], arguments[i])
   end
   cluster[call[1]](cluster, unpack(arguments))
 end

@@ -8,6 +8,7 @@
 -- workload.
 
 local user_line = require "raft.support.user_line"
+local active_faults = require "raft.nemesis.active"
 local evidence = require "raft.scenario.evidence"
 local nemesis = require "raft.nemesis"
 local processes = require "raft.scenario.processes"
@@ -115,6 +116,7 @@ function verdict.of_cluster(cluster, read)
       result.not_applicable = problem.not_applicable
     else
       by_code(result, failure)
+      result.violation.is_misuse = active_faults.of(cluster).is_misused
     end
   elseif not result.violation then
     by_history(cluster.place, function()

@@ -6,6 +6,7 @@ local file = require "raft.chaos.schedule.file"
 local journal = require "raft.nemesis.journal"
 local raft = require "raft"
 local shorten = require "raft.chaos.schedule.shorten"
+local sim_command = require "spec.support.sim_command"
 
 local nemesis = raft.nemesis
 local load_text = rawget(_G, "loadstring") or load
@@ -24,6 +25,17 @@ describe("nemesis.schedule", function()
     return bands, leader, result
   end
 
+  local function simulate(call, words)
+    local folder = sim_command.open()
+    folder:write("s.lua", ([[local raft = require "raft"
+      local nemesis = raft.nemesis.schedule { %s }
+      return raft.scenario { nemesis = nemesis, duration = "100ms",
+        workload = { client = function() end } }]]):format(call))
+    local code, out, err = folder:sim("s.lua " .. words)
+    folder:close()
+    return code, out, err
+  end
+
   it("makes its calls in the order of their times", function()
     local bands, _, result = bands_of {
       { at = "700ms", "kill", 3 },
@@ -32,6 +44,24 @@ describe("nemesis.schedule", function()
     assert.same({ "nap", { 2 }, 800000 },
       { bands[1].name, bands[1].targets, bands[1].to - bands[1].from })
     assert.same({ 1, 1 }, { result.kills, result.pauses })
+  end)
+
+  it("warns once of a field that it ignores #once", function()
+    local code, out, err = simulate('{ at = "1ms", "kill", 3, lasts = "1s" }',
+      "--seeds 1..4 --jobs 2")
+    assert.equal(0, code)
+    assert.not_matches("lasts", out)
+    assert.matches('^warning: s.lua:2: [^\n]*fault 1: [^\n]*"lasts"[^\n]*\n$',
+      err)
+  end)
+
+  it("takes a wrong member for a mistake in the file #once", function()
+    for call, expected in pairs { ['"kill", "leader"'] = 2,
+      ['"partition", { 1 }, { 2, 4 }'] = 2, ['"cut", "clients", { 3 }'] = 0 } do
+      local code, out = simulate('{ at = "1ms", ' .. call .. " }", "")
+      assert.equal(expected, code, out)
+      assert.equal(expected == 2, out:find "expected a member, 1 to 3" ~= nil)
+    end
   end)
 
   it("aims a fault of the leader at whoever leads now", function()

@@ -85,7 +85,7 @@ function replay.save(io, run, given)
   local violation = run.result.violation
   -- An expectation is about the whole run, so a shorter one tests another.
   local is_shrunk = given.shrink and violation
-    and violation.name ~= "expectation"
+    and violation.name ~= "expectation" and not violation.is_misuse
   if not plan then
     if is_shrunk then
       io.text "  not made smaller: only the faults of a nemesis can be\n"
