@@ -60,30 +60,11 @@ local await, track, type = calls.await, calls.track, type
 ---@field waits raft.client.Waits?
 ---@field scheduler raft.client.Scheduler? with the option poll
 ---@field is_watched boolean? the host has called client:fd
+---@field connect fun(): raft.core.Client?, string?, string? makes 'handle'
+---@field tickets raft.client.Tickets? once a call has waited in a line
 ---@field watched_locks integer see client/lock.lua
 local Client = {}
 Client.__index = Client
-
----@class raft.client.Options
----@field [integer] string addresses of members: "host:port", or several in
---- one text, as for --to
----@field timeout string? how long a request may take; default "5s"
----@field poll raft.client.Poll? lets calls suspend the coroutines of another
---- scheduler
----@field retry string? pause between two attempts; default "10ms"
----@field session boolean? default true; false: a command that is sent again
---- may be applied twice
----@field tls string? a folder of certificates, or one certificate in it
-
-local OPTIONS = {
-  deadline = { alias = "timeout" },
-  is_embedded = { "boolean", inner = true }, -- see node/client.lua
-  poll = { "function" },
-  retry = { "duration", default = "10ms", min = 1 },
-  session = { "boolean", default = true },
-  timeout = { "duration", default = "5s", min = 1 },
-  tls = { "path" },
-}
 
 local SLEEP = { duration = { "duration", required = true } }
 
@@ -337,14 +318,17 @@ Client.watch = require("raft.client.watch").start
 
 -- ---- open and close -------------------------------------------------------
 
---- Closes the session and the connections, without waiting. Pending requests
--- fail with the code "closed" if they were never sent. Otherwise they fail with
--- "unknown", since the cluster may still apply them.
+--- Closes the session and the connections. Pending commands fail with "closed"
+-- if they were never sent, and else with "unknown". This waits only if calls
+-- have to leave a line, and then for at most a second.
 function Client:close()
   methods.check_self(self, Client, "close", "client")
   if not self.handle:is_closed() then
     is_open[self] = nil
     self.handle:close()
+    if self.tickets then
+      self.tickets:leave()
+    end
     calls.dispatch(self)
     if self.scheduler then
       self.scheduler:release()
@@ -365,9 +349,13 @@ local client = {}
 ---@return string? code
 function client.new(given, level)
   level = (level or 1) + 1
-  local list, read = methods.check_client("raft.client", given, OPTIONS, level)
-  local handle, message, code = core.client(list, read.timeout, read.retry,
-    read.session, read.is_embedded, read.tls, read.is_embedded)
+  local list, read = methods.check_client("raft.client", given, methods.CLIENT,
+    level)
+  local function connect()
+    return core.client(list, read.timeout, read.retry, read.session,
+      read.is_embedded, read.tls, read.is_embedded)
+  end
+  local handle, message, code = connect()
   if not handle then
     return nil, message, code
   end
@@ -377,7 +365,7 @@ function client.new(given, level)
     spare_calls = {}, spare_queue = false,
     tasks = setmetatable({}, { __mode = "k" }),
     numbers = {}, results = {}, batch_size = 0, finished = 0,
-    watched_locks = 0,
+    connect = connect, watched_locks = 0,
   }, Client)
   self.scheduler = read.poll and schedulers.new(self, read.poll)
   is_open[self] = true

@@ -8,6 +8,27 @@ local options = require("raft.support.options")
 
 local methods = {}
 
+---@class raft.client.Options
+---@field [integer] string addresses of members: "host:port", or several in
+--- one text, as for --to
+---@field timeout string? how long a request may take; default "5s"
+---@field poll raft.client.Poll? lets calls suspend the coroutines of another
+--- scheduler
+---@field retry string? pause between two attempts; default "10ms"
+---@field session boolean? default true; false: a command that is sent again
+--- may be applied twice
+---@field tls string? a folder of certificates, or one certificate in it
+
+methods.CLIENT = {
+  deadline = { alias = "timeout" },
+  is_embedded = { "boolean", inner = true }, -- see node/client.lua
+  poll = { "function" },
+  retry = { "duration", default = "10ms", min = 1 },
+  session = { "boolean", default = true },
+  timeout = { "duration", default = "5s", min = 1 },
+  tls = { "path" },
+}
+
 ---@class raft.client.ProposeOptions
 ---@field timeout string? how long the command may take: "5s"
 ---@field wait string? how long a command of a service may wait until it is

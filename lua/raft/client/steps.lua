@@ -20,8 +20,11 @@ local steps = {}
 ---@field now fun(self): number monotonic time, in microseconds
 ---@field copy fun(self, value: any): any
 ---@field is_over fun(self): boolean the call is cancelled, or the client closed
+---@field note_ticket fun(self, ticket: string?)? learns the place in a line
 
 -- ---- commands -------------------------------------------------------------
+
+local LEAVE_US = 1000 * 1000
 
 -- A member that is ready for a linearizable read has applied every command that
 -- was answered before, unless it has restarted since. Then it would have known
@@ -50,7 +53,34 @@ local function committed_index(task, timeout)
   until task:now() >= ends or task:is_over()
 end
 
+local function note_ticket(task, ticket)
+  if task.note_ticket then
+    task:note_ticket(ticket)
+  end
+end
+
+-- A cancelled call still leaves the line, but does not wait long for that.
+local function leave(task, command, timeout)
+  if task.is_cancelled then
+    task.is_cancelled = false
+    timeout = math.min(timeout or task.client.deadline, LEAVE_US)
+  end
+  task:send("propose", command, timeout, nil, "urgent")
+  note_ticket(task, nil)
+end
+
 local function link_of(task, o)
+  -- A waiter that has a ticket is urgent: it must answer within its claim.
+  local function try(command, key)
+    local ticket = command[3] or nil
+    note_ticket(task, ticket)
+    local ok, answer, code, detail = task:send("propose", command, o.timeout,
+      key, ticket and "urgent" or "paced")
+    if ok then
+      note_ticket(task, type(answer) == "table" and answer.ticket or nil)
+    end
+    return ok, answer, code, detail
+  end
   return {
     now = function() return task:now() end,
     sleep = function(us) task:sleep(us) end,
@@ -60,11 +90,9 @@ local function link_of(task, o)
     end,
     propose = function(command, attempt)
       if not attempt then
-        task.is_cancelled = false -- a cancelled call still leaves the line
+        return leave(task, command, o.timeout)
       end
-      -- A waiter that has a ticket must answer within its claim.
-      return task:send("propose", command, o.timeout,
-        line.key_of(o.key, attempt), attempt == 1 and "paced" or "urgent")
+      return try(command, line.key_of(o.key, attempt))
     end,
   }
 end

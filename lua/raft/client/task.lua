@@ -4,12 +4,14 @@
 
 local calls = require("raft.client.calls")
 local core = require("raft.core")
+local tickets = require("raft.client.tickets")
 local waits = require("raft.client.waits")
 
 ---@class raft.client.Task: raft.client.Steps
 ---@field client raft.Client
 ---@field request raft.Call? the latest request
 ---@field sleeper raft.client.Sleeper? the latest sleep
+---@field forks integer? core.forks() when the call began to use a line
 ---@field is_cancelled boolean?
 local Task = {}
 Task.__index = Task
@@ -27,6 +29,8 @@ function Task:send(method, ...)
     return nil, "the client was closed", "closed"
   elseif self.is_cancelled then
     return nil, "the call was cancelled", "cancelled"
+  elseif self:is_inherited() then
+    return nil, "the call began before fork()", "cancelled"
   end
   local number, message, code = handle[method](handle, ...)
   self.request = calls.track(self.client, nil, number, message, code)
@@ -44,6 +48,20 @@ function Task:sleep(us)
   self.sleeper = waits.sleep(client, thread, core.now() + us)
   client.tasks[thread] = "waiting"
   coroutine.yield()
+end
+
+---@param ticket string? the call's place in a line; nil: it has none
+function Task:note_ticket(ticket)
+  local client = self.client
+  self.forks = self.forks or core.forks()
+  client.tickets = client.tickets or tickets.new(client.connect)
+  client.tickets.by_task[self] = ticket
+end
+
+--- Returns whether the call's place in a line is that of a parent process.
+---@return boolean
+function Task:is_inherited()
+  return self.forks ~= nil and self.forks ~= core.forks()
 end
 
 ---@return number

@@ -188,3 +188,30 @@ describe("a member in a program that forks", function ()
     end))
   end)
 end)
+
+describe("a call that waits in a line", function ()
+  it("keeps its place, whatever a child does with it", function ()
+    local cluster = Cluster.new { count = 1,
+      member = { machine = "raft.services" } }
+    cluster:start(1)
+    cluster:ready()
+    local client = cluster:client()
+    finally(function ()
+      client:close()
+      cluster:close()
+    end)
+    local calls = {}
+    for i = 1, 2 do
+      calls[i] = client:send_propose({ "take", "q", "1h" }, { wait = "1h" })
+      cluster:wait("the waiter", function ()
+        return cluster:status(1).waiting_reads == i
+      end, client)
+    end
+    local commands = cluster:status(1).commands
+    assert.equal(0, fork(function () client:close() end))
+    assert.equal(0, fork(function ()
+      assert.equal("cancelled", (select(3, calls[1]:wait())))
+    end))
+    assert.same(commands, cluster:status(1).commands)
+  end)
+end)
