@@ -27,6 +27,25 @@
 ---@field clear fun(self)
 ---@field close fun(self)
 
+--- See system/posix.c. A function that is named after a system call returns its
+--- result, or nil and a message. Signals are numbers, such as posix.TERM.
+---@class raft.core.Posix
+---@field [string] any
+---@field handle fun(signal: integer, way: "default"|"ignore"|"catch")
+---@field is_ignored fun(signal: integer): boolean
+---@field block fun(signal: integer)
+---@field take_signal fun(): integer? a caught signal that has arrived
+---@field kill_if fun(pid: integer, signal: integer, check: function): boolean
+--- signals the process that had this pid while check() returned true
+---@field exec fun(words: string[]): nil, string
+---@field reap fun(): integer?, any, boolean? a child that has ended, its exit
+--- code as in a shell, and whether a signal ended it. 0: all children still
+--- run; nil: there is none
+---@field adopt_orphans fun(): boolean makes this process a subreaper
+---@field end_with fun(parent: integer) KILL arrives when the parent ends
+---@field recv fun(fd: integer): string? what is ready, or nil at the end
+---@field open_terminal fun(): integer? the controlling terminal
+
 --- See node/node.c.
 ---@class raft.core.Node
 ---@field address fun(self): string

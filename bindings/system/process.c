@@ -38,10 +38,9 @@
 ** garbage collection kill and reap the child. With 'outlives', none of these
 ** automatic kills happens.
 **
-** With the field 'is_foreground', the child runs as a shell would run it: it
-** reads this process's standard input, and gets the terminal until it ends. If
-** this process ends in any way, the child's whole group is killed. A terminal
-** can no longer stop this process. */
+** If this process ignores SIGCHLD, process_start ends that, because the system
+** would discard the child's exit code. If other code of this process reaps the
+** child, the exit code is 255. */
 
 #include "bindings/system/process.h"
 
@@ -61,7 +60,7 @@
 #endif
 
 #include "base/error.h"
-#include "bindings/system/foreground.h"
+#include "bindings/system/posix.h"
 #include "bindings/system/socket.h"
 #include "bindings/value/value.h"
 
@@ -71,6 +70,7 @@
 #define READ_BYTES 65536
 #define LOOK_NS 500000 /* pause between checks for the child's end */
 #define POLL_MAX 512
+#define STATUS_UNKNOWN (255 << 8) /* waitpid's status for exit code 255 */
 
 #ifdef MSG_NOSIGNAL
 #define SEND_FLAGS (MSG_NOSIGNAL | MSG_DONTWAIT)
@@ -85,7 +85,6 @@ struct process_box {
   int input;       /* descriptor; -1: closed */
   int outputs[2];  /* pipes from its stdout and stderr; -1: none */
   bool outlives;   /* the child survives this process */
-  bool has_terminal; /* it has taken the terminal from this process */
   int status;      /* from waitpid */
 };
 
@@ -97,8 +96,6 @@ struct process_plan {
   char **environment; /* NULL: that of this process */
   bool outlives;
   bool has_pipes;
-  bool is_foreground;
-  bool has_terminal;
   int outputs[2][2]; /* pipes for stdout and stderr */
   int input[2];    /* socket pair: the parent's end, then the child's end */
   int failure[2];  /* pipe on which the child sends errno if it cannot start */
@@ -147,13 +144,7 @@ static void run_child (const struct process_plan *plan) {
   if (plan->environment != NULL) {
     environ = plan->environment;
   }
-  if (plan->has_terminal) {
-    foreground_take_terminal ();
-    (void)signal (SIGTSTP, SIG_IGN); /* no shell would get the terminal back */
-  }
-  if ((plan->is_foreground ? foreground_guard (plan->input, plan->failure[1])
-                           : dup2 (plan->input[1], STDIN_FILENO) >= 0)
-      && redirect_output (plan)
+  if (dup2 (plan->input[1], STDIN_FILENO) >= 0 && redirect_output (plan)
       && (plan->dir == NULL || chdir (plan->dir) == 0)) {
     (void)execvp (plan->words[0], plan->words);
   }
@@ -193,11 +184,19 @@ static int open_pipes (struct process_plan *plan) {
   return 0;
 }
 
+static void keep_exit_codes (void) {
+  struct sigaction action;
+  if (sigaction (SIGCHLD, NULL, &action) == 0 && action.sa_handler == SIG_IGN) {
+    (void)signal (SIGCHLD, SIG_DFL);
+  }
+}
+
 /* Starts the child process and waits for the outcome of its exec. Returns 0 or
 ** an errno value. */
 static int start (struct process_box *box, struct process_plan *plan) {
   int reason = 0;
   plan->parent = getpid ();
+  keep_exit_codes ();
   if (socketpair (AF_UNIX, SOCK_STREAM, 0, plan->input) != 0
       || pipe (plan->failure) != 0 || set_close_on_exec (plan->input) != 0
       || set_close_on_exec (plan->failure) != 0 || open_pipes (plan) != 0) {
@@ -210,9 +209,6 @@ static int start (struct process_box *box, struct process_plan *plan) {
   }
   if (box->pid == 0) {
     run_child (plan);
-  }
-  if (plan->is_foreground) {
-    foreground_ignore_stops ();
   }
   (void)close (plan->failure[1]);
   plan->failure[1] = -1;
@@ -291,10 +287,6 @@ static void read_plan (lua_State *L, struct process_plan *plan) {
   plan->outlives = lua_toboolean (L, -1) != 0;
   lua_getfield (L, 1, "has_pipes");
   plan->has_pipes = lua_toboolean (L, -1) != 0;
-  lua_getfield (L, 1, "is_foreground");
-  plan->is_foreground = lua_toboolean (L, -1) != 0;
-  plan->has_terminal = plan->is_foreground
-                       && tcgetpgrp (STDIN_FILENO) == getpgrp ();
   lua_getfield (L, 1, "dir");
   plan->dir = lua_tostring (L, -1);
   lua_getfield (L, 1, "environment");
@@ -310,7 +302,6 @@ static int process_start (lua_State *L) {
   read_plan (L, &plan);
   box = push_box (L);
   box->outlives = plan.outlives;
-  box->has_terminal = plan.has_terminal;
   reason = start (box, &plan);
   close_pair (plan.input);
   close_pair (plan.failure);
@@ -386,9 +377,6 @@ static void reap (struct process_box *box) {
   while (waitpid (box->pid, &box->status, 0) < 0 && errno == EINTR) {
   }
   box->pid = 0;
-  if (box->has_terminal) {
-    foreground_take_terminal ();
-  }
 }
 
 static void look (struct process_box *box) {
@@ -402,7 +390,10 @@ static void look (struct process_box *box) {
     found = waitid (P_PID, (id_t)box->pid, &ended,
                     WEXITED | WNOHANG | WNOWAIT);
   } while (found != 0 && errno == EINTR);
-  if (found != 0 || ended.si_pid != 0) {
+  if (found != 0) { /* reaped elsewhere, so its pid may be another's */
+    box->pid = 0;
+    box->status = STATUS_UNKNOWN;
+  } else if (ended.si_pid != 0) {
     reap (box);
   }
 }
@@ -513,9 +504,8 @@ void binding_process_open (lua_State *L) {
   lua_pop (L, 1);
   lua_pushcfunction (L, process_start);
   lua_setfield (L, -2, "process_start");
-  lua_pushcfunction (L, foreground_take_signal);
-  lua_setfield (L, -2, "take_signal");
   lua_pushcfunction (L, process_poll);
   lua_setfield (L, -2, "poll");
+  binding_posix_open (L);
   binding_socket_open (L);
 }

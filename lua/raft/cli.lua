@@ -19,6 +19,7 @@
 local arguments = require("raft.cli.arguments")
 local json = require("raft.support.json")
 local parsers = require("raft.cli.parsers")
+local posix = require("raft.core").posix
 local prints = require("raft.support.prints")
 local shell = require("raft.support.shell")
 local limits = require("raft.support.limits")
@@ -161,10 +162,11 @@ function commands.watch(raft, console, given)
   end)
 end
 
-function commands.lock(raft, console, given)
-  return with_client(raft, console, given, function(client)
-    return require("raft.cli.services").lock(console, client, given, failed)
-  end)
+function commands.lock(raft, console, given, words)
+  local function connect(fn)
+    return with_client(raft, console, given, fn)
+  end
+  return require("raft.cli.lock").run(console, given, words, failed, connect)
 end
 
 function commands.query(raft, console, given)
@@ -325,6 +327,8 @@ local INTERRUPT = {}
 ---@return integer exit_code
 function cli.run(words, raft, given_console)
   raft, given_console = raft or require("raft"), given_console or STANDARD
+  -- If the caller ignores SIGCHLD, the system discards children's exit codes.
+  posix.handle(posix.CHLD, "default")
   local write_error -- the first message from a failed write to stdout
   local console = { err = given_console.err, progress = given_console.progress,
     is_terminal = given_console.is_terminal,

@@ -1,0 +1,142 @@
+-- SPDX-License-Identifier: MIT
+--
+-- lock.lua - luaraft lock: runs a command while holding a lock, as flock(1).
+--
+--   front      the process that the caller has started; see lock/front.lua
+--    holder    its fork: acquires and renews the lock, and adopts orphans
+--     command
+--
+-- There are two processes so that each can kill the command if the other dies,
+-- and so that a shell can stop the job without stopping the renewals.
+--
+-- On a terminal the command stays in luaraft's process group, because a
+-- terminal serves one group only, and a pipeline or script may be in it too.
+-- Elsewhere the command gets a group of its own.
+
+local command = require "raft.cli.lock.command"
+local family = require "raft.cli.lock.family"
+local front = require "raft.cli.lock.front"
+local json = require "raft.support.json"
+local link = require "raft.cli.lock.link"
+local posix = require("raft.core").posix
+local services = require "raft.cli.services"
+local signals = require "raft.cli.signals"
+
+local cli_lock = {}
+
+local PASSED_ON = { posix.INT, posix.TERM, posix.HUP, posix.QUIT, posix.USR1,
+  posix.USR2 }
+
+--- What both processes know about the way luaraft was started.
+---@class raft.cli.lock.Job
+---@field pid integer of the front
+---@field group integer its process group
+---@field shared integer? the same, if the command stays in that group
+---@field terminal integer? a descriptor of the controlling terminal
+---@field is_listed boolean whether descendants can be found
+---@field is_alone boolean whether the front has inherited no children
+---@field caught integer[] the signals that are passed on
+
+---@return raft.cli.lock.Job
+local function prepare()
+  local job = { pid = posix.getpid(), group = posix.getpgid(0),
+    terminal = posix.open_terminal(), is_alone = posix.reap() == nil,
+    is_listed = family.has_proc() and posix.adopt_orphans(),
+    caught = signals.catch(PASSED_ON) }
+  if job.terminal and job.is_listed then
+    job.shared = job.group
+  end
+  return job
+end
+
+-- Without "--", the parser takes options from among the command's words.
+local function warn_of_taken_words(console, given, words)
+  local skipped = #words - #given.words
+  for i, word in ipairs(given.words) do
+    if words[skipped + i] ~= word then
+      console.err(("luaraft lock: warning: options after %s count as"
+        .. " luaraft's own; put -- before the command to pass them on\n")
+        :format(given.words[1]))
+      return
+    end
+  end
+end
+
+local function describe_busy(client, given)
+  local ok, holder = client:query({ "holder", given.name },
+    { timeout = given.timeout })
+  local name = json.encode(given.name)
+  if ok and type(holder) == "table" and holder.token ~= 0 then
+    return ("the lock %s is held by %s"):format(name, json.encode(holder.owner))
+  end
+  return ("the lock %s was busy until the wait ended"):format(name)
+end
+
+-- Returns the lock; or nil and the exit code. A signal ends the wait.
+local function acquire(console, client, given, failed, to_front)
+  local held
+  local call = require("raft.client.lock").start(client, given.name,
+    { ttl = given.ttl, wait = given.wait, owner = given.owner,
+      timeout = given.timeout }, function(lock) held = lock end)
+  services.warn_unless_answered(console, client, given,
+    { "holder", given.name })
+  local signal = signals.await(client, call, function()
+    local _, number = to_front:receive()
+    return to_front.is_closed and posix.KILL or number or posix.take_signal()
+  end)
+  if signal then
+    signals.cancel(client, call)
+    if held then
+      held:release()
+    end
+    return nil, 128 + signal
+  end
+  local ok, message, code = call:wait()
+  if ok then
+    return held
+  elseif code == "not_ready" then
+    local usual = failed(console, "lock", describe_busy(client, given), code)
+    return nil, given.busy_code or usual
+  end
+  return nil, failed(console, "lock", message, code)
+end
+
+--- Runs luaraft lock. It returns in both of its processes.
+---@param console raft.cli.Console
+---@param given table the parsed command line
+---@param words string[] the command line
+---@param failed function prints why a subcommand failed
+---@param with_client fun(fn: fun(client: raft.Client): integer): integer
+---@return integer exit_code
+function cli_lock.run(console, given, words, failed, with_client)
+  warn_of_taken_words(console, given, words)
+  local job = prepare()
+  given.owner = given.owner or ("%s:%d"):format(posix.gethostname(), job.pid)
+  local front_end, holder_end = posix.socketpair()
+  if not front_end then
+    return failed(console, "lock", "cannot make a socket: " .. holder_end)
+  end
+  local holder, message = posix.fork()
+  if not holder then
+    return failed(console, "lock", "cannot fork: " .. message)
+  elseif holder ~= 0 then
+    posix.close(holder_end)
+    return front.run(job, link.new(front_end), holder)
+  end
+  posix.close(front_end)
+  local to_front = link.new(holder_end)
+  return with_client(function(client)
+    local lock, refusal = acquire(console, client, given, failed, to_front)
+    if not lock then
+      return refusal --[[@as integer]]
+    end
+    local code, has_ended = command.run(console, job, to_front, lock,
+      given.words)
+    if has_ended then
+      lock:release()
+    end
+    return code
+  end)
+end
+
+return cli_lock
