@@ -12,12 +12,18 @@ line.PAUSE_US = 100 * 1000
 ---@class raft.client.Link how the loop reaches a cluster; the functions block
 ---@field now fun(): number monotonic time, in microseconds
 ---@field sleep fun(us: number)
----@field propose fun(command: any, attempt: integer?): any, any, any, any
+---@field propose fun(command: any, attempt: integer?, left_us: number?): ...
+--- 'left_us' is what remains of the wait
 ---@field query fun(question: any, wait_us: number): any, any, any, any
+---@field may_repeat (fun(): boolean)? whether the command may be tried again
+--- although an earlier attempt may have run it
 
 -- After these errors nothing was done, and a later request may succeed.
 local PASSING = { busy = true, not_leader = true, overloaded = true,
   unreachable = true }
+-- After these errors the command may have run, and its result is not known.
+local IN_DOUBT = { result_lost = true, session_expired = true, timeout = true,
+  unknown = true }
 
 -- A service's refusal may have any code. And a client that is at its own limit
 -- must say so, because no member would.
@@ -31,6 +37,16 @@ end
 ---@return boolean
 function line.may_ask_again(code, detail)
   return (PASSING[code] or code == "timeout" or code == "unknown")
+    and not is_final(detail)
+end
+
+--- Returns whether a failed command is worth repeating.
+---@param code string?
+---@param detail table?
+---@param may_run_twice boolean?
+---@return boolean?
+function line.may_try_again(code, detail, may_run_twice)
+  return (PASSING[code] or may_run_twice and IN_DOUBT[code])
     and not is_final(detail)
 end
 
@@ -87,7 +103,7 @@ function line.propose(link, command, wait_us)
   repeat
     local sent = link.now()
     ok, answer, code, detail = link.propose({ "line.try", command, ticket },
-      attempt)
+      attempt, math.max(0, ends - sent))
     if ok and type(answer) ~= "table" then
       return nil, "the option wait needs a machine made with raft.service",
         "unknown"
@@ -96,7 +112,8 @@ function line.propose(link, command, wait_us)
     elseif ok then
       ticket, attempt = answer.ticket, attempt + 1
       ok, answer, code, detail = await_turn(link, ticket, ends)
-    elseif PASSING[code] and not is_final(detail) and link.now() < ends then
+    elseif link.now() < ends and line.may_try_again(code, detail,
+        link.may_repeat and link.may_repeat()) then
       link.sleep(line.PAUSE_US)
       ok = true
     end

@@ -10,7 +10,7 @@ local core = require("raft.core")
 local line = require("raft.client.line")
 local messages = require("raft.support.messages")
 local options = require("raft.support.options")
-local propose = require("raft.client.propose")
+local steps = require("raft.client.steps")
 local tasks = require("raft.client.task")
 
 ---@class raft.Lock
@@ -31,6 +31,8 @@ local TRUSTED = 0.99
 -- So many locks of a client keep a query waiting at the leader. The others need
 -- no place there, and notice a new holder at their next renewal.
 local WATCHED_MAX = 512
+-- How many leases may arrive nearly spent before a call gives up.
+local LATE_MAX = 5
 
 local VERBS = {
   [false] = { acquire = "acquire", renew = "renew", release = "release",
@@ -133,6 +135,46 @@ local function keep(self, task)
   end
 end
 
+-- Returns true once the lock has a third of its lease left, or the results of a
+-- failure. A lease that arrives with less, as after an outage, is renewed
+-- before the program sees it. If it has expired, the call waits again.
+local function obtain(self, task, o)
+  local command = { self.verbs.acquire, self.name, o.owner, o.ttl }
+  local ends, late = core.now() + o.wait, 0
+  local lease_end
+  while late < LATE_MAX do
+    local ok, answer, more, detail
+    if lease_end then
+      ok, answer, more, detail = renew(self, task, o.timeout)
+      if ok then
+        lease_end = answer
+      elseif core.now() >= ends or not line.may_try_again(more, detail, true)
+      then
+        return nil, answer, more, detail
+      else
+        task:sleep(line.PAUSE_US)
+      end
+    else
+      ok, answer, more, detail = steps.propose(task, command, { is_lock = true,
+        wait = math.max(0, ends - core.now()), timeout = o.timeout })
+      if not ok then
+        return nil, answer, more, detail
+      end
+      self.token = answer
+      lease_end = core.now() - more.age_us + self.ttl * TRUSTED
+    end
+    if ok and lease_end then
+      if lease_end - core.now() >= self.ttl / 3 then
+        self.ends = lease_end
+        return true
+      end
+      late = late + 1
+    end
+  end
+  return nil, "the cluster answers too slowly for a lease of this ttl",
+    "timeout"
+end
+
 --- Starts to acquire a lock. On success, the call's result is the token, and
 -- on_held gets the lock.
 ---@param client raft.Client
@@ -142,19 +184,22 @@ end
 ---@return raft.Call
 function lock.start(client, name, given, on_held)
   local o = options.check("client:lock", given, LOCK, 2)
-  local verbs = VERBS[o.election]
-  return propose.start(client, { verbs.acquire, name, o.owner, o.ttl }, o,
-    function(ok, token, more)
-      if ok then
-        local self = setmetatable({ client = client, name = name, token = token,
-          verbs = verbs, ttl = o.ttl,
-          ends = core.now() - more.age_us + o.ttl * TRUSTED }, Lock)
-        self.renewal = tasks.start(client, nil, function(task)
-          return keep(self, task)
-        end)
-        on_held(self)
-      end
-    end)
+  local self = setmetatable({ client = client, name = name,
+    verbs = VERBS[o.election], ttl = o.ttl, ends = 0 }, Lock)
+  return tasks.start(client, function(ok)
+    if ok then
+      self.renewal = tasks.start(client, nil, function(task)
+        return keep(self, task)
+      end)
+      on_held(self)
+    end
+  end, function(task)
+    local ok, message, code, detail = obtain(self, task, o)
+    if not ok then
+      return nil, message, code, detail
+    end
+    return true, self.token
+  end)
 end
 
 --- Waits for a lock, which then renews itself while the client's loop runs.

@@ -69,13 +69,17 @@ local function leave(task, command, timeout)
   note_ticket(task, nil)
 end
 
+-- A lock outlasts an outage in the middle of an attempt. Its request goes on in
+-- its session, to learn the outcome. If that fails too it tries again: at worst
+-- it then waits for a lease of its own that it does not know of. Other commands
+-- fail instead, since they must not run twice and their results may be old.
 local function link_of(task, o)
   -- A waiter that has a ticket is urgent: it must answer within its claim.
-  local function try(command, key)
+  local function try(command, key, left_us)
     local ticket = command[3] or nil
     note_ticket(task, ticket)
     local ok, answer, code, detail = task:send("propose", command, o.timeout,
-      key, ticket and "urgent" or "paced")
+      key, ticket and "urgent" or "paced", o.is_lock and left_us or nil)
     if ok then
       note_ticket(task, type(answer) == "table" and answer.ticket or nil)
     end
@@ -88,11 +92,12 @@ local function link_of(task, o)
       return task:send("query", question, "linear", o.timeout, nil, nil,
         wait_us)
     end,
-    propose = function(command, attempt)
+    may_repeat = function() return o.is_lock and not task:is_over() end,
+    propose = function(command, attempt, left_us)
       if not attempt then
         return leave(task, command, o.timeout)
       end
-      return try(command, line.key_of(o.key, attempt))
+      return try(command, line.key_of(o.key, attempt), left_us)
     end,
   }
 end
@@ -100,7 +105,7 @@ end
 --- Proposes a command, and returns the results of client:propose.
 ---@param task raft.client.Steps
 ---@param command any
----@param o table the checked options
+---@param o table the checked options; 'is_lock' if the command acquires a lock
 ---@return true? ok, any result, any more, table? detail
 function steps.propose(task, command, o)
   local ok, result, more, detail

@@ -4,8 +4,6 @@
 -- A client that is closed or collected gives them up, since each would delay
 -- the next waiter by a claim.
 
-local core = require("raft.core")
-
 ---@class raft.client.Tickets
 ---@field connect fun(): raft.core.Client? makes another C client of the cluster
 ---@field by_task table<raft.client.Task, string>

@@ -101,6 +101,21 @@ describe("a client of services", function()
     assert.equal("closed", (select(3, call:wait())))
   end)
 
+  it("gets a lock whose attempt meets an outage", function()
+    assert(client:propose { "set", "has a session", true })
+    cluster:kill(1, "STOP")
+    finally(function() cluster:kill(1, "CONT") end)
+    local lock, _, code
+    client:go(function()
+      lock, _, code = client:lock("outage", { ttl = "1h", timeout = "100ms" })
+    end)
+    client:sleep "500ms"
+    cluster:kill(1, "CONT")
+    cluster:wait("the lock", function() return lock or code end, client)
+    assert.is_nil(code)
+    assert.same({ true, true }, { lock:release() })
+  end)
+
   it("ends a watch beyond its limit with an error #once", function()
     for _ = 1, 12288 do
       client:send_query({ "holder", "free", 0 }, { wait = "1min" })

@@ -39,6 +39,20 @@ describe("client: timeouts", function()
     end
   end)
 
+  it("goes on with a patient command only if it is in doubt", function()
+    local runtime, endpoint = Runtime.ready()
+    runtime.client:propose(encode "x", 1e6, "paced", 2e6)
+    runtime:did_one "send"
+    runtime:keep_alive(endpoint, 2.9e6)
+    assert.same({}, runtime:completed())
+    runtime:keep_alive(endpoint, 0.1e6)
+    assert.equal("timeout", runtime:completed_one().code)
+    runtime = Runtime.new {}
+    runtime.client:propose(encode "x", 1e6, "paced", 2e6)
+    runtime.client:advance(1e6)
+    assert.equal("unreachable", runtime:completed_one().code)
+  end)
+
   it("waits while a large message is transferred", function()
     local runtime, endpoint = Runtime.ready()
     runtime.client:query(encode "x", "linear", 60e6)
