@@ -23,11 +23,6 @@ describe("a command that waits", function()
     assert.same({ "job", job }, { job.value, again })
   end)
 
-  it("shares its first key with a call that does not wait", function()
-    assert.same({ "k", "k#2" }, { line.key_of("k", 1), line.key_of("k", 2) })
-    assert.is_nil(line.key_of("k", nil))
-  end)
-
   it("keeps its place if its guard turns false before it asks", function()
     local rig, take = Rig.new "raft.services.queue", { "take", "q", "1h" }
     local first = rig:run("line.try", take).ticket

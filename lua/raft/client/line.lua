@@ -50,19 +50,6 @@ function line.may_try_again(code, detail, may_run_twice)
     and not is_final(detail)
 end
 
---- Returns the idempotency key of an attempt. A repeated call makes the same
--- attempts and gets their first results, so its command is applied once. The
--- first attempt takes the caller's own key, so that a call with that key which
--- does not wait is a conflict, and is not applied as well.
----@param key string? the caller's
----@param attempt integer? nil: the request only leaves the line
----@return string?
-function line.key_of(key, attempt)
-  if key and attempt then
-    return attempt == 1 and key or ("%s#%d"):format(key, attempt)
-  end
-end
-
 -- Returns true when it is the ticket's turn, or else the results of a failure.
 -- It asks even if the wait has ended: a call that is repeated with its key gets
 -- the old ticket, whose next attempt may have succeeded. For the same reason,

@@ -4,6 +4,7 @@
 -- wait or index, and a watch. raft.client and raft.plain share them, so this
 -- file must not need the C module.
 
+local keys = require("raft.client.keys")
 local line = require("raft.client.line")
 local messages = require("raft.support.messages")
 local options = require("raft.support.options")
@@ -85,6 +86,7 @@ local function link_of(task, o)
     end
     return ok, answer, code, detail
   end
+  local try_with_key = keys.of_attempts(o.key, try)
   return {
     now = function() return task:now() end,
     sleep = function(us) task:sleep(us) end,
@@ -97,7 +99,7 @@ local function link_of(task, o)
       if not attempt then
         return leave(task, command, o.timeout)
       end
-      return try(command, line.key_of(o.key, attempt), left_us)
+      return try_with_key(command, attempt, left_us)
     end,
   }
 end
