@@ -31,7 +31,8 @@
 --- result, or nil and a message. Signals are numbers, such as posix.TERM.
 ---@class raft.core.Posix
 ---@field [string] any
----@field handle fun(signal: integer, way: "default"|"ignore"|"catch")
+---@field handle fun(signal: integer, way: "default"|"ignore"|"catch"|"exit")
+--- "exit" ends the process with the code 128 plus the signal's number
 ---@field is_ignored fun(signal: integer): boolean
 ---@field block fun(signal: integer)
 ---@field take_signal fun(): integer? a caught signal that has arrived

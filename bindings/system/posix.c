@@ -68,9 +68,15 @@ static void on_signal (int number) {
   }
 }
 
+static void exit_at_signal (int number) {
+  _exit (128 + number);
+}
+
 static int posix_handle (lua_State *L) {
-  static const char *const ways[] = { "default", "ignore", "catch", NULL };
-  void (*const handlers[]) (int) = { SIG_DFL, SIG_IGN, on_signal };
+  static const char *const ways[]
+    = { "default", "ignore", "catch", "exit", NULL };
+  void (*const handlers[]) (int)
+    = { SIG_DFL, SIG_IGN, on_signal, exit_at_signal };
   struct sigaction action;
   memset (&action, 0, sizeof action);
   (void)sigemptyset (&action.sa_mask);

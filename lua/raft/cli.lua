@@ -19,10 +19,10 @@
 local arguments = require("raft.cli.arguments")
 local json = require("raft.support.json")
 local parsers = require("raft.cli.parsers")
-local posix = require("raft.core").posix
 local prints = require("raft.support.prints")
 local shell = require("raft.support.shell")
 local limits = require("raft.support.limits")
+local signals = require("raft.cli.signals")
 local shorten = require("raft.support.shorten")
 
 local cli = {}
@@ -137,23 +137,10 @@ local function with_client(raft, console, given, fn)
 end
 
 function commands.propose(raft, console, given)
-  if given.key and given.wait and #given.key > 240 then
-    console.err("luaraft: propose: --key with --wait: expected at most 240"
-      .. " bytes\n")
-    return cli.USAGE
+  local function connect(fn)
+    return with_client(raft, console, given, fn)
   end
-  return with_client(raft, console, given, function(client)
-    local ok, result, code, detail = client:propose(given.json.value,
-      { timeout = given.timeout, wait = given.wait, key = given.key,
-        index = given.index })
-    if detail and detail.refused then
-      failed(console, "propose", result, code)
-      return cli.FAILED -- whatever code the service has chosen
-    elseif ok and given.index then
-      result = { result = result, index = code.index }
-    end
-    return answered(console, "propose", ok, result, code)
-  end)
+  return require("raft.cli.propose").run(console, given, failed, connect)
 end
 
 function commands.watch(raft, console, given)
@@ -327,8 +314,7 @@ local INTERRUPT = {}
 ---@return integer exit_code
 function cli.run(words, raft, given_console)
   raft, given_console = raft or require("raft"), given_console or STANDARD
-  -- If the caller ignores SIGCHLD, the system discards children's exit codes.
-  posix.handle(posix.CHLD, "default")
+  signals.prepare()
   local write_error -- the first message from a failed write to stdout
   local console = { err = given_console.err, progress = given_console.progress,
     is_terminal = given_console.is_terminal,

@@ -17,9 +17,9 @@ local command = require "raft.cli.lock.command"
 local family = require "raft.cli.lock.family"
 local front = require "raft.cli.lock.front"
 local json = require "raft.support.json"
+local line = require "raft.client.line"
 local link = require "raft.cli.lock.link"
 local posix = require("raft.core").posix
-local services = require "raft.cli.services"
 local signals = require "raft.cli.signals"
 
 local cli_lock = {}
@@ -62,6 +62,17 @@ local function warn_of_taken_words(console, given, words)
   end
 end
 
+-- The wait outlasts an outage, so a wrong address would only be silent.
+local function warn_unless_answered(console, client, given)
+  client:query({ "holder", given.name },
+    { read = "follower", timeout = given.timeout },
+    function(ok, message, code, detail)
+      if not ok and line.may_ask_again(code, detail) then
+        console.err(("luaraft lock: %s; still trying\n"):format(message))
+      end
+    end)
+end
+
 local function describe_busy(client, given)
   local ok, holder = client:query({ "holder", given.name },
     { timeout = given.timeout })
@@ -78,14 +89,13 @@ local function acquire(console, client, given, failed, to_front)
   local call = require("raft.client.lock").start(client, given.name,
     { ttl = given.ttl, wait = given.wait, owner = given.owner,
       timeout = given.timeout }, function(lock) held = lock end)
-  services.warn_unless_answered(console, client, given,
-    { "holder", given.name })
+  warn_unless_answered(console, client, given)
   local signal = signals.await(client, call, function()
     local _, number = to_front:receive()
     return to_front.is_closed and posix.KILL or number or posix.take_signal()
   end)
   if signal then
-    signals.cancel(client, call)
+    signals.give_up(client, call)
     if held then
       held:release()
     end

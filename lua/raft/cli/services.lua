@@ -3,7 +3,6 @@
 -- services.lua - the subcommand luaraft watch, and the options of luaraft lock.
 
 local json = require "raft.support.json"
-local line = require "raft.client.line"
 
 local cli_services = {}
 
@@ -52,22 +51,6 @@ function cli_services.add(parser, read)
     :args(1):argname("N"):convert(read.named("--busy-code", exit_code))
 end
 
---- Warns if no member answers a question. Both subcommands outlast an outage,
--- so a wrong address would only be silent.
----@param console raft.cli.Console
----@param client raft.Client
----@param given table the parsed command line
----@param question any
-function cli_services.warn_unless_answered(console, client, given, question)
-  client:query(question, { read = "follower", timeout = given.timeout },
-    function(ok, message, code, detail)
-      if not ok and line.may_ask_again(code, detail) then
-        console.err(("luaraft %s: %s; still trying\n"):format(given.command,
-          message))
-      end
-    end)
-end
-
 --- Runs luaraft watch.
 ---@param console raft.cli.Console
 ---@param client raft.Client
@@ -75,15 +58,18 @@ end
 ---@param failed function prints why a subcommand failed
 ---@return integer exit_code
 function cli_services.watch(console, client, given, failed)
+  local function on_contact(has_contact, message)
+    console.err(("luaraft watch: %s\n"):format(
+      has_contact and "the cluster answers again"
+      or message .. "; still trying"))
+  end
   local call
   call = client:watch(given.topic, { after = given.after, prefix = given.prefix,
-    timeout = given.timeout }, function(event)
+    timeout = given.timeout, on_contact = on_contact }, function(event)
     if not console.out(json.encode(event) .. "\n") then
       call:cancel()
     end
   end)
-  cli_services.warn_unless_answered(console, client, given,
-    { "events", given.topic })
   local _, message, code = call:wait()
   return code == "cancelled" and 1 or failed(console, "watch", message, code)
 end

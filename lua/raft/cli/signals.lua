@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- signals.lua - lets a subcommand finish its work before a signal ends it.
+-- signals.lua - how signals end a subcommand, and what it may finish first.
 
 local core = require "raft.core"
 
@@ -13,6 +13,26 @@ signals.ENDING = { posix.INT, posix.TERM, posix.HUP }
 
 local STEP = "50ms" -- how often a waiting client looks for signals
 local LEAVE_US = 2 * 1000 * 1000 -- the longest delay of the end
+
+--- Gives signals their default effect. The system would ignore them for process
+-- 1, as in a container.
+---@param numbers integer[]
+function signals.restore(numbers)
+  for _, number in ipairs(numbers) do
+    posix.handle(number, posix.getpid() == 1 and "exit" or "default")
+  end
+end
+
+--- Makes signals work as usual, however this process was started. The Lua
+-- interpreter has done that for INT.
+function signals.prepare()
+  posix.handle(posix.CHLD, "default") -- if ignored, exit codes are discarded
+  for _, number in ipairs { posix.TERM, posix.HUP } do
+    if posix.getpid() == 1 and not posix.is_ignored(number) then
+      signals.restore { number }
+    end
+  end
+end
 
 --- Catches those signals that are not ignored, as HUP is under nohup.
 -- posix.take_signal then returns them.
@@ -54,17 +74,16 @@ function signals.await(client, call, take)
   return signal
 end
 
---- Cancels a call, and gives it a short time to leave its line.
+--- Ends the wait of a command, and gives it a short time to leave its line. If
+-- the call has ended after that, its results tell whether it was applied.
 ---@param client raft.Client
----@param call raft.Call
----@return boolean is_done
-function signals.cancel(client, call)
+---@param call raft.Call of a command with the option wait
+function signals.give_up(client, call)
   local ends = core.now() + LEAVE_US
-  call:cancel()
+  call.give_up()
   while not call:is_done() and core.now() < ends do
     client:step(STEP)
   end
-  return call:is_done()
 end
 
 return signals

@@ -10,6 +10,7 @@ local waits = require("raft.client.waits")
 ---@class raft.client.Task: raft.client.Steps
 ---@field client raft.Client
 ---@field request raft.Call? the latest request
+---@field is_proposing boolean? whether that request is a command
 ---@field sleeper raft.client.Sleeper? the latest sleep
 ---@field forks integer? core.forks() when the call began to use a line
 ---@field is_cancelled boolean?
@@ -34,6 +35,7 @@ function Task:send(method, ...)
   end
   local number, message, code = handle[method](handle, ...)
   self.request = calls.track(self.client, nil, number, message, code)
+  self.is_proposing = method == "propose"
   if code == "overloaded" then
     self.request:wait()
     return nil, message, code, { client_is_full = true }
@@ -94,10 +96,10 @@ function task.check_client(client, method)
   end
 end
 
-local function cancel(self)
+local function cancel(self, keeps_command)
   local client, was_active = self.client, not self.is_cancelled
   self.is_cancelled = true
-  if self.request then
+  if self.request and not (keeps_command and self.is_proposing) then
     self.request:cancel()
   end
   if self.sleeper then
@@ -119,6 +121,11 @@ function task.start(client, callback, body)
   local call, finish = calls.open(client, callback, function()
     return cancel(self)
   end)
+  function call.give_up()
+    if not call:is_done() then
+      cancel(self, true)
+    end
+  end
   calls.resume(client, coroutine.create(function()
     finish(body(self))
   end))

@@ -61,6 +61,16 @@ describe("luaraft lock", function ()
     assert.equal("\n", rig:read "clean.is")
   end)
 
+  it("is not stopped by the signals of a terminal", function ()
+    local child = rig:spawn [[exec luaraft lock a -- \
+      sh -c 'trap "exit 9" TERM; sleep 99 & echo > ready.is; wait']]
+    rig:line "ready"
+    for _, signal in ipairs { "TSTP", "TTIN", "TTOU", "TERM" } do
+      shell.run("kill -%s %d", signal, child:pid())
+    end
+    assert.equal("exit 9", rig:status(child))
+  end)
+
   it("waits for a filter of the command's output", function ()
     assert.equal("exit 0", rig:status(rig:spawn [[exec luaraft lock a -- \
       bash -c 'exec > >(sleep 0.3; cat > report.is); echo result']]))

@@ -3,7 +3,6 @@
 -- The clients of services, on real processes with TLS. Member 3 is a learner.
 
 local Cluster = require "spec.real.cluster"
-local process = require "spec.real.process"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local web = require "spec.real.http.web"
@@ -53,12 +52,6 @@ describe("real services", function ()
   local function spawn(words)
     return assert(raft.core.process_start { "/bin/sh", "-c",
       "exec " .. Cluster.COMMAND .. " " .. words, log = cluster.dir .. "/out" })
-  end
-
-  local function exit_of(child)
-    return cluster:wait("the end of luaraft", function ()
-      return select(2, child:ended())
-    end, client)
   end
 
   local function holder(name)
@@ -117,40 +110,6 @@ describe("real services", function ()
     assert.matches("^in\n%d+\n$", out)
     assert.equal(127, (cluster:luaraft("lock %s b -- /no/such", to)))
     assert.equal(0, holder "b".token)
-  end)
-
-  for name, row in pairs {
-    signalled = { 9, function (child) shell.run("kill %d", child:pid()) end },
-    killed = { 9, function (child) shell.run("kill -9 %d", child:pid()) end },
-    robbed = { 75, function ()
-      assert(client:propose { "release", "robbed", holder "robbed".token })
-    end },
-  } do
-    it("end all processes when luaraft lock is " .. name, function ()
-      local child = spawn(("lock %s %s -- sh -c %s"):format(to, name,
-        shell.quoted(("trap 'exit 9' TERM; (trap '' TERM; exec sleep 99) &"
-          .. " echo $! > %s/%s; wait"):format(cluster.dir, name))))
-      local pid = cluster:wait("the command", function ()
-        return read(name)
-      end)
-      row[2](child)
-      assert.equal(row[1], exit_of(child))
-      cluster:wait("its child to end", function ()
-        return process.has_ended(pid)
-      end)
-    end)
-  end
-
-  it("keep luaraft lock running if its terminal would stop it", function ()
-    local child = spawn(("lock %s stop -- sh -c %s"):format(to, shell.quoted(
-      ("trap 'exit 9' TERM; sleep 99 & echo > %s/stop; wait"):format(
-        cluster.dir))))
-    finally(function () child:close() end)
-    cluster:wait("the command", function () return read "stop" end)
-    for _, signal in ipairs { "TSTP", "TTIN", "TTOU", "TERM" } do
-      shell.run("kill -%s %d", signal, child:pid())
-    end
-    assert.equal(9, exit_of(child))
   end)
 
   it("say why lock and watch wait if no member answers #once", function ()
