@@ -70,6 +70,8 @@ struct cluster_member {
   size_t image_at;
   /* how long the machine reports that taking a snapshot has paused it */
   raft_time copy_us;
+  uint64_t queries;       /* how many the machine has run */
+  bool is_restoring;      /* it has got a part of a snapshot */
   raft_time query_us;     /* how long it reports that a query took */
   uint64_t image_hash;    /* state hash that snapshots report; 0: none */
   raft_index skew_from;   /* first index with wrong results; 0: none */

@@ -92,12 +92,55 @@ static void answer_one (struct cluster_member *member,
   result->size = out->size - result->offset;
 }
 
+/* Returns the topic that a digit after four letters names; 0: none. All topics
+** but "any" are in one bucket of the member's table. */
+static uint64_t topic_of (const struct wire_value *value) {
+  uint64_t digit = value->count == 5 ? (uint64_t)(value->data[4] - '0') : 0;
+  return digit == MACHINE_TOPIC_ANY ? digit : digit << 32;
+}
+
+/* The commands "wakeN" and "doneN" wake topic N. */
+static void maybe_wake (const struct machine_entry *entry,
+                        struct machine_signals *signals) {
+  struct wire_value value;
+  if (begins_with (entry->payload, entry->payload_size, "wake", &value)
+      || begins_with (entry->payload, entry->payload_size, "done", &value)) {
+    uint64_t topic = topic_of (&value);
+    (void)raft_buffer_append (&signals->woken, &topic, sizeof topic);
+  }
+}
+
+static bool is_done (const struct cluster_member *member) {
+  struct wire_value value;
+  size_t count = member->applied_count;
+  return count > 0
+         && begins_with (member->applied[count - 1].payload,
+                         member->applied[count - 1].size, "done", &value);
+}
+
+/* The query "waitN" waits for topic N, unless the last command was "done…". */
+static void perform_query (struct cluster_member *member,
+                           struct machine_request *request) {
+  const struct machine_entry *entry = &request->entries[0];
+  struct wire_value value;
+  member->queries++;
+  request->took_us = member->query_us;
+  answer_one (member, entry, false, &request->bytes, &request->results[0]);
+  if (member->is_restoring) {
+    request->results[0].status = RAFT_EAPPLY_FAILED; /* it has half a state */
+  } else if (begins_with (entry->payload, entry->payload_size, "wait", &value)
+             && !is_done (member)) {
+    request->signals.topic = topic_of (&value);
+  }
+}
+
 static void perform_apply (struct cluster_member *member,
                            struct machine_request *request) {
   size_t i;
   request->status = member->machine_fails;
   for (i = 0; i < request->entry_count && request->status == RAFT_OK; i++) {
     add_applied (member, &request->entries[i]);
+    maybe_wake (&request->entries[i], &request->signals);
     answer_one (member, &request->entries[i], true, &request->bytes,
                 &request->results[i]);
   }
@@ -180,6 +223,7 @@ static void perform_image (struct cluster_member *member,
     return;
   }
   request->state.pause_us = member->copy_us;
+  member->is_restoring = request->operation == MACHINE_PUSH;
   switch (request->operation) {
     case MACHINE_SNAPSHOT: take_image (member); break;
     case MACHINE_PULL: pull_piece (member, request); break;
@@ -225,6 +269,7 @@ void cluster_machine_perform (struct cluster_member *member,
   request->status = RAFT_OK;
   switch (request->operation) {
     case MACHINE_OPEN:
+      member->is_restoring = false;
       request->held_index = 0;
       if (member->machine_keeps && member->applied_count > 0) {
         request->held_index
@@ -240,9 +285,7 @@ void cluster_machine_perform (struct cluster_member *member,
       perform_apply (member, request);
       break;
     case MACHINE_QUERY:
-      request->took_us = member->query_us;
-      answer_one (member, &request->entries[0], false, &request->bytes,
-                  &request->results[0]);
+      perform_query (member, request);
       break;
     case MACHINE_DIGEST:
       request->hash = state_hash (member);
@@ -281,6 +324,7 @@ int cluster_status_push (lua_State *L, const struct cluster_member *member) {
   field_set_number (L, "base", status.raft.base);
   field_set_boolean (L, "awaits_snapshot", status.raft.awaits_snapshot);
   field_set_number (L, "snapshot", status.snapshot);
+  field_set_number (L, "queries_run", member->queries);
   field_set_number (L, "blocks_sent", member->blocks);
   field_set_number (L, "snapshots_taken", status.snapshots_taken);
   field_set_boolean (L, "stalled", status.stalled);

@@ -106,6 +106,28 @@ describe("sim: an upgrade", function ()
     assert.equal(term, cluster:status(leader).term)
   end)
 
+  it("keeps queries from the machine, where they would be a stall", function ()
+    open()
+    local term = cluster:status(leader).term
+    cluster:upgrade(leader, "endless", "beside", 15000 * MS)
+    holds(cluster:run_for(100 * MS))
+    client:query({ "get", "x" }, "linear", 20000 * MS)
+    assert.equal("machine", (outcome()))
+    assert.is_true(client:wait().ok)
+    assert.equal(term, cluster:status(leader).term)
+  end)
+
+  it("waits while the leader writes a snapshot", function ()
+    open()
+    local last = cluster:status(leader).last
+    cluster:slow(leader, 100 * MS)
+    cluster:snapshot(leader)
+    cluster:upgrade(leader, "third")
+    assert.equal(last, await(leader, "last", last + 1).snapshot_index)
+    cluster:slow(leader, 0)
+    assert.equal("ok", (outcome()))
+  end)
+
   it("names a member without memory, and may close first", function ()
     open()
     cluster:short_memory(other, "copy")

@@ -33,7 +33,8 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
                     | A (INSTALL) | A (CONVERTED),
   [ACTIVITY_FREEZE] = A (APPLY) | NO_STATE | A (AHEAD) | A (AWAIT)
                       | A (INSTALL) | A (CONVERTED),
-  [ACTIVITY_RESTORE] = A (APPLY) | A (QUERY) | CHANGING_CODE,
+  /* RESTORE has no row. install.c waits until the machine has done all that
+  ** changes its state, and earlier queries simply run first. */
   [ACTIVITY_RELOAD]
     = A (APPLY) | A (SAVE) | A (AWAIT) | A (INSTALL) | A (RELOAD),
   [ACTIVITY_CONVERT] = A (APPLY) | A (SAVE) | A (INSTALL) | CHANGING_CODE,

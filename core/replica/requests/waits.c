@@ -78,7 +78,7 @@ void replica_wait (struct replica *replica, uint32_t slot, uint64_t topic) {
   }
 }
 
-/* The time that a read has waited counts neither as latency nor as a stall. */
+/* The time that a read has waited does not count as latency. */
 static void resume (struct replica *replica, uint32_t slot,
                     enum read_state state) {
   struct replica_reads *reads = &replica->requests->reads;

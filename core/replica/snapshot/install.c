@@ -158,8 +158,7 @@ static void on_restored (struct replica *replica, int status) {
 }
 
 static bool process_waiting (struct replica *replica) {
-  if (!replica_upgrade_yield (replica) || !replica_has_applied (replica)
-      || !replica_may (replica, ACTIVITY_RESTORE)) {
+  if (!replica_upgrade_yield (replica) || !replica_has_applied (replica)) {
     return false;
   }
   replica_claim (replica, ACTIVITY_RESTORE);

@@ -1,0 +1,148 @@
+-- SPDX-License-Identifier: MIT
+--
+-- When a waiting query runs again, and when it ends. In the test machine the
+-- query "waitN" waits for topic N, which the commands "wakeN" and "doneN" wake.
+-- After "doneN" no query waits. Topic 1 stands for any topic.
+
+local harness = require "spec.support.harness"
+
+local MS, SECOND = 1e3, 1e6
+
+describe("replica: a waiting query", function ()
+  local made, leader, follower
+
+  local function open(limits)
+    made = harness.new { members = 3, limits = limits }
+    leader = harness.leader(made, 3)
+    follower = leader % 3 + 1
+  end
+
+  before_each(open)
+
+  local function send(id, question, read, bounds, name)
+    bounds = bounds or { wait_us = 30 * SECOND }
+    harness.client(made, id, 7, name):send("query", { question, read, bounds })
+    made:settle()
+  end
+
+  local function propose(command)
+    harness.client(made, leader, 1):propose(command)
+    made:settle()
+  end
+
+  -- Returns the results or error codes of the queries that have ended.
+  local function ended()
+    local list = {}
+    for _, answer in ipairs(harness.answers(made)) do
+      if answer.connection == 7 then
+        list[#list + 1] = answer.code or answer.result
+      end
+    end
+    return list
+  end
+
+  local function status(id)
+    return harness.client(made, id, 9):ask("status", {}).result
+  end
+
+  local function runs()
+    return made:status(leader).queries_run
+  end
+
+  it("runs again only for later wakes of its own topic", function ()
+    propose "wake2"
+    send(leader, "wait2", "linear")
+    propose "wake3"
+    assert.equal(1, runs())
+    propose "wake2"
+    assert.equal(2, runs())
+  end)
+
+  it("for any topic is woken by each", function ()
+    send(leader, "wait1", "linear")
+    propose "done3"
+    assert.same({ 1 }, ended())
+  end)
+
+  it("keeps its place at the limit waits when it parks again", function ()
+    open { waits = 1 }
+    send(leader, "wait2", "linear")
+    propose "wake2"
+    assert.same({}, ended())
+  end)
+
+  it("ends on time, and its wait is no latency", function ()
+    send(leader, "wait2", "linear", { wait_us = 1020 * MS })
+    made:run(1019 * MS)
+    assert.same({}, ended())
+    made:run(2 * MS)
+    assert.same({ 0 }, ended())
+    assert.is_true(status(leader).query_total_us < 10 * MS)
+  end)
+
+  it("ends with a new read index", function ()
+    send(follower, "wait2", "follower", { wait_us = 50 * MS })
+    harness.cut_off(made, follower, true)
+    propose "done2"
+    made:run(2 * SECOND)
+    assert.same({ "not_leader" }, ended())
+  end)
+
+  it("is dropped when its connection closes", function ()
+    send(leader, "wait2", "linear")
+    assert.equal(1, status(leader).waiting_reads)
+    made:hang_up(leader, 7)
+    made:run(200 * MS)
+    assert.equal(0, status(leader).waiting_reads)
+  end)
+
+  it("at a follower does not wait for the next heartbeat", function ()
+    send(follower, "wait2", "follower")
+    propose "done2"
+    made:run(2 * MS)
+    assert.same({ 1 }, ended())
+  end)
+
+  it("shares a run only with equal queries of the same client", function ()
+    made:set_query_us(leader, SECOND) -- so the machine gets one at a time
+    send(leader, "first", "linear")
+    for _, one in ipairs { { "wait2", "ann" }, { "wait1", "ann" },
+                           { "wait2", "bob" }, { "wait2", "ann" } } do
+      send(leader, one[1], "linear", nil, one[2])
+    end
+    local before = runs()
+    propose "done2"
+    assert.same({ 0, 1, 1, 1, 1 }, ended())
+    assert.equal(3, runs() - before)
+  end)
+
+  describe("for an index", function ()
+    local function next_index(more)
+      more.index, more.wait_us = made:status(leader).last + 1, SECOND
+      return more
+    end
+
+    it("is answered as soon as that is applied", function ()
+      send(leader, "q", "stale", next_index {})
+      propose "command"
+      assert.same({ 1 }, ended())
+    end)
+
+    it("fails at the end of its wait", function ()
+      send(leader, "q", "stale", next_index {})
+      made:run(SECOND + 20 * MS)
+      assert.same({ "too_stale" }, ended())
+    end)
+
+    it("must then still meet its maximum age", function ()
+      send(follower, "q", "stale", next_index { max_age_us = 1 })
+      made:hold_machine(follower, true)
+      propose "command"
+      made:run(100 * MS)
+      harness.cut_off(made, follower, true)
+      made:hold_machine(follower, false)
+      made:run(2 * SECOND)
+      assert.same({ "too_stale" }, ended())
+    end)
+  end)
+end)
