@@ -219,9 +219,17 @@ ROW (upgrade_trouble) {
   return why->text[0] != '\0';
 }
 
+ROW (no_ticks) {
+  return number (facts, "ticks_blocked")
+         && number (facts, "leader_age_us") >= PATIENCE_US
+         && SAY ("timers cannot run without a version of the machine: %s",
+                 text_of (own (facts, "machine_version_pending")).text);
+}
+
 /* With --format 1 the operator has chosen to do without versions. */
 ROW (no_version) {
   return number (facts, "machine_version") == 0
+         && !number (facts, "ticks_blocked")
          && (number (facts, "features") & WIRE_FEATURE_FORMAT_2) != 0
          && number (facts, "leader_age_us") >= PATIENCE_US
          && SAY ("the machine cannot be upgraded, because the log has no "
@@ -373,6 +381,7 @@ static const struct trouble troubles[] = {
   TROUBLE (no_leader, MEMBER, CRITICAL, RAFT_ENOT_LEADER),
   TROUBLE (leader_unconfirmed, MEMBER, CRITICAL, RAFT_ENOT_LEADER),
   TROUBLE (certificate_expired, MEMBER, CRITICAL, RAFT_EDENIED),
+  TROUBLE (no_ticks, MEMBER, CRITICAL, RAFT_EOVERLOADED),
   TROUBLE (commit_stuck, MEMBER, CRITICAL, RAFT_OK),
   TROUBLE (disk_full, MEMBER, CRITICAL, RAFT_OK),
   TROUBLE (diverged, MEMBER, CRITICAL, RAFT_OK),

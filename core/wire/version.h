@@ -28,7 +28,8 @@
   X(FORMAT_2, 4, "format 2 of log entries and snapshots") \
   X(PROBE, 6, "probes that measure round trips, syncs and clocks") \
   X(IDLE, 7, "the field idle of AppendEntries and their results") \
-  X(RANDOM_SESSIONS, 8, "session numbers that the leader draws at random")
+  X(RANDOM_SESSIONS, 8, "session numbers that the leader draws at random") \
+  X(MAJORITY, 9, "a leader lets the code of a majority become version 1")
 
 enum wire_feature {
 #define X(symbol, bit, meaning) WIRE_FEATURE_##symbol = 1 << (bit),
@@ -41,7 +42,8 @@ enum wire_feature {
 ** soon as both members have the features, without agreement in the cluster. */
 #define WIRE_FEATURES_PAIRWISE \
   (WIRE_FEATURE_AGREE | WIRE_FEATURE_READ | WIRE_FEATURE_SNAPSHOT_REQUEST \
-   | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE)
+   | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE       \
+   | WIRE_FEATURE_MAJORITY)
 
 struct wire_version {
   uint32_t protocol; /* highest supported version; 0: unknown */

@@ -15,6 +15,10 @@
 #define GAP_MAX_US RAFT_SECOND
 #define WARN_US RAFT_SECOND /* least time between two warnings */
 
+bool replica_has_ticks (const struct replica *replica) {
+  return replica->machine->ticks.is_supported;
+}
+
 /* Until version 1 is in force, another member may run other code, or a build
 ** that cannot read ticks. */
 raft_time replica_wanted_tick (const struct replica *replica) {

@@ -30,6 +30,8 @@ struct replica_wakes {
 
 RAFT_HIDDEN_BEGIN
 
+/* Returns whether the running code has the method on_tick. */
+bool replica_has_ticks (const struct replica *replica);
 /* Returns the steady time after the last tick at which the machine wants the
 ** next one, or MACHINE_NO_TICK. */
 raft_time replica_wanted_tick (const struct replica *replica);

@@ -218,6 +218,10 @@ void replica_admin_step_down (struct replica *replica,
 /* Called when the member stops. Sends the error 'status' to the operators that
 ** wait for a configuration change or a transfer of leadership. */
 void replica_admin_fail (struct replica *replica, int status);
+/* On the leader: begins a transfer of leadership to 'member', or to any voter
+** if that is 0. Errors: RAFT_EUNREACHABLE, and those of raft_step. */
+int replica_transfer (struct replica *replica, raft_id member,
+                      struct raft_detail *why);
 /* Called when the engine has ended a transfer of leadership to 'member'.
 ** 'status' is an error if that member did not take over in time. */
 void replica_admin_transferred (struct replica *replica, raft_id member,

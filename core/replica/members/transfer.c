@@ -71,8 +71,8 @@ static int transfer_check (const struct replica *replica, raft_id member,
                            : status;
 }
 
-static int transfer_step (struct replica *replica, raft_id member,
-                          struct raft_detail *why) {
+int replica_transfer (struct replica *replica, raft_id member,
+                      struct raft_detail *why) {
   struct raft_event event;
   int status;
   memset (&event, 0, sizeof event);
@@ -104,7 +104,7 @@ void replica_admin_transfer (struct replica *replica,
   } else if (status == RAFT_OK) {
     admin->is_transferring = true;
     admin->transfer_caller = *caller;
-    status = transfer_step (replica, member, &why);
+    status = replica_transfer (replica, member, &why);
     admin->is_transferring = status == RAFT_OK && admin->is_transferring;
   }
   if (status != RAFT_OK) {

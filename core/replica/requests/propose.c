@@ -176,6 +176,25 @@ void replica_flush_proposals (struct replica *replica) {
   }
 }
 
+void replica_refuse_commands (struct replica *replica, int status,
+                              const char *text) {
+  struct replica_queue *queue = &replica->requests->queue;
+  size_t kept = queue->proposal_next;
+  for (size_t i = kept; i < queue->proposal_count; i++) {
+    struct replica_proposal proposal = queue->proposals[i];
+    if (proposal.kind == RAFT_ENTRY_COMMAND
+        || proposal.kind == RAFT_ENTRY_SESSION_OPEN) {
+      replica_answer_refused (replica, &proposal.caller, status, text);
+    } else {
+      queue->proposals[kept++] = proposal;
+    }
+  }
+  queue->proposal_count = kept;
+  if (kept == 0) {
+    queue->payloads.size = 0;
+  }
+}
+
 int replica_propose (struct replica *replica, uint8_t kind,
                      const uint8_t *payload, size_t size) {
   struct replica_caller nobody = { 0 };

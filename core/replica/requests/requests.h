@@ -58,6 +58,10 @@ int replica_propose_now (struct replica *replica, uint8_t kind,
 /* Passes this loop iteration's proposals to the engine, unless they are being
 ** held back while the leader logs a version of the machine's code. */
 void replica_flush_proposals (struct replica *replica);
+/* Removes the commands and new sessions from the queued proposals, and answers
+** them with the error 'status' and 'text'. */
+void replica_refuse_commands (struct replica *replica, int status,
+                              const char *text);
 /* Encodes the entries of the proposals that the engine has accepted. Returns
 ** whether one of them is a SNAPSHOT entry. */
 bool replica_append_proposals (struct replica *replica,

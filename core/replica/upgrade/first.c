@@ -9,10 +9,12 @@
 ** code and of its session limits. A leader that cannot write version 1 yet
 ** replies with the reason.
 **
-** Rule: the leader writes version 1 when stored format 2 is in use and every
-**       member has announced the leader's own code in this term. In a new
-**       cluster without older builds, a majority is enough: no member can have
-**       applied a command with other code.
+** Rule: the leader writes version 1 when stored format 2 is in use and enough
+**       members have announced the leader's own code in this term (majority.c).
+**       If a majority is enough and runs other code, one of its members gets
+**       the leadership.
+** Rule: a machine with ticks gets none before version 1, so its leader appends
+**       no command before that version.
 ** Rule: a member whose log has no version applies nothing until it becomes
 **       leader or learns that the leader's log has none either. The reason is
 **       that the member's source file may have been edited while the member was
@@ -21,16 +23,18 @@
 
 #include <string.h>
 
-#include "base/checksum.h"
 #include "replica/common/activity.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/ticks.h"
 #include "replica/members/members.h"
+#include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/upgrade/inside.h"
 
 /* Interval at which a follower tells the leader which code it runs, once the
-** leader has answered for the first time. */
+** leader has answered for the first time; also between a leader's attempts to
+** pass the leadership on. */
 #define ANNOUNCE_US RAFT_SECOND
 /* How long a new leader waits for the other members to announce their code.
 ** Meanwhile the leader holds back the cluster's first command, so that version
@@ -53,11 +57,6 @@ static bool has_no_version (const struct replica *replica) {
   return replica_versions (replica)->current.number == 0
          && replica_first (replica)->index == 0
          && !replica_is_active (replica, ACTIVITY_AWAIT);
-}
-
-static bool is_majority_enough (const struct replica *replica) {
-  return replica_assumes_format_2 (replica)
-         && replica_last_command (replica) == 0;
 }
 
 /* Returns the semantics that every member must support, or 0. Older builds do
@@ -129,81 +128,7 @@ static bool change_code (struct replica *replica) {
   return true;
 }
 
-/* ---- comparing the code that members run ------------------------------- */
-
-static struct wire_upgrade_report announcement (const struct replica *replica) {
-  const struct wire_code *code = &replica_code (replica)->running.code;
-  struct wire_session_limits limits = replica_version_limits (replica);
-  struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_RUNS };
-  report.hash = code->hash;
-  report.parts.name = raft_checksum (code->name.data, code->name.size, 0);
-  report.parts.options = code->options_hash;
-#define X(name) \
-  report.parts.limits = raft_mix (report.parts.limits ^ limits.name);
-  WIRE_SESSION_LIMITS (X)
-#undef X
-  return report;
-}
-
-/* Describes how another member's code or session limits differ from this
-** member's. Returns NULL if they are the same. */
-static const char *difference (const struct wire_upgrade_report *own,
-                               const struct upgrade_report *other) {
-  if (other->hash == own->hash) {
-    return other->parts.limits != own->parts.limits ? "other session limits"
-                                                    : NULL;
-  }
-  return other->parts.name != own->parts.name ? "another file name"
-         : other->parts.options != own->parts.options ? "other options"
-                                                      : "another file";
-}
-
-static int check_members (const struct replica *replica,
-                          struct raft_detail *why) {
-  const struct wire_configuration *all = replica_configuration (replica);
-  const struct upgrade_first *first = &replica->upgrade->first;
-  struct wire_upgrade_report own = announcement (replica);
-  unsigned long long self = replica->identity.member;
-  unsigned long long semantics = replica_code (replica)->running.code.semantics;
-  int status = RAFT_OK;
-  for (uint32_t i = 0; i < all->member_count; i++) {
-    unsigned long long id = all->members[i].id;
-    const struct replica_peer *peer = replica_peer_of (replica, id);
-    const struct upgrade_report *report
-      = replica_reports_find (replica, &first->reports, id);
-    if (peer != NULL && peer->version.protocol != 0
-        && (peer->version.features & WIRE_FEATURE_FORMAT_2) == 0) {
-      return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs an older "
-                        "luaraft, or with --format 1", id);
-    }
-    if (peer != NULL && peer->version.protocol != 0
-        && semantics > WIRE_SEMANTICS_DEFAULT && peer->semantics < semantics) {
-      return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs an older "
-                        "luaraft, without semantics %llu", id, semantics);
-    }
-    if (report != NULL && difference (&own, report) != NULL) {
-      return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu has %s than "
-                        "member %llu", id, difference (&own, report), self);
-    }
-    if (report == NULL && id != self && !is_majority_enough (replica)) {
-      status = raft_fail (why, replica->now < first->since + EXPECT_US
-                                 ? RAFT_EBUSY : RAFT_EUNSUPPORTED,
-                          "member %llu has not been heard", id);
-    }
-  }
-  return status;
-}
-
-static bool has_heard_majority (const struct replica *replica) {
-  const struct raft_id_set *voters = replica_voters (replica);
-  uint32_t count = 0;
-  for (uint32_t i = 0; i < voters->count; i++) {
-    count += voters->ids[i] == replica->identity.member
-             || replica_reports_find (replica, &replica->upgrade->first.reports,
-                                      voters->ids[i]) != NULL;
-  }
-  return count > voters->count / 2;
-}
+/* ---- why the log has no version ---------------------------------------- */
 
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why) {
@@ -237,16 +162,19 @@ int replica_first_obstacle (const struct replica *replica,
   if (replica_is_diverged (replica)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "results of the members differ");
   }
-  status = check_members (replica, why);
-  if (status == RAFT_OK && is_majority_enough (replica)
-      && !has_heard_majority (replica)) {
-    status = raft_fail (why, RAFT_EBUSY, "no majority has been heard yet");
-  }
+  status = replica_majority_check (
+    replica, replica->now < upgrade->first.since + EXPECT_US, why);
   if (status == RAFT_OK
       && (replica_features (replica) & WIRE_FEATURE_FORMAT_2) == 0) {
     status = raft_fail (why, RAFT_EBUSY, "format 2 is not agreed on yet");
   }
   return status;
+}
+
+bool replica_first_blocks_ticks (const struct replica *replica) {
+  return replica_has_ticks (replica) && has_no_version (replica)
+         && (replica->role == RAFT_LEADER
+             || replica->upgrade->first.may_run_file);
 }
 
 static void follow_term (struct replica *replica) {
@@ -287,7 +215,7 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 ** most three such timeouts, because clients do not expect to wait longer. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
-  if (is_majority_enough (replica)) {
+  if (replica_majority_is_enough (replica)) {
     return replica->upgrade->first.since + EXPECT_MAJORITY_US;
   }
   return replica->upgrade->first.since
@@ -301,6 +229,25 @@ static bool holds (const struct replica *replica) {
 
 void replica_first_version_hold (struct replica *replica) {
   replica_claim_if (replica, ACTIVITY_FIRST, holds (replica));
+  if (replica_first_blocks_ticks (replica) && replica->role == RAFT_LEADER
+      && !holds (replica)) {
+    struct raft_detail obstacle = { "it is being written" }, why;
+    (void)replica_first_obstacle (replica, &obstacle);
+    (void)raft_fail (&why, RAFT_OK, "timers cannot run without a version of "
+                     "the machine: %s", obstacle.text);
+    replica_refuse_commands (replica, RAFT_EOVERLOADED, why.text);
+  }
+}
+
+/* Only the leader's own code can become version 1. */
+static bool maybe_yield (struct replica *replica) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  raft_id rival = replica_majority_rival (replica);
+  if (rival == RAFT_ID_NONE || replica->now < first->announce_at) {
+    return false;
+  }
+  first->announce_at = replica->now + ANNOUNCE_US;
+  return replica_transfer (replica, rival, NULL) == RAFT_OK;
 }
 
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
@@ -312,10 +259,13 @@ static bool lead (struct replica *replica) {
   struct wire_machine_version version = { 0 };
   bool is_new = replica_last_command (replica) == 0;
   int status = replica_first_obstacle (replica, NULL);
-  replica->upgrade->first.is_holding = is_new && status != RAFT_EUNSUPPORTED;
-  if (status != RAFT_OK
-      || (is_new && replica_applied (replica) < replica_last (replica))) {
+  replica->upgrade->first.is_holding
+    = (is_new || replica_has_ticks (replica)) && status != RAFT_EUNSUPPORTED;
+  if (is_new && replica_applied (replica) < replica_last (replica)) {
     return false;
+  }
+  if (status != RAFT_OK) {
+    return status == RAFT_EBUSY && maybe_yield (replica);
   }
   version.limits = replica_version_limits (replica);
   version.code = is_new && code->fresh.size > 0 ? code->fresh
@@ -328,6 +278,32 @@ static bool lead (struct replica *replica) {
   return true;
 }
 
+/* An entry that is not cached counts as a command, except for entry 1: that is
+** the configuration which 'init' wrote. */
+static bool has_logged_command (const struct replica *replica) {
+  for (raft_index i = replica_last (replica);
+       i > replica_applied (replica) && i > 1; i--) {
+    struct raft_slice bytes = replica_log_cached (replica, i);
+    if (bytes.data == NULL
+        || wire_entry_kind (bytes.data) == RAFT_ENTRY_COMMAND) {
+      return true;
+    }
+  }
+  return replica_last_command (replica) != 0;
+}
+
+/* A leader without the feature MAJORITY serves without ticks as soon as one
+** member announces other code. So a member of a new cluster announces nothing
+** to such a leader. If the other members do not give that leader a majority,
+** this member asks for the leadership, and compares the code itself. */
+static bool distrusts_leader (const struct replica *replica) {
+  return replica_has_ticks (replica)
+         && (replica->version.features & WIRE_FEATURE_MAJORITY) != 0
+         && !replica_peer_has_feature (replica, replica->leader,
+                                       WIRE_FEATURE_MAJORITY)
+         && !has_logged_command (replica);
+}
+
 static void maybe_announce (struct replica *replica) {
   struct upgrade_first *first = &replica->upgrade->first;
   if (!replica_peer_can_read (replica, replica->leader, WIRE_MESSAGE_UPGRADE)) {
@@ -336,8 +312,15 @@ static void maybe_announce (struct replica *replica) {
                        "luaraft, or with --format 1",
                        (unsigned long long)replica->leader);
     }
-  } else if (replica->now >= first->announce_at) {
-    struct wire_upgrade_report report = announcement (replica);
+  } else if (replica->now < first->announce_at) {
+    return;
+  } else if (distrusts_leader (replica)) {
+    first->announce_at = replica->now + EXPECT_US;
+    if (replica->now >= first->since + EXPECT_US) {
+      replica_forward_ask_to_lead (replica);
+    }
+  } else {
+    struct wire_upgrade_report report = replica_own_report (replica);
     first->announce_at = replica->now + UPGRADE_REPEAT_US;
     replica_upgrade_send (replica, replica->leader, &report);
   }
@@ -375,7 +358,9 @@ bool replica_process_first (struct replica *replica) {
 }
 
 raft_time replica_first_deadline (const struct replica *replica) {
-  raft_time at = holds (replica) ? hold_end (replica)
-                                 : replica->upgrade->first.announce_at;
+  raft_time at = replica->upgrade->first.announce_at;
+  if (holds (replica) && (at <= replica->now || hold_end (replica) < at)) {
+    at = hold_end (replica);
+  }
   return at > replica->now ? at : RAFT_TIME_MAX;
 }

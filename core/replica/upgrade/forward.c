@@ -207,6 +207,20 @@ void replica_admin_forward (struct replica *replica,
   }
 }
 
+void replica_forward_ask_to_lead (struct replica *replica) {
+  struct port_clock *clock = replica->options.clock;
+  struct raft_buffer *out = replica_answer_begin (replica);
+  struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_REQUEST };
+  if (wire_value_array (out, 2) == RAFT_OK
+      && wire_value_string (out, "transfer", strlen ("transfer")) == RAFT_OK
+      && wire_value_array (out, 1) == RAFT_OK
+      && wire_value_unsigned (out, replica->identity.member) == RAFT_OK) {
+    report.hash = clock->random (clock);
+    report.text = (struct wire_view){ out->data, out->size };
+    replica_upgrade_send (replica, replica->leader, &report);
+  }
+}
+
 bool replica_forward_on_admin (struct replica *replica, raft_id from,
                                const struct wire_upgrade_report *report) {
   struct upgrade_forward *forward = &replica->upgrade->forward;

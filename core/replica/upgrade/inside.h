@@ -63,7 +63,7 @@ struct upgrade_first {
   bool may_run_file;
   raft_term term;                 /* the term that the fields below belong to */
   raft_time since;                /* when that term's leader became known */
-  raft_time announce_at;
+  raft_time announce_at;          /* on the leader: the next transfer */
   bool is_holding;
   struct upgrade_reports reports; /* on the leader: each member's code */
   /* On a follower, the leader's reason for not writing machine version 1
@@ -198,6 +198,23 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 ** is NULL. */
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why);
+/* Returns whether the machine has ticks, but gets none because the leader's log
+** has no version. */
+bool replica_first_blocks_ticks (const struct replica *replica);
+
+/* ---- majority.c ------------------------------------------------------- */
+/* Returns whether version 1 needs only a majority of the voters. */
+bool replica_majority_is_enough (const struct replica *replica);
+/* Returns the message that announces this member's code. */
+struct wire_upgrade_report replica_own_report (const struct replica *replica);
+/* On the leader: checks that enough members run its code. 'expects_more' says
+** that members may still announce theirs. Results: as of
+** replica_first_obstacle. */
+int replica_majority_check (const struct replica *replica, bool expects_more,
+                            struct raft_detail *why);
+/* On the leader: returns a voter whose code differs from the leader's, and has
+** enough members to become version 1; or 0. */
+raft_id replica_majority_rival (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */
 /* Appends a VERSION entry. Errors: those of replica_propose_now. */

@@ -158,6 +158,9 @@ void replica_upgrade_map (const struct replica *replica,
   if (current->number == 0) {
     (void)replica_first_obstacle (replica, &why);
     map_text (map, "machine_version_pending", why.text);
+    if (replica_first_blocks_ticks (replica)) {
+      map_boolean (map, "ticks_blocked", true);
+    }
     return;
   }
   map_hash (map, "machine_version_hash", current->code.hash);

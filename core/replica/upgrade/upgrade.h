@@ -17,7 +17,7 @@
 **       accepts it. A new leader's no-op therefore cancels an undecided
 **       upgrade.
 ** Rule: machine version 1, the first in the log, needs no SWITCH. It only
-**       records the code that all members were started with. */
+**       records the code that the members were started with. */
 
 #ifndef RAFT_REPLICA_UPGRADE_UPGRADE_H
 #define RAFT_REPLICA_UPGRADE_UPGRADE_H
@@ -57,8 +57,9 @@ bool replica_upgrade_apply (struct replica *replica,
 /* ---- first.c ---------------------------------------------------------- */
 struct replica_own_machine replica_own_machine (const struct replica *replica);
 /* Claims the activity FIRST while this leader of a new cluster delays commands
-** in order to log version 1 before them. The delay ends with time, so call this
-** before proposals are passed on. */
+** in order to log version 1 before them. After that delay, refuses the queued
+** commands of a machine with ticks. Call this before proposals are passed
+** on. */
 void replica_first_version_hold (struct replica *replica);
 
 /* ---- request.c, status.c, forward.c ----------------------------------- */

@@ -9,9 +9,10 @@
 struct wire_version sim_member_build (const struct sim_member *member) {
   const struct sim_options *sim = &member->sim->options;
   struct wire_version version = wire_version_of_format (sim->format);
-  /* Runs get random session numbers only through the option 'features', for
-  ** the reason given below. */
-  version.features &= ~(uint64_t)WIRE_FEATURE_RANDOM_SESSIONS;
+  /* Runs get these only through the option 'features', for the reason given
+  ** below. */
+  version.features
+    &= ~(uint64_t)(WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY);
   if (sim->idle_after_us == 0) {
     /* Announce WIRE_FEATURE_IDLE (fewer heartbeats in an idle cluster) only in
     ** runs that use it. The hash of a run's trace covers the greetings, so
