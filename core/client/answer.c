@@ -130,13 +130,25 @@ static bool is_worth_another_try (const struct client *client,
   }
 }
 
+/* Many causes have the code 'overloaded', so its text is kept. */
+static void note_reason (struct client_endpoint *at,
+                         const struct wire_rpc *rpc) {
+  at->reason = raft_error_text (rpc->error);
+  at->failed_to_connect = false;
+  if (rpc->error == RAFT_EOVERLOADED && rpc->message.size > 0
+      && rpc->message.size < sizeof at->overload) {
+    memcpy (at->overload, rpc->message.data, rpc->message.size);
+    at->overload[rpc->message.size] = '\0';
+    at->reason = at->overload;
+  }
+}
+
 static void try_elsewhere (struct client *client,
                            struct client_call *request,
                            unsigned endpoint, const struct wire_rpc *rpc) {
   raft_time hint = retry_hint (rpc);
   raft_time pause = client_pause_hinted (client, request->tries, hint);
-  client->endpoints[endpoint].reason = raft_error_text (rpc->error);
-  client->endpoints[endpoint].failed_to_connect = false;
+  note_reason (&client->endpoints[endpoint], rpc);
   if (raft_error_is_refusal (rpc->error)) {
     client_refused (client, request, rpc->error, hint);
   }
