@@ -52,7 +52,7 @@ describe("a member in the loop of #once", function ()
     adds("%s docs/examples/loop_cqueues.lua %s/1", LUA, dir)
   end)
 
-  it("Neovim logs, proposes and exits", function ()
+  it("Neovim logs, proposes and exits #all", function ()
     local file = io.open(BUILD .. "/lua-jit/raft/core.so")
     if not file then
       pending(BUILD .. " has no modules for LuaJIT")
