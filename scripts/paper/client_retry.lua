@@ -8,9 +8,9 @@
 -- cannot know whether it was applied. So each command carries a session id and
 -- a sequence number. Members store the results, and answer a repeated command
 -- with its stored result.
--- Look for: a call of client 1 (a bar in the picture) spans the crash. Two
--- leaders append the same "add" command (raft.append in the trace), but the
--- counter grows only by one.
+-- Look for: a call of client 1 (a bar in the picture) spans the crash. The
+-- client sends the same "add" command to the next leader, which answers with
+-- the stored result, so the counter grows only by one.
 -- To break it: run with --bug no_deduplication, which applies the command
 -- twice. Or use cluster:client { session = false }. Such a client does not
 -- retry, so the outcome of its call is unknown.

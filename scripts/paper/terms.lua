@@ -8,7 +8,7 @@
 -- Look for: messages are delayed by up to 400 ms (the option reorder of
 -- cluster:network). Some arrive in a later term, and their receivers ignore
 -- them.
--- To break it: with --seeds 1..20 --bug stale_ack, a leader counts an
+-- To break it: with --seeds 1..100 --bug stale_ack, a leader counts an
 -- acknowledgement from an earlier term. Or set reorder = false, so that hardly
 -- any vote arrives late.
 

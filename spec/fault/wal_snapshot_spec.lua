@@ -196,7 +196,7 @@ describe("wal: every crash while a snapshot is written", function()
   end)
 
   if probe.bugs then
-    it("exposes a rename that precedes the sync",
+    it("exposes a rename that precedes the sync #bugs",
       function()
         assert.is_false(pcall(with_bug, "snapshot_not_synced",
           crash_everywhere, { index = 5, term = 1 }, whole_or_nothing))

@@ -12,6 +12,7 @@ local scenario_file = require "raft.scenario.file"
 local FOLDER, LINES = "scripts/paper/", 60
 local SEEDS = helper.full and 20 or 8 -- seeds tried to find a failure
 local GOOD_SEEDS = helper.full and 20 or 3 -- seeds that must pass
+local BUG_SEEDS = 100 -- stale_ack shows in only one seed of ten
 
 -- For each scenario, lists a bug and the check that must detect it. Three more
 -- items may describe an edit of the scenario: the text to replace, its
@@ -223,12 +224,12 @@ describe("the paper's stories, changed as they propose: #long", function()
 end)
 
 if #core.bugs > 0 then
-  describe("the paper's stories, in a build with bugs:", function()
+  describe("the paper's stories, in a build with bugs: #bugs", function()
     for _, name in ipairs(names) do
       local bug, check = STORIES[name][1], STORIES[name][2]
       if bug then
         it(("%s fails with %s"):format(name, bug), function()
-          assert(fails(load_story(name), bug, check),
+          assert(fails(load_story(name), bug, check, BUG_SEEDS),
             check .. " found nothing on all seeds")
         end)
       end

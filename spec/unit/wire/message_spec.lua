@@ -212,7 +212,7 @@ describe("wire_message: checksum", function ()
   end)
 
   if #core.bugs > 0 then
-    it("is ignored when the corresponding bug is switched on", function ()
+    it("is ignored when its bug is switched on #bugs", function ()
       local params = params_of(probe.sample_encode "vote_result")
       local changed = params:sub(1, -2) .. "\194"
       assert.is_nil((probe.message_decode(changed, room())))
