@@ -15,6 +15,7 @@ describe("a member of a service", function ()
   local dir, node, client, warnings
 
   local function serve(given)
+    local is_new = not given.dir
     given.dir = given.dir or dir .. "/1"
     given.listen = Cluster.host() .. ":7101"
     function given.on_log(record)
@@ -22,9 +23,9 @@ describe("a member of a service", function ()
         table.insert(warnings, record.fields.why)
       end
     end
-    if given.machine then
+    if is_new then
       assert(raft.init { id = 1, dir = given.dir, members = { given.listen } })
-    else
+    elseif not given.machine then
       given.addresses = { given.listen }
     end
     node = assert(raft.node(given))
@@ -105,6 +106,15 @@ describe("a member of a service", function ()
       assert.matches("^[^\n]*" .. advice .. "[^\n]*$", warnings_so_far())
     end)
   end
+
+  it("judges no limit before it knows the cluster's options", function ()
+    local at = Cluster.host()
+    assert(raft.init { id = 1, dir = dir .. "/1",
+      members = { at .. ":7101", at .. ":7102" } })
+    serve { machine = "raft.services", memory = "64MiB", dir = dir .. "/1" }
+    await(function (status) return status.service_bytes end)
+    assert.not_matches("does not fit", table.concat(warnings))
+  end)
 
   it("warns of a state without a limit, until it has one", function ()
     Cluster.sh("tar -xzf spec/fixture/services/c24d013f.tar.gz -C " .. dir)
