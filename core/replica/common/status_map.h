@@ -11,7 +11,8 @@
 
 #include "base/buffer.h"
 
-#define STATUS_PAIRS_MAX 160
+/* A status with all its optional keys must fit; map_add asserts that. */
+#define STATUS_PAIRS_MAX 224
 
 struct status_pair {
   const char *key;
