@@ -416,11 +416,14 @@ static int cluster_l_link_down (lua_State *L) {
   return 0;
 }
 
+/* cluster:cut (from, to, is_cut, is_one_way) */
 static int cluster_l_cut (lua_State *L) {
   struct cluster_member *a = cluster_member_at (L, 2);
   struct cluster_member *b = cluster_member_at (L, 3);
   a->cluster->is_cut[a->id][b->id] = lua_toboolean (L, 4);
-  a->cluster->is_cut[b->id][a->id] = lua_toboolean (L, 4);
+  if (!lua_toboolean (L, 5)) {
+    a->cluster->is_cut[b->id][a->id] = lua_toboolean (L, 4);
+  }
   return 0;
 }
 

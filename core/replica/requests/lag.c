@@ -133,8 +133,7 @@ static void refuse_reads (struct replica *replica, const char *why) {
   if (replica_is_query_stalled (replica)) {
     refuse_all (replica, READ_READY, why);
     refuse_asked (replica, why);
-  } else if (replica->stall.is_apply
-             && !replica_may (replica, ACTIVITY_QUERY)) {
+  } else if (!replica_may (replica, ACTIVITY_QUERY)) {
     refuse_all (replica, READ_READY, why);
   }
 }

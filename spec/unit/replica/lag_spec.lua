@@ -82,22 +82,46 @@ describe("replica: a follower", function ()
   end)
 
   it("that is always behind, but advances, refuses nothing", function ()
-    local made, leader, slow = three()
-    local writer, answered = harness.client(made, leader), 0
+    local made, leader, slow = three { inflight_messages = 1,
+      append_entries = 1 }
+    local codes = {}
     made:hold_disk(slow, true)
-    for _ = 1, 40 do
-      writer:propose "command"
-      made:run(0.2 * SECOND)
+    harness.fill(made, leader, 30)
+    while made:status(slow).applied < made:status(leader).commit do
+      codes[#codes + 1] = read(made, slow)
       made:finish_disk(slow)
-      writer:propose "command"
-      harness.client(made, slow, 7):send("query", { "q", "follower" })
       for _, code in ipairs(outcomes_within(made, 0.2 * SECOND)) do
         assert.equal("ok", code)
-        answered = answered + 1
       end
-      assert.is_true(made:status(slow).stable < made:status(leader).commit)
     end
-    assert.is_true(answered > 110)
+    assert.is_true(#codes > 20, "behind for more than 4 s")
+    assert.equal("none", codes[20])
+  end)
+
+  it("whose requests do not reach the leader refuses reads", function ()
+    local made, leader, unheard = three { reads = 4 }
+    made:cut(unheard, leader, true, true)
+    assert.equal("none", read(made, unheard))
+    assert.same({ "not_leader" }, outcomes_within(made, 2.5 * SECOND))
+    assert.equal("not_following", ailment(made, unheard))
+    for _ = 1, 10 do -- they must not pile up in the engine
+      assert.equal("not_leader", read(made, unheard))
+    end
+    made:cut(unheard, leader, false)
+    made:run(SECOND)
+    assert.equal("ok", read(made, unheard))
+  end)
+
+  it("whose restore does not end refuses stale reads too", function ()
+    local made, leader, away = three { retained_entries = 2 }
+    harness.cut_off(made, away, true)
+    harness.fill(made, leader, 20)
+    made:snapshot(leader)
+    made:hold_machine(away, true)
+    harness.cut_off(made, away, false)
+    made:run(SECOND)
+    assert.equal("none", read(made, away, "stale"))
+    assert.same({ "too_stale" }, outcomes_within(made, 2 * SECOND))
   end)
 
   it("whose machine hangs in a command refuses all reads", function ()
