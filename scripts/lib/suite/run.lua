@@ -217,8 +217,7 @@ function run.stages(stages, options)
     self.by_name[stage.name] = self.states[i]
   end
   if not work(self) then
-    options.print(("interrupted; to continue: %s --resume"):format(
-      options.command))
+    options.print "interrupted; to continue, repeat the command with --resume"
     return false
   end
   return print_total(self, passed, os.time() - began)
