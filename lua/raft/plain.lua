@@ -20,7 +20,14 @@ local steps = require "raft.client.steps"
 local tasks = require "raft.plain.task"
 
 local METHODS = methods.by_name
+local PREPARE = setmetatable({ name = "prepare", where = "client:prepare",
+  last = {}, last_count = 0, checked = METHODS.propose.defaults },
+  { __index = METHODS.propose })
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+local function pack(...)
+  return { n = select("#", ...), ... }
+end
 
 ---@class raft.plain.Client
 ---@field addresses string[]
@@ -32,6 +39,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field opening_until number until then, some call tries to open the session
 ---@field opening_refusal raft.plain.Response? the latest answer to such a try
 ---@field pid any the process that owns the session and the connections
+---@field tickets table<raft.plain.Task, string>? places in lines
 ---@field is_closed boolean?
 local Client = {}
 Client.__index = Client
@@ -80,7 +88,7 @@ end
 ---@return true? ok, any result, any code, table? detail
 function Client:propose(command, given, ...)
   local o = read_arguments(self, METHODS.propose, given, ...)
-  return steps.propose(tasks.new(self), command, o)
+  return steps.propose(tasks.new(self, o.wait and "wait"), command, o)
 end
 
 --- Sends a read-only query, and returns the result of machine:query.
@@ -89,8 +97,8 @@ end
 ---@return true? ok, any result, string? code, table? detail
 function Client:query(question, given, ...)
   local o = read_arguments(self, METHODS.query, given, ...)
-  return tasks.new(self):send("query", question, o.read, o.timeout, o.max_age,
-    o.index, o.wait)
+  return tasks.new(self, o.wait and "wait"):send("query", question, o.read,
+    o.timeout, o.max_age, o.index, o.wait)
 end
 
 --- Returns the status of one member.
@@ -109,35 +117,50 @@ function Client:status(at, given, ...)
     "an address of this client or its position", at)), 2)
 end
 
----@class raft.plain.Watch
+--- A call that other coroutines can cancel.
+---@class raft.plain.Call
 ---@field task raft.plain.Task
 ---@field steps function? nil once it runs
 ---@field results table?
-local Watch = {}
-Watch.__index = Watch
+local Call = {}
+Call.__index = Call
 
---- Runs the watch in the calling coroutine, until it ends.
----@return nil, string message, string code, table? detail
-function Watch:wait()
+--- Runs the call in the calling coroutine, and returns its results.
+---@return true? ok, any result, any code, table? detail
+function Call:wait()
   if not self.results then
-    local run = self.steps or error("call:wait: the watch already runs", 2)
-    self.steps = nil
-    self.results = { run(self.task) }
+    local run = self.steps or error("call:wait: the call already runs", 2)
+    self.steps, self.task.is_cancelled = nil, self.task.is_given_up
+    self.results = pack(run(self.task))
   end
-  return unpack(self.results, 1, 4)
+  return unpack(self.results, 1, self.results.n)
 end
 
---- Ends the watch with the code "cancelled". No further event is delivered.
+--- Ends the call with the code "cancelled". A watch delivers no further event.
+-- A command leaves its line; if an attempt is under way, it may still succeed.
 ---@return boolean was_active
-function Watch:cancel()
-  local was_active = not (self.results or self.task.is_cancelled)
-  self.task.is_cancelled = true
+function Call:cancel()
+  local was_active = not (self.results or self.task.is_given_up)
+  self.task.is_given_up = true
   return was_active
 end
 
 ---@return boolean
-function Watch:is_done()
+function Call:is_done()
   return self.results ~= nil
+end
+
+--- Makes a call whose method wait does what client:propose does.
+---@param command any
+---@param given raft.client.ProposeOptions?
+---@return raft.plain.Call
+function Client:prepare(command, given, ...)
+  local o = read_arguments(self, PREPARE, given, ...)
+  local task = tasks.new(self, o.wait and "wait")
+  command = task:copy(command)
+  return setmetatable({ task = task, steps = function()
+    return steps.propose(task, command, o)
+  end }, Call)
 end
 
 --- Makes a watch, whose method wait calls fn(event) for each event of a topic,
@@ -145,15 +168,16 @@ end
 ---@param topic string
 ---@param given raft.client.WatchOptions|function|nil
 ---@param fn fun(event: { position: string, index: integer, value: any })?
----@return raft.plain.Watch
+---@return raft.plain.Call
 function Client:watch(topic, given, fn)
   check_client(self, "watch", 2)
   return setmetatable({ steps = steps.of_watch(topic, given, fn),
-    task = tasks.new(self, true) }, Watch)
+    task = tasks.new(self, "watch") }, Call)
 end
 
---- Closes the session and the connections. Calls of other coroutines end soon
--- after: with "unknown" if their command may be applied, else with "closed".
+--- Leaves the lines in which commands wait, and closes the session and the
+-- connections. Calls of other coroutines end soon after: with "unknown" if
+-- their command may be applied, else with "closed".
 function Client:close()
   check_client(self, "close", 2)
   if self.is_closed then
@@ -162,6 +186,7 @@ function Client:close()
   local task = tasks.new(self)
   self.is_closed, task.is_closing = true, true
   if self.sockets.is_allowed() then
+    task:send "leave_lines"
     task:send "close_session"
   end
   self.sockets:forget()

@@ -6,6 +6,9 @@ local certificate = require "raft.plain.certificate"
 
 local ngx = rawget(_G, "ngx")
 local clock = require "resty.core.time"
+local semaphore = require "ngx.semaphore"
+
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 ---@class raft.plain.Cosockets: raft.plain.Sockets
 ---@field pool string clients share connections only if this name is the same
@@ -19,6 +22,8 @@ Sockets.__index = Sockets
 local cosocket = {}
 
 local IDLE_MS = 60 * 1000
+local TIMERS_MAX = 128 -- half the default of lua_max_running_timers
+local TIMER_START_S = 0.1
 
 local function milliseconds(us)
   return math.max(1, math.ceil(us / 1000)) -- 0 would mean the default timeout
@@ -31,6 +36,39 @@ end
 
 function Sockets.is_allowed()
   return (pcall(ngx.socket.tcp))
+end
+
+function Sockets.is_in_timer()
+  return ngx.get_phase() == "timer"
+end
+
+--- nginx frees some memory of each new connection only when its request or
+-- timer ends, and the timer of a watch never does. So there, fn gets a timer of
+-- its own. If nginx has none to spare, it drops that timer without notice.
+function Sockets.isolate(fn, ...)
+  if not Sockets.is_in_timer() or ngx.timer.running_count() >= TIMERS_MAX then
+    return fn(...)
+  end
+  local done, arguments = semaphore.new(), { ... }
+  local has_begun, results
+  local function run()
+    if not has_begun then
+      has_begun = true
+      results = { pcall(fn, unpack(arguments)) }
+      done:post()
+    end
+  end
+  if ngx.timer.at(0, run) then
+    done:wait(TIMER_START_S)
+  end
+  run()
+  while not results do
+    done:wait(60)
+  end
+  if not results[1] then
+    error(results[2], 0)
+  end
+  return results[2]
 end
 
 function Sockets.sleep(_, us)

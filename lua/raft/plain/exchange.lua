@@ -22,6 +22,9 @@ exchange.EARLY_US = 1000
 ---@field now fun(): number
 ---@field pid fun(): any changes in the child of a fork; nil: unknown
 ---@field is_exiting fun(): boolean the host waits for watches to end
+---@field is_in_timer fun(): boolean of nginx; only needed if it is exiting
+---@field isolate fun(fn: function, ...): any calls fn(...), and afterwards
+--- frees the memory that the host has taken for new connections
 ---@field is_allowed fun(): boolean some phases of nginx have no sockets
 ---@field sleep fun(self, us: number)
 ---@field connect fun(self, at: raft.plain.Endpoint, us: number): any, any, any

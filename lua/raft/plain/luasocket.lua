@@ -52,6 +52,10 @@ function Sockets.is_exiting()
   return false
 end
 
+function Sockets.isolate(fn, ...)
+  return fn(...)
+end
+
 function Sockets.is_allowed()
   return true
 end

@@ -1,10 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- request.lua - repeats a request until it is answered or its deadline passes.
--- The rules and the messages are those of core/client/answer.c and failure.c.
+-- The rules are those of core/client/answer.c.
 --
--- Invariant: a command ends with a refusal (errors.is_refusal) only if each of
---            its attempts was refused.
 -- Invariant: a command that may have been applied is sent again only with the
 --            same session and sequence number, or with its key.
 
@@ -12,7 +10,7 @@ local decode = require "raft.plain.decode"
 local encode = require "raft.plain.encode"
 local errors = require "raft.plain.errors"
 local exchange = require "raft.plain.exchange"
-local refusal = require "raft.support.refusal"
+local failure = require "raft.plain.failure"
 local sessions = require "raft.plain.session"
 
 local request = {}
@@ -35,20 +33,11 @@ local request = {}
 
 local BYTES_MAX = 8 * 1024 * 1024
 local SILENCE_MIN_US, SILENCE_MAX_US = 250 * 1000, 400 * 1000
-local SLOW_US = 100 * 1000
-local CLOSE_US = 200 * 1000
+local CLOSE_US, LEAVE_US = 200 * 1000, 1000 * 1000
 
 -- After these errors a later attempt may succeed.
 local PASSING = { busy = true, closed = true, no_memory = true,
   not_leader = true, overloaded = true }
-
-local UNTIL_DEADLINE = {
-  busy = "leadership was being transferred until the deadline, nothing was"
-    .. " applied: ",
-  not_leader = "no leader is known, nothing was applied: ",
-  overloaded = "the members were overloaded until the deadline, nothing was"
-    .. " applied: ",
-}
 
 local function new(task, timeout, call)
   local client = task.sender
@@ -58,66 +47,6 @@ local function new(task, timeout, call)
   call.silence_us = math.max(SILENCE_MIN_US,
     math.min(timeout / 4, SILENCE_MAX_US))
   return call
-end
-
--- ---- failures -------------------------------------------------------------
-
-local function is_in_doubt(call)
-  return call.is_command and call.unresolved > 0
-end
-
-local function retry_ms_of(response)
-  local ms = response and response.detail.retry_ms
-  return type(ms) == "number" and ms > 0 and ms <= 10000 and ms or nil
-end
-
-local function failure(call, message, code, response)
-  if errors.is_refusal[code] and is_in_doubt(call) then
-    message, code = "an earlier attempt may be applied; the last one was"
-      .. " refused: " .. message, "unknown"
-  end
-  local text, own = refusal.of_service(message, code)
-  if own then
-    return nil, text, own, { refused = true }
-  end
-  response = response or call.refusal
-  local leader, retry_ms = response and response.detail.leader,
-    retry_ms_of(response)
-  leader = leader ~= 0 and leader or nil
-  return nil, message, code,
-    (leader or retry_ms) and { leader = leader, retry_ms = retry_ms } or nil
-end
-
--- Returns the message and the code of a call that ends without a response.
-local function why_unanswered(call)
-  local client, in_doubt = call.client, is_in_doubt(call)
-  if call.task.is_cancelled then
-    return "cancelled", "cancelled" -- only a watch can be cancelled
-  elseif call.task:is_over() and in_doubt then
-    return "the outcome is unknown", "unknown"
-  elseif call.task:is_over() then
-    return "the client was closed", "closed"
-  elseif in_doubt then
-    return "the deadline passed, the outcome is unknown", "timeout"
-  end
-  local members, is_reached, denial = client.members, false, nil
-  for _, at in ipairs(members.list) do
-    is_reached = is_reached
-      or call.refusal and at.reason == call.refusal.message
-    denial = denial or at.is_denied and at.reason
-  end
-  local is_slow = call.sent_at and call.deadline - call.sent_at >= SLOW_US
-  local code = not is_slow and is_reached and call.refusal.code
-  if UNTIL_DEADLINE[code] then
-    return UNTIL_DEADLINE[code] .. members:describe(call.only), code
-  elseif is_slow or call.unresolved > 0 then
-    return "the deadline passed before a response arrived: "
-      .. members:describe(call.only), "timeout"
-  elseif denial and not call.only then
-    return denial, "denied"
-  end
-  return "no member could be reached in time, nothing was sent: "
-    .. members:describe(call.only), "unreachable"
 end
 
 -- ---- attempts -------------------------------------------------------------
@@ -142,10 +71,12 @@ local function move_on(call, at, response)
   elseif code == "not_leader" then
     return members:redirect(at, response.detail.address) and call.tries <= 3
       and 0 or members:pause(1)
+  elseif code == "overloaded" and call.role == "reader" then
+    members:leave(call.role, at)
   elseif code == "closed" or code == "machine" then
     members:failed(at, response.message)
   end
-  return members:pause(call.tries, (retry_ms_of(response) or 0) * 1000)
+  return members:pause(call.tries, (failure.retry_ms_of(response) or 0) * 1000)
 end
 
 -- A member may send keep-alives and yet never answer, so the next call goes to
@@ -163,15 +94,20 @@ local function advance(call, method, params_of)
   local members, sockets = call.client.members, call.client.sockets
   local now = sockets.now()
   if now >= call.deadline or call.task:is_over() then
-    return false, why_unanswered(call)
+    return false, failure.why_unanswered(call)
   end
   local at = call.only or members:choose(call.role)
   local due = math.max(call.due, call.only and 0 or at.pause_until)
   if due > now then
-    return call.task:sleep(math.min(due, call.deadline) - now)
+    return sockets:sleep(math.min(due, call.deadline) - now)
   end
   call.tries = call.tries + 1
-  local response = exchange.run(call, at, method, params_of)
+  local response
+  if call.tries > 1 or at.failures > 0 then -- it may have to connect again
+    response = sockets.isolate(exchange.run, call, at, method, params_of)
+  else
+    response = exchange.run(call, at, method, params_of)
+  end
   if not response and sockets.now() + exchange.EARLY_US >= call.deadline then
     on_deadline(call, at)
   end
@@ -184,7 +120,7 @@ local function advance(call, method, params_of)
     end
     call.due = sockets.now() + move_on(call, at, response)
   elseif call.sent_at or call.task:is_over() then
-    return false, why_unanswered(call)
+    return false, failure.why_unanswered(call)
   elseif at.is_denied and (call.only or members:is_hopeless()) then
     return false, at.reason, "denied"
   elseif call.only then
@@ -207,9 +143,9 @@ end
 
 local function results_of(call, response, message, code)
   if not response then
-    return failure(call, message, code)
+    return failure.results(call, message, code)
   elseif response.code then
-    return failure(call, response.message, response.code, response)
+    return failure.results(call, response.message, response.code, response)
   end
   local after, result, why = decode.value(response.bytes, response.at)
   if not after then
@@ -239,7 +175,7 @@ local function session_for(command)
     local response, message, code
     if client.opening_until > now() and now() < call.deadline
        and not call.task:is_over() then
-      call.task:sleep(client.members:pause(0))
+      client.sockets:sleep(client.members:pause(0))
       call.refusal = client.opening_refusal
     else
       local turn = now() + call.silence_us
@@ -251,7 +187,7 @@ local function session_for(command)
     end
     if code == "timeout" and not call.is_heard then
       call.unresolved, call.sent_at = 0, nil -- the command was never sent
-      message, code = why_unanswered(call)
+      message, code = failure.why_unanswered(call)
     end
     if response ~= nil then
       local ok, id, why, detail = results_of(call, response, message, code)
@@ -282,14 +218,14 @@ local function propose_in_session(call, body)
     code = response and response.code or code
     if code == "result_lost" and is_overtaken then
       -- Members say so of every number below 'first', applied or not.
-      return failure(call, why_unanswered(call))
+      return failure.results(call, failure.why_unanswered(call))
     elseif code ~= "session_expired" then
       return results_of(call, response, message, code)
     end
     client.session = client.session ~= session and client.session or nil
     if call.unresolved > 1 then
-      return failure(call, "the session has expired; the command may have been"
-        .. " applied before", code)
+      return failure.results(call, "the session has expired; the command may"
+        .. " have been applied before", code)
     end
     call.unresolved = 0
     call.due = call.tries > 1
@@ -312,7 +248,7 @@ end
 
 ---@param task raft.plain.Task
 ---@param command any
----@param timeout integer? microseconds
+---@param timeout number? microseconds
 ---@param key string?
 ---@return true? ok, any result, string? code, table? detail
 function request.propose(task, command, timeout, key)
@@ -363,6 +299,22 @@ function request.query(task, question, read, timeout, ...)
       "unsupported"
   end
   return results_of(call, response, message, code)
+end
+
+--- Leaves the lines in which calls of the task's sender wait. Those calls may
+-- never be resumed, so they cannot do that themselves.
+---@param task raft.plain.Task
+function request.leave_lines(task)
+  local now, tickets = task.sender.sockets.now, {}
+  for _, ticket in pairs(task.sender.tickets) do
+    tickets[#tickets + 1] = ticket
+  end
+  local ends = now() + LEAVE_US
+  for _, ticket in ipairs(tickets) do
+    if now() < ends then
+      request.propose(task, { "line.leave", ticket }, ends - now())
+    end
+  end
 end
 
 --- Closes the session of the task's sender, if its leader is known. A session

@@ -22,6 +22,8 @@ local function rig(answer, given)
   local sockets = { forget = function() end, keep = function() end,
     pid = function() return seen.pid end, now = function() return time end,
     is_exiting = function() return seen.is_exiting end,
+    is_in_timer = function() return seen.is_in_timer end,
+    isolate = function(fn, ...) return fn(...) end,
     is_allowed = function() return true end }
   function sockets.sleep(_, us)
     time = time + math.ceil(us)
@@ -310,6 +312,108 @@ describe("raft.plain", function()
       count, seen.is_exiting = count + 1, true
       assert(count == 1)
     end):wait()))
+  end)
+
+  describe("with a command that waits", function()
+    local ALIVE = { bytes = "\147\2\165alive\144" }
+    local client, seen, on_request
+
+    -- The command gets the ticket "t", and its turn after a second.
+    before_each(function()
+      local tries, beats = 0, 0
+      client, seen = rig(function(request)
+        local name = type(request.params[1]) == "table" and request.params[1][1]
+        local other = on_request(name)
+        if other then
+          return other
+        elseif name == "line.try" then
+          tries = tries + 1
+          return tries == 1 and { ticket = "t" } or { result = "job" }
+        elseif name == "line.turn" and beats < 10 then
+          beats = beats + 1
+          return ALIVE
+        end
+        return request.method == "open_session" and 101 or true
+      end)
+    end)
+
+    local function has_left()
+      for _, request in ipairs(seen) do
+        local command = request.params[1]
+        if type(command) == "table" and command[1] == "line.leave" then
+          return command[2] == "t"
+        end
+      end
+      return false
+    end
+
+    local function take()
+      return client:propose("take", { wait = "1h" })
+    end
+
+    it("leaves the line in a timer of a worker that exits", function()
+      function on_request(name)
+        seen.is_exiting = seen.is_exiting or name == "line.turn"
+      end
+      seen.is_in_timer = true
+      assert.equal("closed", code_of(take()))
+      assert.is_true(has_left())
+    end)
+
+    it("stops trying there while the cluster is down", function()
+      function on_request(name)
+        seen.is_exiting = true
+        return name and refusal "not_leader"
+      end
+      seen.is_in_timer = true
+      assert.equal("closed", code_of(take()))
+    end)
+
+    it("goes on in a request of that worker", function()
+      function on_request() seen.is_exiting = true end
+      assert.equal("job", (select(2, take())))
+    end)
+
+    it("leaves the line when it is cancelled", function()
+      local call = client:prepare("take", { wait = "1h" })
+      function on_request(name)
+        return name == "line.turn" and call:cancel() and nil
+      end
+      assert.equal("cancelled", code_of(call:wait()))
+      assert.is_true(has_left())
+    end)
+
+    it("gets the job of an attempt that was under way", function()
+      local call, tries = client:prepare("take", { wait = "1h" }), 0
+      function on_request(name)
+        tries = tries + (name == "line.try" and 1 or 0)
+        return tries == 2 and call:cancel() and ALIVE
+      end
+      assert.equal("job", (select(2, call:wait())))
+    end)
+
+    it("is not sent if it was cancelled before", function()
+      local call = client:prepare "x"
+      call:cancel()
+      assert.same({ "cancelled", 0 }, { code_of(call:wait()), #seen })
+    end)
+
+    it("has left the line when close returns", function()
+      function on_request(name)
+        return name == "line.turn" and coroutine.yield()
+      end
+      local waiter = coroutine.wrap(take)
+      waiter()
+      client:close()
+      assert.is_true(has_left())
+      assert.equal("closed", code_of(waiter(ALIVE)))
+    end)
+  end)
+
+  it("asks another reader if one is overloaded", function()
+    local client, seen = rig(script(refusal "overloaded", 7))
+    assert.same({ true, 7 }, { client:query("x", { read = "follower" }) })
+    assert.equal("b", seen[2].to)
   end)
 
   it("reports misuse at the caller's line", function()

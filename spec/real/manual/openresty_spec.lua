@@ -79,7 +79,9 @@ describe("raft.plain in nginx #once", function()
     start_named()
     local one = serve(page_on(8081) .. ("server { listen %s:8089;"
       .. " return 200 shop; }\n"):format(cluster.host))
-    assert.same({ 404 }, { select(2, get(8081, "/")) })
+    cluster:wait("the routes", function()
+      return select(2, get(8081, "/")) == 404
+    end)
     assert.same({ 0, "" }, { Cluster.sh(("env -u LUA_CPATH LUA_PATH='%s/lua/"
       .. "?.lua;;' lua5.4 %s"):format(cluster.dir, workshop.write(block "lua",
       cluster.dir .. "/route.lua"))) })
@@ -88,7 +90,7 @@ describe("raft.plain in nginx #once", function()
       return cluster:wait("a route", function()
         local body, status = get(port, "/")
         assert(status ~= 200 or body == "shop", body)
-        return status ~= 404 and status
+        return status ~= 404 and status ~= 503 and status
       end)
     end
     for i = 1, 12 do
@@ -103,6 +105,73 @@ describe("raft.plain in nginx #once", function()
         and select(2, get(8082, "/")) == 404
     end)
     assert.is_nil(one:log():find "%[error%]", one:log())
+    cluster:kill(1)
+    one:reload()
+    cluster:wait("a worker without routes", function()
+      return select(2, get(8081, "/")) == 503
+    end)
+  end)
+
+  local WORKER = [[
+    lua_package_path "%s/lua/?.lua;;";
+    lua_socket_log_errors off;
+    init_by_lua_block {
+      package.loaded.client = require "raft.plain" { "%s", retry = "10us" }
+    }
+    init_worker_by_lua_block {
+      local tcp, tries = ngx.socket.tcp, 0
+      ngx.socket.tcp = function() tries = tries + 1 return tcp() end
+      package.loaded.tries = function() return tries end
+      ngx.timer.at(0, function()
+        while not ngx.worker.exiting() do
+          require "client":propose({ "take", "mail", "1h" }, { wait = "1h" })
+        end
+      end)
+    }
+    server {
+      listen %s:8081;
+      location /growth { content_by_lua_block {
+        local function size_after(count)
+          count = count + require "tries"()
+          while require "tries"() < count do
+            ngx.sleep(0.01)
+            collectgarbage()
+          end
+          local file = io.open "/proc/self/status"
+          local kib = file:read "*a":match "RssAnon:%%s*(%%d+)"
+          file:close()
+          return kib
+        end
+        local before = size_after(500)
+        ngx.print(size_after(3000) - before)
+      } }
+    }]]
+
+  local function serve_workers()
+    cluster, servers = Cluster.new { count = 1,
+      member = { machine = "raft.services" } }, {}
+    return serve(WORKER:format(cluster.dir, cluster.addresses[1], cluster.host))
+  end
+
+  it("ends old workers that wait for jobs, and leaves their line", function()
+    local server = serve_workers()
+    cluster:start_all()
+    cluster:ready()
+    local function await_two_waiters()
+      cluster:wait("two waiters", function()
+        return cluster:status(1).service_waiters == 2
+      end)
+    end
+    await_two_waiters()
+    reload(server)
+    Cluster.sh "sleep 1.1" -- the status counts waiters once a second
+    await_two_waiters()
+  end)
+
+  it("does not grow in a timer while the cluster is down #full", function()
+    serve_workers()
+    local kib = get(8081, "/growth")
+    assert.is_true(tonumber(kib) < 200, kib)
   end)
 
   it("verifies the name and the authority of a member", function()
