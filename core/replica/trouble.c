@@ -296,6 +296,12 @@ ROW (waits_almost_full) {
          && SAY ("waiting queries are near the limit waits");
 }
 
+ROW (connections_almost_full) {
+  return IS_NEAR_LIMIT ("busy_connections")
+         && SAY ("busy connections are near the limit connections, or near "
+                 "ulimit -n");
+}
+
 ROW (clock_wrong) {
   unsigned long long ahead = number (facts, "clock_ahead_us");
   unsigned long long apart = ahead + number (facts, "clock_behind_us");
@@ -403,6 +409,7 @@ static const struct trouble troubles[] = {
   TROUBLE (unapplied_almost_full, MEMBER, WARNING, RAFT_OK),
   TROUBLE (reads_almost_full, MEMBER, WARNING, RAFT_OK),
   TROUBLE (waits_almost_full, MEMBER, WARNING, RAFT_OK),
+  TROUBLE (connections_almost_full, MEMBER, WARNING, RAFT_OK),
   TROUBLE (certificate_expiring, MEMBER, WARNING, RAFT_OK),
   TROUBLE (authority_expiring, MEMBER, WARNING, RAFT_OK),
   TROUBLE (clock_wrong, MEMBER, WARNING, RAFT_OK),

@@ -26,6 +26,7 @@
 #include "uv/faults.h"
 #include "uv/incoming/admission.h"
 #include "uv/incoming/connection.h"
+#include "uv/incoming/places.h"
 #include "uv/loop_time.h"
 #include "uv/net/listener.h"
 #include "uv/report.h"
@@ -137,10 +138,10 @@ struct real_server {
   struct real_connection **slots;
   size_t slot_count;
   uint64_t connection_count;
-  uint64_t client_count;          /* connections of clients */
-  uint64_t clients_most;
+  struct real_clients clients;
   uint64_t connections_refused;
-  uint64_t descriptors_reserved;  /* see real_connection_reserve */
+  uint64_t descriptors_reserved;  /* by HTTP connections, beside the socket */
+  uint64_t descriptors_most;      /* of all incoming connections */
   /* number of TLS connections from members and from clients with access
   ** rights */
   uint64_t tls_connections;

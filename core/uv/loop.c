@@ -439,6 +439,9 @@ static void fill_options (struct real_server *server,
   add_extra (server, "key_bytes_limit", &server->options.limits.key_bytes, 0);
   add_extra (server, "sockets", &server->connection_count, 0);
   add_extra (server, "sockets_refused", &server->connections_refused, 0);
+  add_extra (server, "busy_connections", &server->clients.busy, 0);
+  add_extra (server, "busy_connections_limit", &server->clients.limit, 0);
+  add_extra (server, "connections_displaced", &server->clients.displaced, 0);
   add_extra (server, "writes", &server->writes, 0);
   add_extra (server, "links_up", &server->links_up, 0);
   add_extra (server, "bulk_links_up", &server->bulk_up, 0);

@@ -184,9 +184,7 @@ static void *open_link (struct real_server *server,
   struct http_bridge *bridge = (struct http_bridge *)server->http_handler;
   bool has_tls = real_connection_has_tls (connection);
   struct bridge_link *link;
-  if (!start_daemon (bridge)
-      || !real_connection_reserve (connection, has_tls ? 2 : 1)
-      || (link = calloc (1, sizeof *link)) == NULL) {
+  if (!start_daemon (bridge) || (link = calloc (1, sizeof *link)) == NULL) {
     return NULL;
   }
   link->bridge = bridge;
@@ -211,6 +209,14 @@ static void *open_link (struct real_server *server,
   bridge->links = link;
   tell_daemon (link, &link->link.open, HTTP_OPEN);
   return link;
+}
+
+static bool is_link_idle (void *state) {
+  struct bridge_link *link = state;
+  char byte;
+  return link->link.is_idle
+         && (!link->link.has_tls
+             || recv (link->pair, &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0);
 }
 
 static void on_pair_closed (uv_handle_t *poll) {
@@ -351,6 +357,7 @@ struct http_bridge *http_bridge_new (struct real_server *server,
   bridge->handler.open = open_link;
   bridge->handler.on_bytes = on_plain_bytes;
   bridge->handler.on_response = on_rpc_response;
+  bridge->handler.is_idle = is_link_idle;
   bridge->handler.closed = on_link_closed;
   bridge->server = server;
   bridge->context.options = &server->options;

@@ -5,6 +5,8 @@
 #ifndef RAFT_UV_HTTP_BRIDGE_H
 #define RAFT_UV_HTTP_BRIDGE_H
 
+#include <stdatomic.h>
+
 #include "uv/http/events.h"
 #include "uv/http/queue.h"
 #include "uv/server.h"
@@ -28,6 +30,9 @@ struct http_link {
   struct http_message done, release;
   struct http_connection *connection; /* NULL: closed */
   bool is_gone;
+  /* Set by the HTTP thread, and read by the member's: the last response is
+  ** written, and the next request has not begun. */
+  atomic_bool is_idle;
 };
 
 /* What the HTTP thread needs from the member's thread. These fields do not

@@ -11,9 +11,9 @@
 /* Connections allowed beyond the limit on the number of clients. They are for
 ** members, admin requests and connections that are not identified yet. */
 #define OTHER_CONNECTIONS ((uint64_t)64)
-/* The part of OTHER_CONNECTIONS that admin clients may use when the client
-** limit is reached. */
-#define ADMIN_CONNECTIONS 4u
+/* There is one spare place (places.h) for this many regular ones. */
+#define SPARE_SHARE 32u
+#define HTTPS_DESCRIPTORS 3u /* the most that a connection takes */
 /* The most memory that an unauthenticated peer can make an OpenSSL session
 ** allocate. Most of it is the buffer for a ClientHello that declares a size of
 ** 128 KiB. */
@@ -21,23 +21,40 @@
 
 /* ---- slots -------------------------------------------------------------- */
 
+static uint64_t least (uint64_t a, uint64_t b) {
+  return a < b ? a : b;
+}
+
+/* Returns how many descriptors incoming connections may use. */
+static uint64_t descriptors_allowed (void) {
+  struct rlimit files;
+  if (getrlimit (RLIMIT_NOFILE, &files) != 0 || files.rlim_cur > UINT32_MAX) {
+    return UINT32_MAX;
+  }
+  return files.rlim_cur > 2 * REAL_DESCRIPTORS_KEPT
+           ? files.rlim_cur - REAL_DESCRIPTORS_KEPT : files.rlim_cur / 2;
+}
+
 /* Sets the limits on the number of connections. The limits keep some
 ** descriptors free. So however many clients connect, the log can still open
 ** files, and members and admins can still connect. */
 int real_connections_init (struct real_server *server) {
-  struct rlimit files;
-  uint64_t clients = server->options.limits.connections;
-  uint64_t all = clients + OTHER_CONNECTIONS;
-  uint64_t beside;
-  if (getrlimit (RLIMIT_NOFILE, &files) == 0
-      && files.rlim_cur != RLIM_INFINITY) {
-    uint64_t left = files.rlim_cur > 2 * REAL_DESCRIPTORS_KEPT
-                      ? files.rlim_cur - REAL_DESCRIPTORS_KEPT
-                      : files.rlim_cur / 2;
-    all = left < all ? left : all;
-  }
-  beside = all > 2 * OTHER_CONNECTIONS ? OTHER_CONNECTIONS : all / 2;
-  server->clients_most = clients < all - beside ? clients : all - beside;
+  struct real_places *regular = &server->clients.regular;
+  struct real_places *spare = &server->clients.spare;
+  uint64_t descriptors = descriptors_allowed ();
+  uint64_t for_clients
+    = descriptors - least (OTHER_CONNECTIONS, descriptors / 2);
+  uint64_t all;
+  regular->count_most = server->options.limits.connections;
+  spare->count_most = least (regular->count_most, for_clients) / SPARE_SHARE;
+  spare->descriptors_most = least (HTTPS_DESCRIPTORS * spare->count_most,
+                                   for_clients / SPARE_SHARE);
+  regular->descriptors_most = for_clients - spare->descriptors_most;
+  server->clients.limit
+    = least (regular->count_most, regular->descriptors_most);
+  server->descriptors_most = descriptors;
+  all = least (server->clients.limit + spare->count_most + OTHER_CONNECTIONS,
+               descriptors);
   /* The "+ 1" is a connection without a socket, for requests from the
   ** application that embeds the member, such as node:status(). */
   server->options.limits.connections = all + 1;
@@ -84,14 +101,35 @@ static void evict (struct real_applicant *applicant, const char *why) {
   incoming_free_slot (connection);
 }
 
+/* Closes a connection that only waits for its client to read the last
+** responses. Returns false if there is none. */
+static bool evict_detached (struct real_server *server) {
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *one = server->slots[i];
+    if (one != NULL && one->is_detached) {
+      incoming_close (one);
+      incoming_free_slot (one);
+      return true;
+    }
+  }
+  return false;
+}
+
 /* Closes new connections, which are not yet accepted as a member or client,
-** until 'wanted' descriptors are free. Returns false if that is not
-** possible. */
-static bool make_room (struct real_server *server, unsigned wanted) {
-  while (server->connection_count + server->descriptors_reserved + wanted
-         > server->slot_count) {
+** until there is room for further 'connections' and 'descriptors'. Returns
+** false if that is not possible. */
+static bool make_room (struct real_server *server, unsigned connections,
+                       unsigned descriptors) {
+  while (server->connection_count + connections > server->slot_count
+         || server->connection_count + server->descriptors_reserved
+                + descriptors > server->descriptors_most) {
     struct real_applicant *victim
       = real_admission_victim (&server->admission, false);
+    /* The newest may be a member or a probe that has had no chance yet. */
+    if ((victim == NULL || victim == server->admission.newest)
+        && evict_detached (server)) {
+      continue;
+    }
     if (victim == NULL) {
       return false;
     }
@@ -140,40 +178,30 @@ bool incoming_admit_handshake (struct real_connection *connection) {
   return false;
 }
 
-static bool take_places (struct real_connection *connection, unsigned count) {
+void incoming_admit (struct real_connection *connection) {
   struct real_server *server = connection->server;
-  bool is_admin = connection->client.access == RAFT_ACCESS_ADMIN;
-  if (server->client_count + count
-      > server->clients_most + (is_admin ? ADMIN_CONNECTIONS : 0)) {
-    server->connections_refused++;
-    return false;
-  }
-  server->client_count += count;
-  connection->places += count;
-  return true;
-}
-
-bool incoming_admit (struct real_connection *connection,
-                     enum connection_role role) {
-  struct real_server *server = connection->server;
-  if (connection->client.access != RAFT_ACCESS_NONE) {
-    if (role != ROLE_MEMBER && !take_places (connection, 1)) {
-      return false;
-    }
+  if (connection->counter == NULL
+      && connection->client.access != RAFT_ACCESS_NONE) {
     real_admission_remove (&server->admission, &connection->applicant);
     connection->counter = connection->stream.tls != NULL
                             ? &server->tls_connections
                             : &server->plain_connections;
     (*connection->counter)++;
   }
-  connection->role = role;
-  return true;
 }
 
-bool real_connection_reserve (struct real_connection *connection,
-                              unsigned descriptors) {
-  if (!make_room (connection->server, descriptors) || connection->is_detached
-      || (connection->places > 0 && !take_places (connection, descriptors))) {
+void incoming_become_client (struct real_connection *connection,
+                             enum connection_role role) {
+  connection->role = role;
+  if (connection->client.access != RAFT_ACCESS_NONE) {
+    (void)incoming_take_free_place (connection, REAL_PLACE_REGULAR);
+  }
+}
+
+bool incoming_reserve (struct real_connection *connection,
+                       unsigned descriptors) {
+  if (!make_room (connection->server, 0, descriptors)
+      || connection->is_detached) {
     return false;
   }
   connection->reserved += descriptors;
@@ -209,7 +237,7 @@ void real_connection_accept (struct real_server *server, uv_stream_t *listener,
   }
   status = uv_accept (listener, (uv_stream_t *)&connection->stream.tcp);
   if (status != 0 || server->state != REAL_STATE_SERVING
-      || !make_room (server, 1)) {
+      || !make_room (server, 1, 1)) {
     if (status != UV_EAGAIN) { /* there was a connection to accept */
       server->connections_refused++;
     }

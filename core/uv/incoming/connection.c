@@ -44,7 +44,7 @@ static void leave (struct real_connection *connection) {
   }
   connection->is_detached = true;
   connection->accepted = real_server_now (server);
-  server->client_count -= connection->places;
+  incoming_leave_place (connection);
   if (connection->counter != NULL) {
     (*connection->counter)--;
   }
@@ -208,6 +208,7 @@ static void reply (struct port_net *net, uint64_t number,
     raft_slice_release (&message);
     return;
   }
+  incoming_note_reply (connection, message);
   if (connection->role == ROLE_HTTP) {
     connection->handler->on_response (connection->state, message.data,
                                       message.size);
@@ -272,7 +273,9 @@ void real_connections_flush (struct real_server *server) {
     connection->is_dirty = false;
     if (connection->must_close) {
       incoming_close (connection);
-    } else if (connection->closed_by_member || connection->is_removed) {
+    } else if (connection->closed_by_member || connection->is_removed
+               || (connection->is_refused
+                   && connection->place == REAL_PLACE_NONE)) {
       incoming_finish (connection);
     } else {
       real_stream_flush (&connection->stream);
@@ -309,6 +312,7 @@ void real_connections_sweep (struct real_server *server) {
       incoming_check (connection, now);
     }
   }
+  incoming_measure_places (server);
 }
 
 void real_connections_reset (struct real_server *server) {

@@ -30,7 +30,8 @@ enum real_entrance {
 
 struct real_handler {
   /* Called for a new connection. Returns the 'state' that is passed to the
-  ** other callbacks, or NULL to close the connection. */
+  ** other callbacks, or NULL to close the connection. The handler may open one
+  ** descriptor for the connection, or two with TLS. */
   void *(*open) (struct real_server *server,
                  struct real_connection *connection);
   /* Receives the decrypted bytes of a TLS connection. 'data' is valid during
@@ -40,6 +41,9 @@ struct real_handler {
   ** before that function returns. The callback runs inside the member's code,
   ** so it must not call real_connection_request again. */
   void (*on_response) (void *state, const uint8_t *data, size_t size);
+  /* Returns whether every request has had its whole response, and no other has
+  ** begun. The connection may then be closed to make room (places.h). */
+  bool (*is_idle) (void *state);
   /* The last callback for a connection. It is never called from inside a
   ** function declared in this header. */
   void (*closed) (void *state);
@@ -58,11 +62,6 @@ enum real_entrance real_connection_entrance (
 ** reads from this socket itself and may use it until 'closed' is called. When
 ** done, the handler calls real_connection_hang_up. */
 int real_connection_descriptor (const struct real_connection *connection);
-/* Reserves additional file descriptors for the handler, such as a socket pair.
-** Each counts towards the limit on the number of connections until 'connection'
-** is closed. Returns false if the limit leaves no room. */
-bool real_connection_reserve (struct real_connection *connection,
-                              unsigned descriptors);
 
 /* Passes one MessagePack-RPC request or greeting to the member. 'client' gives
 ** the sender's name and access rights. The response goes to the handler's

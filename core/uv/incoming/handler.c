@@ -14,12 +14,16 @@ static void on_http_bytes (struct real_stream *stream, const uint8_t *data,
 
 void incoming_start_http (struct real_connection *connection) {
   struct real_server *server = connection->server;
+  bool has_tls = connection->stream.tls != NULL;
   connection->handler = server->http_handler;
   connection->stream.on_bytes = on_http_bytes;
-  if (connection->stream.tls == NULL) {
+  if (!has_tls) {
     (void)real_stream_pause (&connection->stream, true);
   }
-  if (connection->handler != NULL && incoming_admit (connection, ROLE_HTTP)) {
+  if (connection->handler != NULL
+      && incoming_reserve (connection, has_tls ? 2 : 1)) {
+    connection->is_pooled = true;
+    incoming_become_client (connection, ROLE_HTTP);
     connection->state = connection->handler->open (server, connection);
   }
   if (connection->state == NULL) {
@@ -71,8 +75,15 @@ int real_connection_request (struct real_connection *connection,
                              const uint8_t *data, size_t size) {
   struct handler_call call
     = { connection->number, client, data, size, RAFT_ECLOSED };
-  if (incoming_is_open (connection)) {
-    real_server_enter (connection->server, call_client, &call);
+  if (!incoming_is_open (connection)) {
+    return RAFT_ECLOSED;
+  }
+  if (!incoming_screen (connection, data, size)) {
+    return RAFT_OK;
+  }
+  real_server_enter (connection->server, call_client, &call);
+  if (call.status != RAFT_OK) {
+    connection->unanswered = 0; /* the member has forgotten the connection */
   }
   return call.status;
 }

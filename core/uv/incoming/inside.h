@@ -6,6 +6,8 @@
 **   opening.c     the first byte, TLS, the identity
 **   rpc.c         greetings, messages of members, requests of clients
 **   handler.c     HTTP, as the alternative to rpc.c
+**   screen.c      which requests of a client reach the member
+**   places.c      the limit on clients
 **   connection.c  sending and closing
 **
 ** A connection is "new" until incoming_admit accepts its peer as a member or
@@ -34,10 +36,9 @@ struct real_connection {
   const struct real_handler *handler; /* set only for ROLE_HTTP */
   void *state;                        /* the handler's state */
   unsigned reserved;    /* descriptors reserved in addition to the socket */
-  /* How much this connection counts towards the limit on clients
-  ** (server->client_count). A client counts 1, plus 1 for each descriptor that
-  ** it reserves. */
-  unsigned places;
+  enum real_place place;
+  uint64_t unanswered;  /* requests that the member has yet to answer */
+  uint64_t used_at_ms;  /* the uv_now time of the last response */
   /* Points to the server's counter (of TLS or of plain connections) in which
   ** this connection is counted, or is NULL. */
   uint64_t *counter;
@@ -45,6 +46,9 @@ struct real_connection {
   struct real_connection *next_dirty;
   bool is_dirty;
   bool is_shaking_hands;
+  bool has_text_errors;  /* as the client's greeting asks */
+  bool is_pooled;        /* gives way when it is idle (places.h) */
+  bool is_refused;       /* close after sending, if it still has no place */
   bool must_close;       /* too much unsent data: close immediately */
   bool closed_by_member; /* we hang up: close after all data is sent */
   bool is_removed;       /* the remote member was removed */
@@ -73,12 +77,17 @@ bool incoming_is_open (const struct real_connection *connection);
 void incoming_deny (struct real_connection *connection, const char *why);
 
 /* ---- accept.c ----------------------------------------------------------- */
-/* Accepts the connection as that of a member, an RPC client or an HTTP client,
-** according to 'role'. If the peer has any access rights, the limits for new
-** connections stop applying to it. Returns false if the peer is a client and
-** the maximum number of clients is connected. */
-bool incoming_admit (struct real_connection *connection,
-                     enum connection_role role);
+/* Accepts the connection as that of a member or client. If the peer has any
+** access rights, the limits for new connections stop applying to it. */
+void incoming_admit (struct real_connection *connection);
+/* Sets the role to ROLE_CLIENT or ROLE_HTTP, and admits the connection if a
+** place is free. */
+void incoming_become_client (struct real_connection *connection,
+                             enum connection_role role);
+/* Reserves descriptors beside the socket, for a connection that has no place
+** yet. Returns false if there is no room. */
+bool incoming_reserve (struct real_connection *connection,
+                       unsigned descriptors);
 /* Returns whether the connection may begin a TLS handshake. If too many from
 ** its IP address have failed, closes it instead. */
 bool incoming_admit_handshake (struct real_connection *connection);
@@ -87,6 +96,27 @@ bool incoming_admit_handshake (struct real_connection *connection);
 ** 'connection' itself. */
 void incoming_charge (struct real_connection *connection);
 void incoming_free_slot (struct real_connection *connection);
+
+/* ---- places.c ----------------------------------------------------------- */
+/* These two move a client to a place of this kind and admit it, or return
+** false. incoming_take_place closes idle connections if it must, so do not call
+** it from inside the member. */
+bool incoming_take_free_place (struct real_connection *connection,
+                               enum real_place kind);
+bool incoming_take_place (struct real_connection *connection,
+                          enum real_place kind);
+void incoming_leave_place (struct real_connection *connection);
+/* Updates the numbers that the status shows. */
+void incoming_measure_places (struct real_server *server);
+
+/* ---- screen.c ----------------------------------------------------------- */
+/* Returns whether a message of a client is to be passed to the member. If not,
+** it has been answered with 'overloaded'. May call incoming_take_place. */
+bool incoming_screen (struct real_connection *connection, const uint8_t *data,
+                      size_t size);
+/* Called for each message of the member to a client. */
+void incoming_note_reply (struct real_connection *connection,
+                          struct raft_slice message);
 
 /* ---- opening.c ---------------------------------------------------------- */
 void incoming_await_first_byte (struct real_connection *connection);

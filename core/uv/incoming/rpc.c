@@ -164,7 +164,8 @@ static int check_member (struct real_connection *connection,
   }
   if (status == RAFT_OK) {
     real_admission_note_member (&server->admission, connection->applicant.host);
-    (void)incoming_admit (connection, ROLE_MEMBER);
+    connection->role = ROLE_MEMBER;
+    incoming_admit (connection);
     connection->member = greeting->member;
     connection->incarnation = greeting->incarnation;
     connection->is_bulk = greeting->bulk;
@@ -180,7 +181,8 @@ static int check_member (struct real_connection *connection,
 
 /* Determines from the first message whether the peer is a member or a
 ** client. */
-static int take_role (struct object_call *call) {
+static void call_first (struct real_server *server, void *argument) {
+  struct object_call *call = argument;
   struct real_connection *connection = call->connection;
   struct wire_greeting greeting = { 0 };
   struct raft_detail why;
@@ -199,21 +201,19 @@ static int take_role (struct object_call *call) {
   }
   if (status == RAFT_OK && greeting.role == WIRE_ROLE_MEMBER) {
     status = check_member (connection, &greeting);
-  } else if (status == RAFT_OK && !incoming_admit (connection, ROLE_CLIENT)) {
-    status = RAFT_EOVERLOADED;
+  } else if (status == RAFT_OK) {
+    connection->has_text_errors = greeting.text_errors;
+    /* Only the C client asks for the error 'busy'. */
+    connection->is_pooled = greeting.keep_alive_ms > 0 && !greeting.busy_errors;
+    incoming_become_client (connection, ROLE_CLIENT);
   }
-  return status;
+  (void)server;
+  call->status = status;
 }
 
 static void call_object (struct real_server *server, void *argument) {
   struct object_call *call = argument;
   struct real_connection *connection = call->connection;
-  if (connection->role == ROLE_NEW) {
-    call->status = take_role (call);
-    if (call->status != RAFT_OK || connection->role == ROLE_MEMBER) {
-      return;
-    }
-  }
   if (connection->role == ROLE_MEMBER) {
     real_faults_maybe_forge (server, connection->member, call->data,
                              call->size);
@@ -240,26 +240,41 @@ static void on_batch (struct real_stream *stream, bool begins) {
   real_server_enter (connection->server, call_batch, &begins);
 }
 
+/* Returns whether the first message is a client's, and still has to be passed
+** to the member. */
+static bool take_role (struct object_call call) {
+  struct real_connection *connection = call.connection;
+  real_server_enter (connection->server, call_first, &call);
+  if (call.status != RAFT_OK) {
+    incoming_finish (connection);
+    return false;
+  }
+  if (connection->role == ROLE_MEMBER) {
+    limit_member (connection);
+    close_older (connection);
+    incoming_mark_dirty (connection);
+    return false;
+  }
+  connection->stream.on_batch = on_batch;
+  return true;
+}
+
 static void on_object (struct real_stream *stream, const uint8_t *data,
                        size_t size) {
   struct real_connection *connection = stream->owner;
   struct object_call call = { connection, data, size, RAFT_ECLOSED };
-  bool was_new = connection->role == ROLE_NEW;
   if (!incoming_is_open (connection)
       || (connection->role == ROLE_CLIENT
           && connection->entrance != REAL_ENTRANCE_ADMIN
-          && !real_faults_receives_clients (connection->server))) {
+          && !real_faults_receives_clients (connection->server))
+      || (connection->role == ROLE_NEW && !take_role (call))
+      || (connection->role == ROLE_CLIENT
+          && !incoming_screen (connection, data, size))) {
     return;
   }
   real_server_enter (connection->server, call_object, &call);
   if (call.status != RAFT_OK) {
     incoming_finish (connection);
-  } else if (was_new && connection->role == ROLE_MEMBER) {
-    limit_member (connection);
-    close_older (connection);
-    incoming_mark_dirty (connection);
-  } else if (was_new) {
-    stream->on_batch = on_batch;
   }
 }
 

@@ -153,6 +153,12 @@ names.PLAIN = {
     "TLS handshakes that failed." },
   { "raft_denied_total", "counter", "denied",
     "Connections and calls refused because of their certificate or role." },
+  { "raft_busy_connections", "gauge", "busy_connections",
+    "Client connections that would not give way to another." },
+  { "raft_busy_connections_limit", "gauge", "busy_connections_limit",
+    "The number of busy connections at which clients are refused." },
+  { "raft_connections_displaced_total", "counter", "connections_displaced",
+    "Idle connections that were closed to make room." },
   { "raft_connections_refused_total", "counter", "sockets_refused",
     "Connections refused because of a limit." },
 }

@@ -102,6 +102,7 @@ void http_connection_become (struct http_connection *connection,
   }
   http_connection_set_advanced (connection, !is_waiting_phase (phase));
   connection->phase = phase;
+  connection->link->is_idle = phase == HTTP_IDLE;
   connection->is_probed = false;
   /* The headers and the body share one deadline. Likewise, all RPC calls made
   ** for one request share one deadline. */

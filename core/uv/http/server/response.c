@@ -86,8 +86,8 @@ void http_respond (struct http_connection *connection) {
 
 /* ---- errors ------------------------------------------------------------- */
 
-/* Returns the CODE of a service's refusal, which is an error of its machine with
-** the text "refused(CODE): MESSAGE". It is empty for any other error. */
+/* Returns the CODE of a service's refusal, which is an error of its machine
+** with the text "refused(CODE): MESSAGE". It is empty for any other error. */
 static struct wire_view refusal_of (const struct wire_rpc *rpc) {
   static const char prefix[] = "refused(";
   struct wire_view text = rpc->message, none = { NULL, 0 };

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: MIT
+**
+** places.c - gives places to clients, and takes them from idle ones. */
+
+#include <sys/ioctl.h>
+
+#include "uv/incoming/inside.h"
+
+/* A connection that was used more recently is likely to be used again just as
+** it is closed, and its client would not know what became of that request. */
+#define IDLE_MS 1000
+#define SEARCH_PAUSE_MS 50
+/* Admin clients get this many places beyond the limit. */
+#define ADMIN_PLACES 4u
+
+static struct real_places *places_of (struct real_server *server,
+                                      enum real_place kind) {
+  return kind == REAL_PLACE_SPARE ? &server->clients.spare
+                                  : &server->clients.regular;
+}
+
+static unsigned descriptors_of (const struct real_connection *connection) {
+  return 1 + connection->reserved;
+}
+
+/* ---- idle connections --------------------------------------------------- */
+
+static bool is_unused (const struct real_connection *connection) {
+  return connection->unanswered == 0 && connection->is_pooled
+         && uv_now (&connection->server->loop) - connection->used_at_ms
+              >= IDLE_MS;
+}
+
+/* Returns whether no byte is on its way in either direction, as far as this
+** host can tell. */
+static bool is_quiet (const struct real_connection *connection) {
+  const struct real_stream *stream = &connection->stream;
+  uint64_t unacknowledged;
+  int unread = 0;
+  if (connection->role == ROLE_HTTP
+      && !connection->handler->is_idle (connection->state)) {
+    return false;
+  }
+  (void)real_stream_acknowledged (stream, &unacknowledged);
+  (void)ioctl (real_stream_descriptor (stream), FIONREAD, &unread);
+  return unacknowledged == 0 && unread == 0 && stream->in.size == 0;
+}
+
+/* Closes the connection that has been idle longest, other than 'asking'.
+** Returns false if none in a place of this kind is idle. */
+static bool displace (const struct real_connection *asking,
+                      enum real_place kind) {
+  struct real_server *server = asking->server;
+  struct real_places *places = places_of (server, kind);
+  struct real_connection *oldest = NULL;
+  if (uv_now (&server->loop) < places->search_at_ms) {
+    return false;
+  }
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *one = server->slots[i];
+    if (one != NULL && one != asking && one->place == kind && is_unused (one)
+        && (oldest == NULL || one->used_at_ms < oldest->used_at_ms)
+        && is_quiet (one)) {
+      oldest = one;
+    }
+  }
+  if (oldest == NULL) {
+    places->search_at_ms = uv_now (&server->loop) + SEARCH_PAUSE_MS;
+    return false;
+  }
+  server->clients.displaced++;
+  incoming_close (oldest);
+  incoming_free_slot (oldest);
+  return true;
+}
+
+/* ---- places ------------------------------------------------------------- */
+
+static bool has_room (const struct real_connection *connection,
+                      enum real_place kind) {
+  const struct real_places *places = places_of (connection->server, kind);
+  bool is_admin = connection->client.access == RAFT_ACCESS_ADMIN;
+  uint64_t more = is_admin && kind == REAL_PLACE_REGULAR ? ADMIN_PLACES : 0;
+  return places->count < places->count_most + more
+         && places->descriptors + descriptors_of (connection)
+              <= places->descriptors_most + more;
+}
+
+void incoming_leave_place (struct real_connection *connection) {
+  if (connection->place != REAL_PLACE_NONE) {
+    struct real_places *places
+      = places_of (connection->server, connection->place);
+    places->count--;
+    places->descriptors -= descriptors_of (connection);
+    connection->place = REAL_PLACE_NONE;
+  }
+}
+
+bool incoming_take_free_place (struct real_connection *connection,
+                               enum real_place kind) {
+  struct real_places *places = places_of (connection->server, kind);
+  if (!has_room (connection, kind)) {
+    return false;
+  }
+  incoming_leave_place (connection);
+  places->count++;
+  places->descriptors += descriptors_of (connection);
+  connection->place = kind;
+  connection->used_at_ms = uv_now (&connection->server->loop);
+  incoming_admit (connection);
+  return true;
+}
+
+bool incoming_take_place (struct real_connection *connection,
+                          enum real_place kind) {
+  while (!incoming_take_free_place (connection, kind)) {
+    if (!displace (connection, kind)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+void incoming_measure_places (struct real_server *server) {
+  struct real_clients *clients = &server->clients;
+  const struct real_places *regular = &clients->regular;
+  uint64_t fitting = regular->descriptors_most;
+  if (regular->count > 0) { /* further clients are taken to be like these */
+    fitting = fitting * regular->count / regular->descriptors;
+  }
+  clients->limit = fitting < regular->count_most ? fitting
+                                                 : regular->count_most;
+  clients->busy = 0;
+  for (size_t i = 0; i < server->slot_count; i++) {
+    const struct real_connection *one = server->slots[i];
+    if (one != NULL && one->place == REAL_PLACE_REGULAR && !is_unused (one)) {
+      clients->busy++;
+    }
+  }
+}

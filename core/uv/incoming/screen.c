@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: MIT
+**
+** screen.c - looks at the requests and responses of a client as they pass: to
+** know when it is idle, and to refuse it if it gets no place (places.h). */
+
+#include <string.h>
+
+#include "uv/incoming/inside.h"
+#include "wire/value.h"
+
+/* The beginning of a message of MessagePack-RPC. */
+struct head {
+  uint64_t type, id;
+  struct wire_view method, rest;
+};
+
+/* Does not look at the params, which may be large. Whatever cannot be read
+** counts as a request, because the member may answer it with an error. */
+static struct head head_of (const uint8_t *data, size_t size) {
+  struct wire_cursor cursor = { data, size, 0 };
+  struct head head = { .type = WIRE_REQUEST };
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) == RAFT_OK
+      && wire_cursor_unsigned (&cursor, WIRE_NOTIFICATION, &head.type)
+           == RAFT_OK
+      && head.type == WIRE_REQUEST
+      && wire_cursor_unsigned (&cursor, UINT32_MAX, &head.id) == RAFT_OK
+      && wire_cursor_string (&cursor, &head.method) == RAFT_OK) {
+    head.rest = (struct wire_view){ data + cursor.at, size - cursor.at };
+  }
+  return head;
+}
+
+static bool is_method (const struct head *head, const char *name) {
+  return head->method.size == strlen (name)
+         && memcmp (head->method.data, name, head->method.size) == 0;
+}
+
+static bool may_wait (const struct head *head) {
+  struct wire_query query;
+  struct raft_detail why;
+  return is_method (head, "query")
+         && wire_query_decode (head->rest, &query, &why) == RAFT_OK
+         && query.wait_us > 0;
+}
+
+/* Returns whether the request may be served. A client without rights has the
+** limits of new connections, and the admin socket has none. */
+static bool find_place (struct real_connection *connection,
+                        const struct head *head) {
+  bool is_probe = connection->role == ROLE_HTTP
+                  && (is_method (head, "status")
+                      || is_method (head, "check_read"));
+  if (connection->place == REAL_PLACE_REGULAR || is_probe
+      || connection->client.access == RAFT_ACCESS_NONE
+      || connection->entrance == REAL_ENTRANCE_ADMIN
+      || incoming_take_place (connection, REAL_PLACE_REGULAR)) {
+    return true;
+  }
+  return connection->is_pooled && !may_wait (head)
+         && (connection->place == REAL_PLACE_SPARE
+             || incoming_take_place (connection, REAL_PLACE_SPARE));
+}
+
+static void refuse (struct real_connection *connection, uint32_t id) {
+  const struct real_places *places = &connection->server->clients.regular;
+  struct wire_view no_detail = { NULL, 0 };
+  struct raft_buffer bytes;
+  struct raft_detail why;
+  int status;
+  (void)raft_fail (&why, RAFT_EOVERLOADED, "this member has %llu busy "
+                   "connections, and takes no more (%s)",
+                   (unsigned long long)places->count,
+                   places->count >= places->count_most
+                     ? "limit connections" : "ulimit -n");
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  status = connection->has_text_errors
+             ? wire_rpc_error_text (&bytes, id, RAFT_EOVERLOADED, why.text)
+             : wire_rpc_error (&bytes, id, RAFT_EOVERLOADED, why.text,
+                               no_detail);
+  if (status != RAFT_OK) {
+    real_connection_hang_up (connection);
+  } else if (connection->role == ROLE_HTTP) {
+    connection->handler->on_response (connection->state, bytes.data,
+                                      bytes.size);
+  } else {
+    real_connection_send (connection, bytes.data, bytes.size);
+    connection->is_refused = true;
+  }
+  raft_buffer_free (&bytes);
+  connection->server->connections_refused++;
+}
+
+bool incoming_screen (struct real_connection *connection, const uint8_t *data,
+                      size_t size) {
+  struct head head = head_of (data, size);
+  if (head.type != WIRE_REQUEST) {
+    return true;
+  }
+  if (!find_place (connection, &head)) {
+    refuse (connection, (uint32_t)head.id);
+    return false;
+  }
+  connection->unanswered++;
+  if (is_method (&head, "backup") || is_method (&head, "open_snapshot")) {
+    connection->is_pooled = false; /* the backup ends with the connection */
+  }
+  return true;
+}
+
+void incoming_note_reply (struct real_connection *connection,
+                          struct raft_slice message) {
+  /* Injected faults may duplicate a response. */
+  if (connection->unanswered > 0
+      && head_of (message.data, message.size).type == WIRE_RESPONSE) {
+    connection->unanswered--;
+    connection->used_at_ms = uv_now (&connection->server->loop);
+  }
+}

@@ -1,0 +1,150 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A member at its limit of connections: who gives way, and who gets in.
+
+local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
+local probe = require "raft.probe"
+local web = require "spec.real.http.web"
+
+local PORT = 7101
+local POOLED = select(2, core.encode { 2, "hello",
+  { { role = "client", protocol = 1, keep_alive_ms = 60000 } } })
+local WAIT = { { "events", "quiet", "0-0" }, "linear", { wait_us = 60e6 } }
+
+describe("a member whose connections are taken", function ()
+  local cluster, sockets, at
+
+  after_each(function ()
+    for _, socket in ipairs(sockets) do
+      probe.socket_close(socket)
+    end
+    cluster:close()
+  end)
+
+  local function status()
+    return web.get(at .. "/status").json
+  end
+
+  local function start(limit)
+    sockets = {}
+    cluster = web.cluster(1, function (_, made)
+      made.member.machine = "raft.services"
+      return { limits = { connections = limit } }
+    end)
+    at = cluster.addresses[1]
+    web.wait_for(cluster, at .. "/health?linear")
+  end
+
+  local function open(bytes)
+    sockets[#sockets + 1] = assert(probe.socket_connect(cluster.host, PORT))
+    assert(probe.socket_send(sockets[#sockets], bytes))
+    return sockets[#sockets]
+  end
+
+  local function request(method, params)
+    return select(2, assert(core.encode { 0, 1, method, params }))
+  end
+
+  local function response(socket)
+    return select(2, assert(core.decode(probe.socket_receive(socket, 60000))))
+  end
+
+  local function is_closed(socket)
+    return probe.socket_receive(socket, 0) == ""
+  end
+
+  -- Parks 'count' further queries, one after the other. A query is refused
+  -- while an earlier connection is not yet known to be closed, or idle.
+  local function park(count, bytes)
+    for _ = 1, count do
+      local wanted, socket = (status().waiting_reads or 0) + 1, nil
+      cluster:wait("a query to wait", function ()
+        local got = socket and probe.socket_receive(socket, 0) or ""
+        if not socket or not bytes and got ~= "" or got:find "overloaded" then
+          socket = open(bytes or POOLED .. request("query", WAIT))
+        end
+        return status().waiting_reads == wanted
+      end)
+    end
+  end
+
+  local function ask_status(greeting)
+    local socket = open(greeting .. request("status", {}))
+    assert.equal(core.null, response(socket)[3])
+    return socket
+  end
+
+  local STREAM = "GET /events?topic=quiet HTTP/1.1\r\nHost: localhost\r\n\r\n"
+
+  it("admits as many streams, answers probes, and says why not", function ()
+    start(5)
+    park(5, STREAM)
+    for _, path in ipairs { "/health?live", "/health?linear", "/metrics" } do
+      assert.equal(200, web.get(at .. path).status)
+    end
+    local refused = web.post(at .. "/propose", '["set", "a", 1]')
+    assert.equal("503 overloaded", web.outcome(refused))
+    assert.matches("5 busy .*limit connections", refused.json.message)
+    local socket = open(request("propose", { { "set", "a", 1 } }))
+    assert.matches("limit connections", response(socket)[3][2])
+    assert.equal("", probe.socket_receive(socket, 60000))
+    for _, module in ipairs(Cluster.CLIENTS) do
+      local client = cluster:client({ timeout = "500ms" }, module)
+      cluster:wait("the reason", function ()
+        return select(3, client:propose { "set", "a", 1 }) == "overloaded"
+      end)
+      client:close()
+    end
+    cluster:wait("the warning", function ()
+      return web.get(at .. "/health").body:find "connections_almost_full"
+    end)
+    assert.same({ 5, 5, 0 }, { status().busy_connections,
+      status().busy_connections_limit, status().connections_displaced })
+  end)
+
+  it("closes the connection that is idle longest, and no other", function ()
+    start(7)
+    local client = cluster:client { session = false }
+    finally(function () client:close() end)
+    assert(client:propose { "set", "a", 1 })
+    park(1)
+    local waiting = sockets[#sockets]
+    local foreign, partial = ask_status "", ask_status(POOLED)
+    assert(probe.socket_send(partial, "\148\0"))
+    local http = open "GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    assert.matches("healthy", probe.socket_receive(http, 60000))
+    local idle = {}
+    for i = 1, 2 do
+      Cluster.sh "sleep 0.02"
+      idle[i] = ask_status(POOLED)
+    end
+    park(1)
+    assert.equal("", probe.socket_receive(http, 60000))
+    park(1)
+    assert.equal("", probe.socket_receive(idle[1], 60000))
+    assert.is_false(is_closed(idle[2]))
+    park(1)
+    assert.matches("limit connections",
+      response(open(request("query", WAIT)))[3][2])
+    assert.is_false(is_closed(waiting) or is_closed(partial)
+      or is_closed(foreign))
+    assert(client:propose { "set", "a", 2 })
+    assert.equal(3, status().connections_displaced)
+  end)
+
+  it("lets a client that gave way return, but not to wait", function ()
+    start(32)
+    local client = cluster:client({ session = false }, "raft.plain")
+    finally(function () client:close() end)
+    assert(client:propose { "set", "a", 1 })
+    park(32)
+    assert.equal(1, status().connections_displaced)
+    assert.matches("limit connections",
+      response(open(POOLED .. request("query", WAIT)))[3][2])
+    assert(client:propose { "set", "a", 2 })
+    assert.equal("overloaded",
+      select(3, client:query(WAIT[1], { wait = "1ms", timeout = "300ms" })))
+    assert.equal(2, select(2, client:query { "get", "a" }).value)
+  end)
+end)
