@@ -5,6 +5,7 @@
 local Rig = require "spec.real.lock.rig"
 local process = require "spec.real.process"
 local shell = require "raft.support.shell"
+local user = require "spec.real.supervisor.user"
 
 describe("luaraft lock on a terminal", function ()
   local rig
@@ -81,6 +82,33 @@ describe("luaraft lock on a terminal", function ()
     rig:sees "%^Z"
     keys:write "secret\n"
     assert.same({ "secret", "0" }, { rig:line "answer", rig:line "code" })
+  end)
+
+  it("continues a command that stops itself at Ctrl-Z", function ()
+    rig:write("pager", [[import os, signal
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTSTP])
+signal.signal(signal.SIGTSTP, signal.SIG_DFL)
+print("waiting for a key", flush=True)
+signal.sigwait([signal.SIGTSTP])
+os.kill(os.getpid(), signal.SIGSTOP)]])
+    local keys = rig:type(("luaraft lock h -- %s pager; echo $? > code.is")
+      :format(user.PYTHON))
+    rig:sees "waiting for a key"
+    keys:write "\26"
+    assert.equal("0", rig:line "code")
+  end)
+
+  it("stops at Ctrl-Z while it waits for the lock", function ()
+    assert(rig.client:propose { "acquire", "busy", "", "1h" })
+    local keys = rig:type "luaraft lock busy -- sh ask"
+    rig:wait("the waiter", function ()
+      return rig.cluster:status(1).waiting_reads == 1
+    end)
+    keys:write "\26"
+    rig:sees "Stopped"
+    rig:rob "busy"
+    keys:write "fg\nsecret\n"
+    assert.equal("secret", rig:line "answer")
   end)
 
   it("kills its descendants only, when the lock is lost", function ()

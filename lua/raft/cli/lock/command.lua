@@ -15,6 +15,7 @@ local LOST = 75 -- EX_TEMPFAIL of sysexits.h
 local NOT_STARTED = 127 -- as in a shell
 local STEP = "10ms" -- how often signals and the command's end are noticed
 local LOOK_US = 100 * 1000 -- how often /proc is read at most
+local RESUME_US = 2 * 1000 * 1000 -- a stop so soon after Ctrl-Z is undone
 
 -- These would keep the holder from renewing the lock.
 local SHUT_OUT = { posix.TSTP, posix.TTIN, posix.TTOU, posix.PIPE }
@@ -28,6 +29,7 @@ local SHUT_OUT = { posix.TSTP, posix.TTIN, posix.TTOU, posix.PIPE }
 ---@field ends number? when the wait for them ends; nil: the command still runs
 ---@field is_lost boolean? whether they got TERM because renewals fail
 ---@field is_interrupted boolean? whether INT has arrived
+---@field resumes number? until when stopped processes are continued
 ---@field is_hung_up boolean? whether the terminal is gone
 
 -- ---- starting --------------------------------------------------------------
@@ -41,9 +43,6 @@ local function execute(run, console, words, holder, restored)
   run.link:send("started", posix.getpid())
   for _, number in ipairs(restored) do
     posix.handle(number, "default")
-  end
-  if run.job.terminal then
-    posix.handle(posix.TSTP, "ignore")
   end
   for number in posix.take_signal do
     signals.raise(number)
@@ -63,8 +62,8 @@ local function start(run, console, words)
     restored[#restored + 1] = number
   end
   for _, number in ipairs(SHUT_OUT) do
-    local stays = number == posix.TSTP and run.job.terminal
-    if not posix.is_ignored(number) and not stays then
+    local is_ctrl_z = number == posix.TSTP and run.job.terminal
+    if not posix.is_ignored(number) and not is_ctrl_z then
       restored[#restored + 1] = number
     end
     posix.handle(number, "ignore")
@@ -114,6 +113,8 @@ local function tend_terminal(run)
   elseif foreground == run.job.group and needs_terminal(members) then
     posix.tcsetpgrp(run.job.terminal, members.pid)
     members:signal("group", posix.CONT)
+  elseif core.now() < (run.resumes or 0) and is_stopped(members) then
+    members:signal("group", posix.CONT) -- less, for one, handles Ctrl-Z itself
   end
 end
 
@@ -135,7 +136,11 @@ local function pass_signals(run)
     arrived[number] = "signal"
   end
   for word, number in run.link.receive, run.link do
-    arrived[number] = word
+    if word == "resume" then
+      run.resumes = core.now() + RESUME_US
+    else
+      arrived[number] = word
+    end
   end
   for number, word in pairs(arrived) do
     run.family:signal(run.scope, number, function(group)

@@ -56,7 +56,9 @@ local function pass_signals(self)
     if not IS_STOP[number] then
       self.link:send(shared[number] and "shared" or "signal", number)
       self.is_interrupted = self.is_interrupted or number == posix.INT
-    elseif not self.command then
+    elseif self.command then
+      self.link:send("resume", 0)
+    else
       signals.raise(number)
       posix.handle(number, "catch")
     end

@@ -5,6 +5,7 @@
 -- A message is a word and a number:
 --   signal N    to the holder: signal N was sent to luaraft alone
 --   shared N    to the holder: signal N was sent to luaraft's process group
+--   resume 0    to the holder: Ctrl-Z was pressed, and must stop nothing
 --   started N   to the front: the command is process N
 --   ended 0     to the front: what is left of the command may live on
 
