@@ -118,6 +118,16 @@ describe("raft.services", function()
       { rig:run("delete", "b"), (rig:run("delete", "b")) })
   end)
 
+  it("sets at most 1,000 keys in a transaction", function()
+    local set = {}
+    for i = 1, 1001 do
+      set["k" .. i] = i
+    end
+    assert.same({ nil, "too_large" }, { rig:run("transact", { set = set }) })
+    set.k1 = nil
+    assert.is_number(rig:run("transact", { set = set }))
+  end)
+
   it("hides an overdue key before its timer fires", function()
     rig:run("set", "a", 1, "1s")
     rig.time = rig.time + S

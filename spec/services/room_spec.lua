@@ -13,6 +13,7 @@ local S, MIB = 1000 * 1000, 1024 * 1024
 local ALL = [[
   S = service.new((require "raft.services"))
   function S.question:report() return self["service.report"](self) end
+  function S.question:slices() return service.map(self, "slices") end
   function S.question:size(value) return service.size(value) end
 ]]
 
@@ -95,6 +96,27 @@ describe("the option bytes", function()
     assert.same({ nil, "full" }, { new:run("add", "123") })
   end)
 
+  it("counts what init stores, and never less than nothing", function()
+    local rig = Rig.new(ALL .. [[
+      function S:init() self.notes = "1234" end
+      service.account(S, "notes", function(self) return #self.notes end)
+      function S.command:clear() service.add_bytes(self, "notes", -99) end]])
+    assert.equal(4, usage(rig).used)
+    rig:run "clear"
+    assert.equal(0, usage(rig).used)
+  end)
+
+  it("counts a dead job under its longer name", function()
+    local rig = Rig.new(ALL)
+    rig:run("put", "other", 1)
+    local before = usage(rig).used
+    local id = rig:run("put", "q", 1, { attempts = 1 })
+    rig:run("take", "q", "1s")
+    rig:pass(S)
+    rig:run("done", id)
+    assert.equal(before, usage(rig).used)
+  end)
+
   it("counts what migrate has changed", function()
     local story = require "spec.ticks.story"
     local workshop = require "spec.support.workshop"
@@ -128,6 +150,8 @@ describe("timers and waiters", function()
       { rig:run("transact", { set = { a = 1, b = 1, c = 1 }, ttl = "1d" }) })
     assert.same({}, rig:ask("list").items)
     assert.is_number(rig:run("transact", { set = { a = 1 }, ttl = "1d" }))
+    rig:run("set", "b", 1, "1d")
+    assert.is_number(rig:run("set", "b", 2, "1d")) -- replaces its timer
     crowd:join_dead(32, { "take", "q", "1s" })
     assert.equal("too_many_waiters", crowd:join { "take", "r", "1s" }.code)
     assert.is_string(crowd:join { "acquire", "l1", 0, "1s" }.ticket)
@@ -152,7 +176,7 @@ describe("timers and waiters", function()
       local late = time - i * 10000 - 20 * S
       assert.is_true(late >= 0 and late <= 20 * S / 64 + 20000, i)
     end
-    assert.same({ 0 }, { usage(rig).used, rig.next_tick })
+    assert.same({ 0, {} }, { usage(rig).used, rig:ask "slices", rig.next_tick })
   end)
 end)
 

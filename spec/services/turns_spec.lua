@@ -75,6 +75,26 @@ describe("a guard with a count", function()
   end)
 end)
 
+describe("a line", function()
+  it("wakes a waiter whose place another client has given up", function()
+    local crowd = Crowd.new(QUEUE)
+    local client = crowd:join(TAKE)
+    local ticket = client.ticket
+    crowd:answer()
+    crowd.rig:run("line.leave", ticket)
+    crowd:answer()
+    assert.is_true(client.ticket > ticket)
+  end)
+
+  it("sets no timer while a ready-made lock is held", function()
+    local crowd = Crowd.new "raft.services.lock"
+    crowd.rig:run("acquire", "x", "a", "1h")
+    crowd:pass(S)
+    crowd:join_dead(2, { "acquire", "x", "b", "1h" })
+    assert.is_true(crowd.rig.next_tick > 3000 * S)
+  end)
+end)
+
 describe("dead waiters", function()
   for _, row in ipairs { { 1, 1.1 }, { 8, 1.4 }, { 200, 1.7 },
                          { 2000, 2.2 } } do
@@ -100,6 +120,33 @@ describe("dead waiters", function()
     assert.same({ 1, 17 }, { #crowd.served, crowd.tries })
     crowd.rig:run("done", crowd.served[1].result.id)
     assert.is_nil(crowd.rig.next_tick)
+  end)
+
+  it("are found again behind the end of an earlier roll call", function()
+    local crowd, clients = Crowd.new(QUEUE), {}
+    crowd:join_dead(1, TAKE)
+    for i = 1, 40 do
+      clients[i] = crowd:join(TAKE)
+    end
+    put(crowd, 1)
+    crowd:seconds_until(clients[1], 2)
+    for i = 2, 10 do
+      clients[i].is_silent = true
+    end
+    put(crowd, 1)
+    assert.is_number(crowd:seconds_until(clients[11], 1.4))
+  end)
+
+  it("are asked at most 1,000 in a tick", function()
+    local crowd = Crowd.new(QUEUE)
+    crowd:join_dead(1500, TAKE)
+    put(crowd, 1)
+    crowd:pass(0.9 * S)
+    local asked = 0
+    for _, client in ipairs(crowd.woken) do
+      asked = asked + (crowd.rig:ask("line.turn", client.ticket) and 1 or 0)
+    end
+    assert.equal(1 + 16 + 256 + 1000, asked)
   end)
 
   it("cost a slow waiter its place only if it misses its turn", function()

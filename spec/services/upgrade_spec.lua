@@ -41,6 +41,15 @@ describe("a state of the first library", function()
     assert.same({ nil, "full" }, { crowd.rig:run("put", "q", "job") })
   end)
 
+  it("gets the new maps, and loses the old index", function()
+    crowd:move_to(Rig.new(SOURCE .. [[function S.question:look()
+      return { service.map(self, "slices"), self._service.lines.topics }
+    end]]))
+    local digest = crowd.rig.machine:digest()
+    assert.same({ {} }, crowd.rig:ask "look")
+    assert.equal(digest, crowd.rig.machine:digest())
+  end)
+
   it("learns the names of its waiters", function()
     local bob = crowd:join({ "enter" }, "bob")
     crowd:answer()

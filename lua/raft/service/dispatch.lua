@@ -88,7 +88,6 @@ local function run(self, entry, body, argument)
   running.begin(entry)
   local ok, result = pcall(body, self, argument)
   if self._service.lines.count > 0 then
-    running.is_reading = false -- a guard may have raised the error
     turns.advance(self)
   end
   if not ok then

@@ -91,7 +91,7 @@ function turns.may_run(self, free, line, ticket)
     return true
   end
   local first = lines.first(own.lines, line)
-  if not first or ticket and ticket <= first then
+  if not first then
     return lines.record(own.lines, line).called + 1 <= free
   elseif running.entry and guard_of_waiter(self, line, first) == 0 then
     note_held_up(own, line, first)
