@@ -51,6 +51,11 @@ describe("the bound of a workload #once", function()
     end
   end)
 
+  it("runs after a ready-made fault that has changed nothing", function()
+    assert.equal("ok", verdict_of("watch", { within = "2s" }, { nemesis =
+      nemesis.limit(1, nemesis.disk { kind = "rot", every = "400ms" }) }))
+  end)
+
   it("gives no verdict if the faults leave no time for it", function()
     assert.matches("^watch: option within: expected more than 2.000 s without",
       verdict_of("watch", { within = "2s", pause = "200ms" },

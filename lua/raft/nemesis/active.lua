@@ -21,6 +21,8 @@ local messages = require "raft.support.messages"
 ---@field taken table<any, integer> counts of faults that are limited per run,
 --- see ActiveFaults:take
 ---@field bands table[] the time spans of faults
+---@field acted_at integer when a ready-made fault last acted on the cluster,
+--- even if that changed nothing and so has no time span
 ---@field has_unnamed boolean? a schedule has had a fault without a time span
 ---@field is_misused boolean? a schedule has named a member that does not exist
 ---@field healed integer? when the end of the workload ended all faults
@@ -48,7 +50,8 @@ function active_faults.of(cluster)
   if not active then
     active = setmetatable({ began = cluster:now(), held = {}, lost = {},
                             lost_count = 0, has_changed = false, plan = false,
-                            bands = {}, taken = {} }, ActiveFaults)
+                            bands = {}, taken = {},
+                            acted_at = 0 }, ActiveFaults)
     registers[cluster] = active
   end
   return active
@@ -172,6 +175,12 @@ function ActiveFaults:give_back(what)
 end
 
 -- ---- time spans of faults --------------------------------------------------
+
+--- Records that a ready-made fault has just acted on the cluster.
+---@param cluster Cluster
+function ActiveFaults:note_action(cluster)
+  self.acted_at = cluster:now()
+end
 
 --- Records the start of a fault.
 ---@param cluster Cluster

@@ -44,6 +44,7 @@ end
 local function inflict(cluster, kind, o, record)
   local active = active_faults.of(cluster)
   local fault = kind.begin(cluster, active, o)
+  active:note_action(cluster)
   if not fault then
     return -- there is no target for this fault now
   end
@@ -71,6 +72,7 @@ local function inflict(cluster, kind, o, record)
   end
   band.to = cluster:now()
   if cluster:is_running() then -- after the run, heal_all ends all faults
+    active:note_action(cluster)
     fault.finish()
   end
 end

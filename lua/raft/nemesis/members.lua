@@ -44,6 +44,7 @@ local function request_members(cluster, active)
       list[#list + 1] = id
     end
   end
+  active:note_action(cluster)
   return cluster:set_members(voters, learners[1] and learners or nil)
 end
 

@@ -33,6 +33,10 @@ local active_faults = require "raft.nemesis.active"
 ---@field within number the bound
 ---@field lease number the longest lease, by the clock of the run
 ---@field calm_since number when the last fault ended; math.huge during a fault
+---@field disturbed_at number when a fault method of the cluster was last called
+---@field fault_calls integer how often they had been called at 'looked_at'
+---@field looked_at number
+---@field clients integer the highest number of a client
 ---@field has_checked boolean? a wait could have exceeded the bound
 ---@field remarks string[] what a failure should mention
 ---@field waits table<integer, ProgressWait> by client
@@ -112,14 +116,17 @@ end
 -- Only ready-made faults tell when they end. After any other, the majority may
 -- be gone for good.
 local function look_at_faults(self, cluster)
-  local last, calls = 0, count_fault_calls(cluster)
-  for _, band in ipairs(active_faults.of(cluster).bands) do
+  local active, calls = active_faults.of(cluster), count_fault_calls(cluster)
+  local last = 0
+  for _, band in ipairs(active.bands) do
     last = math.max(last, band.to or math.huge)
   end
-  if calls > self.fault_calls and last < self.looked_at then
-    self.last_own_fault = math.huge
+  if calls > self.fault_calls then
+    local is_known = math.max(last, active.acted_at) >= self.looked_at
+    self.disturbed_at = math.max(self.disturbed_at,
+      is_known and cluster:now() or math.huge)
   end
-  self.calm_since = math.max(last, self.last_own_fault)
+  self.calm_since = math.max(last, self.disturbed_at)
   self.fault_calls, self.looked_at = calls, cluster:now()
 end
 
@@ -129,7 +136,7 @@ end
 function Progress:allow_fault(cluster, inflict)
   look_at_faults(self, cluster)
   self.remarks[#self.remarks + 1] = inflict()
-  self.last_own_fault = math.max(self.last_own_fault, cluster:now())
+  self.disturbed_at = math.max(self.disturbed_at, cluster:now())
   self.fault_calls = count_fault_calls(cluster)
 end
 
@@ -197,7 +204,7 @@ function progress.join(cluster, client, within, ttl)
     self = setmetatable({ within = within, lease = ttl * DRIFT, clients = 0,
       waits = {}, grants = {}, free_at = {}, is_done = {}, written = {},
       remarks = {}, fault_calls = 0, looked_at = cluster:now(),
-      last_own_fault = cluster:now() }, Progress)
+      disturbed_at = cluster:now() }, Progress)
     runs[cluster:history()] = self
     cluster:spawn(supervise, self, cluster)
   end
