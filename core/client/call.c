@@ -32,6 +32,8 @@ static void link_push (struct client_link *list, struct client_link *link) {
 void client_request_move (struct client *client, struct client_call *request,
                           enum client_place place) {
   link_remove (&request->link);
+  client->waiting_count -= request->place == CLIENT_WAITING;
+  client->waiting_count += place == CLIENT_WAITING;
   request->place = place;
   if (place != CLIENT_FREE) {
     link_push (&client->lists[place], &request->link);

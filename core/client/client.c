@@ -48,17 +48,30 @@ static bool complete_one (struct client *client) {
   return true;
 }
 
-void client_leave (struct client *client) {
+static void leave (struct client *client, bool may_defer) {
   raft_assert (client->depth > 0);
   if (client->depth == 1 && !client->closing) {
     client_lanes_advance (client);
-    client_send_waiting (client);
+    client->is_send_due = may_defer && client->waiting_count > CLIENT_SLOTS;
+    if (!client->is_send_due) {
+      client_send_waiting (client);
+    }
   }
   client->depth--;
   if (client->depth == 0) {
     while (complete_one (client)) {
     }
   }
+}
+
+/* Sending visits every waiting request. With thousands of them, doing so after
+** each event would take seconds, so it is left to the next client_on_time. */
+void client_leave (struct client *client) {
+  leave (client, true);
+}
+
+void client_leave_on_time (struct client *client) {
+  leave (client, false);
 }
 
 /* ---- creation and release ----------------------------------------------- */

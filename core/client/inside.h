@@ -93,6 +93,8 @@ struct client {
   uint32_t last_id;
   unsigned outstanding;   /* number of calls not yet completed */
   unsigned in_lane[CLIENT_LANES]; /* the same, by lane */
+  unsigned waiting_count; /* the length of the waiting list */
+  bool is_send_due;       /* sending is left to client_on_time (client.c) */
   unsigned paced;         /* paced and urgent calls that are waiting or sent */
   struct client_cancels cancels;
   struct client_link lists[CLIENT_FINISHED + 1]; /* indexed by 'place' */
@@ -127,6 +129,7 @@ RAFT_HIDDEN_BEGIN
 /* ---- client.c --------------------------------------------------------- */
 void client_enter (struct client *client);
 void client_leave (struct client *client);
+void client_leave_on_time (struct client *client);
 raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
 /* Closes the connection to a failed endpoint, and retries its requests. */
 void client_hang_up (struct client *client, unsigned endpoint,

@@ -127,7 +127,7 @@ void client_on_time (struct client *client) {
   on_time_list (client, CLIENT_QUEUED_URGENT);
   on_time_list (client, CLIENT_QUEUED);
   client_cancels_send (client);
-  client_leave (client);
+  client_leave_on_time (client);
 }
 
 raft_time client_sent_due (const struct client *client,
@@ -165,7 +165,7 @@ static raft_time list_deadline (const struct client *client,
 /* Returns the earlier of 'deadline' and the time for all that is not sent. */
 static raft_time waiting_deadline (const struct client *client,
                                    raft_time deadline) {
-  if (client->cancels.count > 0) {
+  if (client->is_send_due || client->cancels.count > 0) {
     return client->now;
   }
   if (client_first (client, CLIENT_WAITING) != NULL) {

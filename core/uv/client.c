@@ -442,10 +442,7 @@ bool real_client_cancel (struct real_client *caller, uint64_t number) {
   struct event event = { .kind = EVENT_CANCEL };
   struct real_call *call;
   (void)follow_fork (caller);
-  call = caller->pending;
-  while (call != NULL && call->number != number) {
-    call = call->next;
-  }
+  call = real_call_find (caller, number);
   if (call == NULL) {
     return false;
   }

@@ -77,6 +77,8 @@ struct real_client {
   struct real_call *done_last;
   struct real_call *spare;
   uint64_t calls;            /* number of calls that were allocated */
+  struct real_call **by_number; /* those calls; the first has the number 1 */
+  size_t by_number_capacity;
   bool has_loop;
   /* Set once the application has called real_client_descriptor. From then on
   ** the client signals 'wake' whenever real_client_run has new work. */

@@ -44,17 +44,27 @@ static void on_done (struct client_call *inner) {
   push_done (call);
 }
 
+static int reserve_number (struct real_client *caller) {
+  void *array = caller->by_number;
+  int status = raft_reserve (&raft_memory_plain, &array,
+                             &caller->by_number_capacity, caller->calls + 1,
+                             sizeof *caller->by_number);
+  caller->by_number = array;
+  return status;
+}
+
 struct real_call *real_call_new (struct real_client *caller,
                                  raft_time deadline_us) {
   struct real_call *call = caller->spare;
   if (call == NULL) {
-    call = calloc (1, sizeof *call);
+    call = reserve_number (caller) == RAFT_OK ? calloc (1, sizeof *call) : NULL;
     if (call == NULL) {
       return NULL;
     }
     raft_buffer_init (&call->result, &raft_memory_plain);
     call->call.done = on_done;
     call->caller = caller;
+    caller->by_number[caller->calls] = call;
     call->number = ++caller->calls;
   } else {
     caller->spare = call->next;
@@ -68,6 +78,16 @@ struct real_call *real_call_new (struct real_client *caller,
   }
   caller->pending = call;
   return call;
+}
+
+struct real_call *real_call_find (const struct real_client *caller,
+                                  uint64_t number) {
+  struct real_call *call;
+  if (number == 0 || number > caller->calls) {
+    return NULL;
+  }
+  call = caller->by_number[number - 1];
+  return call->call.place != CLIENT_FREE ? call : NULL;
 }
 
 void real_call_withdraw (struct real_client *caller, struct real_call *call) {
@@ -119,4 +139,9 @@ void real_call_free_all (struct real_client *caller) {
   free_calls (caller->done);
   free_calls (caller->spare);
   caller->pending = caller->done = caller->spare = NULL;
+  raft_release (&raft_memory_plain, caller->by_number,
+                caller->by_number_capacity * sizeof *caller->by_number);
+  caller->by_number = NULL;
+  caller->by_number_capacity = 0;
+  caller->calls = 0;
 }

@@ -12,6 +12,9 @@ RAFT_HIDDEN_BEGIN
 /* Returns a new pending call, or NULL if memory runs out. */
 struct real_call *real_call_new (struct real_client *caller,
                                  raft_time deadline_us);
+/* Returns the pending call with this number, or NULL. */
+struct real_call *real_call_find (const struct real_client *caller,
+                                  uint64_t number);
 /* Removes the newest pending call, after core/client has refused to start
 ** it. */
 void real_call_withdraw (struct real_client *caller, struct real_call *call);

@@ -26,6 +26,17 @@ describe("client: lanes", function()
     end
   end)
 
+  it("send thousands of calls in one pass, when time is handled", function()
+    local runtime = Runtime.new {}
+    for _ = 1, 2000 do
+      assert(wait(runtime))
+    end
+    runtime.client:connected((runtime:did_one "connect"))
+    assert.same({}, runtime:did())
+    runtime.client:advance(0)
+    assert.equal(2000, #runtime:did())
+  end)
+
   it("send an urgent command although the most calls are pending", function()
     local runtime = Runtime.ready()
     for _ = 1, 1024 do
