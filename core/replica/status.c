@@ -58,6 +58,9 @@ static void map_identity (const struct replica *replica,
   map_hash (map, "incarnation_id", replica->identity.incarnation);
   map_number (map, "protocol", replica->version.protocol);
   map_number (map, "features", replica->version.features);
+  if (replica_features_holder (replica) != RAFT_ID_NONE) {
+    map_number (map, "features_held_by", replica_features_holder (replica));
+  }
 }
 
 static void map_queues (const struct replica *replica,

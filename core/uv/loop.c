@@ -465,6 +465,7 @@ static void fill_options (struct real_server *server,
   options->idle_after_us = given->idle_after_us;
   options->limits = given->limits;
   options->replaces_state = given->replaces_state;
+  options->holds_features = given->holds_features;
   options->assumes_format_2
     = given->format == 2 || (given->tls != NULL && !given->tls_allow_plain);
   options->mixed_vm = given->mixed_vm;

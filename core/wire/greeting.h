@@ -40,6 +40,9 @@ struct wire_greeting {
   ** (machine_version.h), or 0 if the sender does not support machine
   ** versions. */
   uint64_t semantics;
+  /* Not 0: the cluster must not begin to use any further feature or semantics,
+  ** although the sender supports them. */
+  uint64_t holds_features;
   /* The random number that identifies this start of the member's process
   ** (wal/record.h), or 0 from a release that has no such number. */
   uint64_t start;

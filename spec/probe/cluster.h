@@ -60,6 +60,7 @@ struct cluster_member {
   struct replica *replica;
   raft_time wall_ahead_us; /* of its wall clock */
   bool disk_held;
+  bool holds_features;    /* starts as with --hold-features */
   bool replaces_state;    /* starts as with --replace-state */
   bool machine_held;
   bool machine_keeps;     /* the machine's state survives a restart */

@@ -382,6 +382,13 @@ static int cluster_l_set_version (lua_State *L) {
   return 0;
 }
 
+/* cluster:hold_features (id, flag) sets --hold-features for the member's later
+** starts. */
+static int cluster_l_hold_features (lua_State *L) {
+  cluster_member_at (L, 2)->holds_features = lua_toboolean (L, 3);
+  return 0;
+}
+
 /* cluster:replace_state (id, flag) sets --replace-state for the member's later
 ** starts. */
 static int cluster_l_replace_state (lua_State *L) {
@@ -539,6 +546,7 @@ static const luaL_Reg cluster_methods[] = {
   { "finish_disk", cluster_l_finish_disk },
   { "snapshot", cluster_l_snapshot },
   { "set_version", cluster_l_set_version },
+  { "hold_features", cluster_l_hold_features },
   { "replace_state", cluster_l_replace_state },
   { "set_wall_ahead", cluster_l_set_wall_ahead },
   { "round_trip", cluster_l_round_trip },

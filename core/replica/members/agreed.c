@@ -14,6 +14,21 @@ uint32_t replica_format (const struct replica *replica) {
   return (replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0 ? 2 : 1;
 }
 
+raft_id replica_features_holder (const struct replica *replica) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  if (replica->options.holds_features) {
+    return replica->identity.member;
+  }
+  for (uint32_t i = 0; i < all->member_count; i++) {
+    const struct replica_peer *peer
+      = replica_peer_of (replica, all->members[i].id);
+    if (peer != NULL && peer->holds_features) {
+      return peer->member;
+    }
+  }
+  return RAFT_ID_NONE;
+}
+
 bool replica_has_all_features (struct replica *replica) {
   struct raft_detail why;
   uint64_t unknown = replica->members->features
@@ -27,8 +42,9 @@ bool replica_has_all_features (struct replica *replica) {
                    (unsigned long long)replica->members->features,
                    (unsigned long long)unknown);
   if ((unknown & (WIRE_FEATURE_FORMAT_2 | WIRE_FEATURE_RANDOM_SESSIONS)) != 0) {
-    (void)raft_fail (&why, RAFT_EUNSUPPORTED, "the members have agreed on %s: "
-                     "start without --format 1",
+    (void)raft_fail (&why, RAFT_EUNSUPPORTED, "the members have agreed on %s "
+                     "for good: start without --format 1; --hold-features "
+                     "keeps the way back to the previous build open",
                      (unknown & WIRE_FEATURE_FORMAT_2) != 0
                        ? "stored format 2" : "random session numbers");
   }

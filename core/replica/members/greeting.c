@@ -26,6 +26,7 @@ void replica_members_greet (const struct replica *replica, raft_id answered,
   greeting->protocol = replica->version.protocol;
   greeting->oldest = replica->version.oldest;
   greeting->features = replica->version.features;
+  greeting->holds_features = replica->options.holds_features;
   greeting->cluster = replica->identity.cluster;
   greeting->group = replica->options.group;
   greeting->member = replica->identity.member;
@@ -244,6 +245,7 @@ int replica_members_check (struct replica *replica,
     if (peer != NULL) {
       peer->version = version_of (greeting);
       peer->semantics = greeting->semantics;
+      peer->holds_features = greeting->holds_features != 0;
       peer->machine_hash = greeting->machine_hash;
       compare_machine (replica, peer, own);
       if (origin->dialled == RAFT_ID_NONE) {

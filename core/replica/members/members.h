@@ -179,6 +179,9 @@ void replica_admin_pair (struct replica *replica,
 uint64_t replica_features (const struct replica *replica);
 /* Returns the version of the on-disk format that the cluster uses: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
+/* Returns a member that holds the cluster at the features and the semantics
+** that are in use, or 0 if none is known to. */
+raft_id replica_features_holder (const struct replica *replica);
 /* Stops the member and returns false if this build lacks a feature that the
 ** cluster uses. */
 bool replica_has_all_features (struct replica *replica);

@@ -49,6 +49,7 @@ struct replica_peer *replica_peer_add (struct replica_peers *peers,
   peer->has_accepted = false;
   peer->version = (struct wire_version){ 0, 0, 0 };
   peer->semantics = 0;
+  peer->holds_features = false;
   peer->start = 0;
   peer->has_position = false;
   peer->machine_hash = peer->warned_hash = 0;

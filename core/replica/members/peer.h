@@ -39,6 +39,7 @@ struct replica_peer {
   struct wire_version version;
   /* The newest revision of the machine's sandbox that the peer supports. */
   uint64_t semantics;
+  bool holds_features;   /* it runs with --hold-features */
   /* The random number that identifies the peer's most recently connected
   ** process; 0: unknown. */
   uint64_t start;

@@ -23,6 +23,9 @@
 **       enables AGREE, but the leader proposes an AGREED entry only if all
 **       members have announced AGREE. Features that concern only two members,
 **       such as a kind of message, need no entry either.
+** Rule: the leader proposes nothing while a member holds the features. That
+**       member still announces all that it supports, because it does not know
+**       which features are in use before it has applied its log.
 ** Source: the cluster versions of etcd and CockroachDB. */
 
 #include <string.h>
@@ -133,7 +136,8 @@ static bool is_known_to_lack (struct replica *replica, uint64_t feature) {
       return true;
     }
   }
-  return (replica->version.features & feature) == 0;
+  return (replica->version.features & feature) == 0
+         || replica_features_holder (replica) != RAFT_ID_NONE;
 }
 
 bool replica_features_admit_session (struct replica *replica) {
@@ -163,7 +167,7 @@ raft_id replica_format_lacking (struct replica *replica) {
       return id;
     }
   }
-  return RAFT_ID_NONE;
+  return replica_features_holder (replica);
 }
 
 static int propose (struct replica *replica, uint64_t features) {
@@ -191,7 +195,8 @@ bool replica_process_features (struct replica *replica) {
     return false; /* this build has exactly the features that are in use */
   }
   if (!replica_has_all_features (replica) || replica->role != RAFT_LEADER
-      || replica->now < features->again_at) {
+      || replica->now < features->again_at
+      || replica_features_holder (replica) != RAFT_ID_NONE) {
     return false;
   }
   wanted = announced (replica, base | logged (replica));

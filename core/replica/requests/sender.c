@@ -36,7 +36,8 @@ static int explain_format_1 (const char *what, raft_id lacking,
                              struct raft_detail *why) {
   return raft_fail (why, RAFT_EUNSUPPORTED, "%s need stored format 2, which "
                     "member %llu has not announced: it is down, older, or runs "
-                    "with --format 1", what, (unsigned long long)lacking);
+                    "with --format 1 or --hold-features", what,
+                    (unsigned long long)lacking);
 }
 
 static int check_format_1 (struct replica *replica,

@@ -135,6 +135,7 @@ int replica_first_obstacle (const struct replica *replica,
   const struct replica_upgrade *upgrade = replica->upgrade;
   const struct machine_code *code = replica_code (replica);
   size_t size = code->running.value.code.size;
+  raft_id holder = replica_features_holder (replica);
   int status;
   size = size > code->fresh.size ? size : code->fresh.size;
   if (!knows_versions (replica)) {
@@ -150,6 +151,11 @@ int replica_first_obstacle (const struct replica *replica,
                       upgrade->first.obstacle.text[0] != '\0'
                         ? upgrade->first.obstacle.text
                         : "this member waits for a leader");
+  }
+  if (holder != RAFT_ID_NONE && replica_format (replica) == 1) {
+    return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs with "
+                      "--hold-features, which keeps format 1",
+                      (unsigned long long)holder);
   }
   if (size == 0) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "the machine has no sources");
@@ -268,8 +274,11 @@ static bool lead (struct replica *replica) {
     return status == RAFT_EBUSY && maybe_yield (replica);
   }
   version.limits = replica_version_limits (replica);
-  version.code = is_new && code->fresh.size > 0 ? code->fresh
-                                                : code->running.value.code;
+  version.code = code->running.value.code;
+  if (is_new && code->fresh.size > 0
+      && replica_features_holder (replica) == RAFT_ID_NONE) {
+    version.code = code->fresh;
+  }
   if (replica_version_propose (replica, version) != RAFT_OK) {
     return false; /* retried after the next event, such as a heartbeat */
   }

@@ -240,7 +240,7 @@ void replica_upgrade_request (struct replica *replica,
 
 /* ---- status.c --------------------------------------------------------- */
 /* Returns the highest revision of the sandbox ('semantics') that all
-** members support. */
+** members support; the one in use while a member holds the features. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers a successful upgrade request with the number, index and hash of the
 ** version now in force. 'is_changed' is false if that version was already in

@@ -24,6 +24,9 @@ uint64_t replica_upgrade_semantics (const struct replica *replica) {
   uint64_t used = replica_versions (replica)->current.code.semantics;
   uint64_t least = used > 1 ? used : 1;
   uint64_t common = WIRE_SEMANTICS;
+  if (replica_features_holder (replica) != RAFT_ID_NONE) {
+    return least;
+  }
   for (uint32_t i = 0; i < all->member_count; i++) {
     raft_id id = all->members[i].id;
     const struct replica_peer *peer = replica_peer_of (replica, id);

@@ -82,10 +82,13 @@ local function add_serve(parser)
     .. " accept members and clients without it.")
   command:flag("--insecure", "Allow an address that other computers can"
     .. " reach, although there is no authentication.")
-  command:option("--format", "1 keeps the cluster at stored format 1, which"
-    .. " older builds can read; 2 starts a new cluster in format 2 even if"
+  command:option("--format", "1 keeps a cluster in stored format 1 from"
+    .. " switching to 2; 2 starts a new cluster in format 2 even if"
     .. " members are absent. Default: 2, once all members have connected.")
     :args(1):argname("N"):convert(named("--format", one_of { "1", "2" }))
+  command:flag("--hold-features", "While you try an update: the cluster begins"
+    .. " to use no new feature, so its members can return to the previous"
+    .. " luaraft.")
   command:option("--http", "A further address to listen at, for HTTP only.")
     :args(1):argname("HOST:PORT"):convert(named("--http", one_address))
   command:option("--http-hosts", "Further names that HTTP clients use for this"

@@ -37,7 +37,7 @@ local function node_options(console, given)
   return {
     dir = given.dir, machine = given.machine, listen = given.listen,
     addresses = addresses,
-    format = tonumber(given.format),
+    format = tonumber(given.format), hold_features = given.hold_features or nil,
     tls = given.tls, tls_allow_plain = given.tls_allow_plain,
     insecure = given.insecure or nil, memory = given.memory,
     http = given.http, http_hosts = given.http_hosts,

@@ -154,6 +154,24 @@ local function machine_lines(rows)
   return table.concat(lines)
 end
 
+---@param row table a status with the key features_held_by
+---@return string
+local function held_text(row)
+  return ("held by member %.0f, until it starts without --hold-features")
+    :format(row.features_held_by)
+end
+
+---@param rows table[] the status of each member that answered
+---@return string line empty if no member holds the features
+local function held_line(rows)
+  for _, row in ipairs(rows) do
+    if row.features_held_by then
+      return "features: " .. held_text(row) .. "\n"
+    end
+  end
+  return ""
+end
+
 -- Lists a member's current troubles, and its last warning or error.
 ---@param row table
 ---@return string
@@ -216,6 +234,9 @@ local function page(row)
     row.applied, row.segments, bytes_text(row.log_bytes))
   if row.machine_version then
     line("machine", "%s", machine_text(row))
+  end
+  if row.features_held_by then
+    line("features", "%s", held_text(row))
   end
   line("snapshot", "%s", snapshot_text(row))
   line("sync", "%s; %.0f syncs, %s", times_text(row.sync_us,
@@ -300,7 +321,7 @@ function cli_status.status(console, client, given, failed)
     end
   end)
   if tell == status_line then
-    console.out(machine_lines(rows))
+    console.out(machine_lines(rows) .. held_line(rows))
   end
   return reached > 0 and 0 or 1
 end

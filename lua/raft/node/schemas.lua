@@ -46,6 +46,8 @@ local schemas = {}
 --- "info" (default), "debug" or "wire"
 ---@field format integer? the stored format; 1 stays readable by older builds; 2
 --- lets a new cluster use format 2 before all members have connected
+---@field hold_features boolean? the cluster begins to use no new feature, so
+--- that its members can return to their previous luaraft
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state
 ---@field mixed_vm boolean? for tests: accepts members on other Lua versions
@@ -60,6 +62,7 @@ schemas.NODE = {
   bug = { "string", inner = true },
   dir = { "path", required = true },
   format = { "whole", min = 1, max = 2 },
+  hold_features = { "boolean" },
   hold_unsynced = { "boolean", inner = true },
   http = { "address" },
   http_hosts = { "string" },

@@ -77,8 +77,9 @@ function version.collect(given, in_force)
   local needed = version.decode(code).semantics
   if needed > (in_force.semantics or needed) then
     return nil, ("%s needs semantics %.0f, but the leader knows only that all"
-      .. " members have %.0f: update luaraft on all, and start them"):format(
-      given.machine, needed, in_force.semantics), "machine"
+      .. " members have %.0f: update luaraft on all, and start them without"
+      .. " --hold-features"):format(given.machine, needed, in_force.semantics),
+      "machine"
   end
   return code
 end

@@ -223,3 +223,50 @@ describe("replica: versions", function ()
     assert.same({ "stopped", "unsupported", LACKS }, { made:state(1) })
   end)
 end)
+
+describe("replica: --hold-features", function ()
+  local USED = 64 * 1024 -- a feature that both builds have
+  local PREVIOUS = { 1, 1, AGREE + USED }
+  local NEXT = { 1, 1, AGREE + USED + NEW }
+
+  local function restart(made, id, build, holds)
+    made:kill(id)
+    made:set_version(id, build[1], build[2], build[3])
+    made:hold_features(id, holds)
+    made:start(id)
+    made:run(5e6)
+  end
+
+  local function updated(holder)
+    local made = cluster { PREVIOUS, PREVIOUS, PREVIOUS }
+    for id = 1, 3 do
+      restart(made, id, NEXT, id == holder)
+    end
+    return made
+  end
+
+  it("on any one member keeps the way back open", function ()
+    for holder = 1, 3 do
+      local made = updated(holder)
+      assert.same({ USED, USED, USED }, agreed(made))
+      for id = 1, 3 do
+        assert.equal(holder, page(made, id).features_held_by)
+      end
+      for id = 1, 3 do
+        restart(made, id, PREVIOUS, false)
+      end
+      assert.same({ USED, USED, USED }, agreed(made))
+    end
+  end)
+
+  it("holds while that member is down, and ends without it", function ()
+    local made = updated(3)
+    made:kill(3)
+    restart(made, 1, NEXT, false)
+    assert.same({ USED, USED, false }, agreed(made))
+    made:start(3)
+    restart(made, 3, NEXT, false)
+    assert.same({ USED + NEW, USED + NEW, USED + NEW }, agreed(made))
+    assert.is_nil(page(made, 1).features_held_by)
+  end)
+end)
