@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "base/checksum.h"
 #include "replica/common/activity.h"
 #include "replica/common/status_map.h"
 #include "replica/machine/machine.h"
@@ -133,6 +134,54 @@ void replica_upgrade_get_status (const struct replica *replica,
                     || replica_is_active (replica, ACTIVITY_UPGRADE);
 }
 
+/* Reads the next source of a version. Returns the name of its module if that is
+** a part of luaraft, and otherwise an empty name. */
+static struct wire_view next_source (struct wire_cursor *sources,
+                                     struct wire_view main_module,
+                                     struct wire_view *text) {
+  static const char prefix[] = "raft.";
+  struct wire_view name, none = { NULL, 0 };
+  if (wire_cursor_string (sources, &name) != RAFT_OK
+      || wire_cursor_string (sources, text) != RAFT_OK) {
+    return none;
+  }
+  name = name.size > 0 ? name : main_module;
+  return name.size > strlen (prefix)
+             && memcmp (name.data, prefix, strlen (prefix)) == 0 ? name : none;
+}
+
+/* Lists the modules of luaraft whose text a version stores, with their hashes.
+** The reader compares them with those that it would put into an upgrade. */
+static int put_library (const struct replica *replica, struct wire_view code,
+                        struct raft_buffer *out) {
+  struct wire_view all = wire_map_find (code, "sources");
+  struct wire_view module = wire_map_find (code, "module");
+  struct wire_cursor sources = { all.data, all.size, 0 }, again;
+  struct wire_cursor name = { module.data, module.size, 0 };
+  struct wire_view main_module = { NULL, 0 }, text;
+  uint32_t count = 0, found = 0;
+  int status;
+  (void)wire_cursor_string (&name, &main_module);
+  (void)wire_cursor_map (&sources, &count);
+  again = sources;
+  for (uint32_t i = 0; i < count; i++) {
+    found += next_source (&sources, main_module, &text).size > 0;
+  }
+  status = wire_value_array (out, found);
+  for (uint32_t i = 0; i < count && status == RAFT_OK; i++) {
+    struct wire_view own = next_source (&again, main_module, &text);
+    struct status_map item;
+    if (own.size > 0) {
+      map_init (&item, replica->memory);
+      map_add (&item, "module",
+               wire_value_string (&item.values, own.data, own.size));
+      map_hash (&item, "hash", raft_checksum (text.data, text.size, 0));
+      status = map_end (&item, out);
+    }
+  }
+  return status;
+}
+
 static void map_trouble (const struct replica *replica,
                          struct status_map *map) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
@@ -172,6 +221,10 @@ void replica_upgrade_map (const struct replica *replica,
   map_add (map, "machine_name",
            wire_value_string (&map->values, current->code.name.data,
                               current->code.name.size));
+  if (current->code.is_sandboxed) {
+    map_add (map, "machine_library",
+             put_library (replica, current->value.code, &map->values));
+  }
   if (versions->proposed.number != 0) {
     (void)raft_fail (&why, RAFT_OK, "version %llu is proposed in entry %llu",
                      (unsigned long long)versions->proposed.number,

@@ -8,6 +8,7 @@
 
 local core = require "raft.core"
 local json = require "raft.support.json"
+local library = require "raft.upgrade.library"
 local metrics = require "raft.node.metrics"
 local output = require "raft.support.output"
 local target = require "raft.cli.target"
@@ -234,6 +235,11 @@ local function page(row)
     row.applied, row.segments, bytes_text(row.log_bytes))
   if row.machine_version then
     line("machine", "%s", machine_text(row))
+  end
+  if library.differs(row.machine_library) then
+    line("library", "version %.0f has another raft.kv or service library than"
+      .. " this luaraft; luaraft upgrade would bring this one",
+      row.machine_version)
   end
   if row.features_held_by then
     line("features", "%s", held_text(row))

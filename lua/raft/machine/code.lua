@@ -121,7 +121,19 @@ local function is_code(stored)
     and type(stored.sandbox) == "boolean" and type(stored.semantics) == "number"
 end
 
--- For --repair: runs local files with the stored name, raft.kv and semantics.
+---@param stored raft.machine.Code
+---@return boolean
+local function has_library(stored)
+  for name in next, stored.sources do
+    if code.is_library(name) then
+      return true
+    end
+  end
+  return false
+end
+
+-- For --repair: runs the user's local files with the stored name, semantics,
+-- raft.kv and service library.
 ---@param host table
 ---@param options raft.machine.Options
 ---@param templates string
@@ -135,6 +147,23 @@ local function repaired(host, options, templates)
     sandbox = options.sandbox or stored.sandbox }, templates, kv_module)
   origin.name, origin.module, origin.semantics = stored.name, stored.module,
     stored.semantics
+  if not has_library(stored) then
+    return origin
+  end
+  local read_file = origin.read
+  local is_ready_made = options.machine == stored.module
+    and code.is_library(options.machine)
+  function origin.read(name)
+    if name == "" and is_ready_made then
+      return stored.sources[""], origin.path
+    elseif not code.is_library(name) then
+      return read_file(name)
+    elseif stored.sources[name] then
+      return stored.sources[name], name
+    end
+    return nil, "'" .. name .. "' is not part of this version, and a repair"
+      .. " keeps the version's library"
+  end
   return origin
 end
 
