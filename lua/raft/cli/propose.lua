@@ -11,7 +11,8 @@ local cli_propose = {}
 local REFUSED, USAGE, INTERRUPTED = 1, 2, 130
 
 ---@return integer exit_code
-local function report(console, given, failed, ok, result, code, detail)
+local function report(console, given, failed, ...)
+  local ok, result, code, detail = ...
   if detail and detail.refused then
     failed(console, "propose", result, code)
     return REFUSED -- whatever code the service has chosen

@@ -26,8 +26,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 --- ends
 ---@field results table? all results of any other call, with their count 'n'
 ---@field on_cancel (fun(): boolean)? see calls.open
----@field give_up function? of a task, for the command luaraft: like cancel, but
---- a command that is under way gets its answer
+---@field give_up function? like cancel, but a sent command gets its answer
 ---@field waiters thread[]? the coroutines that wait for the call
 local Call = {}
 Call.__index = Call

@@ -45,7 +45,7 @@ describe("luaraft lock", function ()
   end)
 
   it("passes on descriptors and ignored signals, and no others", function ()
-    rig:write("show", "grep -E '^Sig(Ign|Blk)' /proc/$$/status; ls /proc/$$/fd")
+    rig:write("show", "grep '^Sig[IB]' /proc/self/status; ls /proc/self/fd")
     rig:status(rig:spawn [[trap '' HUP PIPE TTIN; exec 7< show
       bash show > plain.is; luaraft lock a -- bash show > locked.is]])
     assert.equal(rig:line "plain", rig:line "locked")

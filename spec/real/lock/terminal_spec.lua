@@ -51,9 +51,10 @@ describe("luaraft lock on a terminal", function ()
     end)
 
   it("ends the calling script at Ctrl-C", function ()
-    rig:write("script", "luaraft lock f -- sh ask; echo > went_on.is")
-    local keys = rig:type "bash script"
-    rig:line "asks"
+    rig:write("script",
+      "luaraft lock f -- sh -c 'sh ask; sleep 99'; echo > went_on.is")
+    local keys = rig:type "bash script\nsecret"
+    rig:line "answer"
     keys:write "\3"
     rig:wait("the release", function () return rig:holder "f".token == 0 end)
     keys:write "echo $? > code.is\n"
@@ -75,14 +76,17 @@ describe("luaraft lock on a terminal", function ()
     assert.equal("TERM\nUSR2", rig:line "got")
   end)
 
-  it("is not stopped by Ctrl-Z, nor is the command", function ()
-    local keys = rig:type "luaraft lock h -- sh ask; echo $? > code.is"
-    rig:line "asks"
-    keys:write "\26"
-    rig:sees "%^Z"
-    keys:write "secret\n"
-    assert.same({ "secret", "0" }, { rig:line "answer", rig:line "code" })
-  end)
+  for _, words in ipairs { "sh", "timeout 99 sh" } do
+    it("is not stopped by Ctrl-Z, nor is " .. words, function ()
+      local keys = rig:type(("luaraft lock h -- %s -c 'sh ask; read x';"
+        .. " echo $? > code.is\nsecret"):format(words))
+      rig:line "answer"
+      keys:write "\26"
+      rig:sees "%^Z"
+      keys:write "more\n"
+      assert.equal("0", rig:line "code")
+    end)
+  end
 
   it("continues a command that stops itself at Ctrl-Z", function ()
     rig:write("pager", [[import os, signal
