@@ -188,6 +188,15 @@ describe("docs/deploy.md #once", function ()
       read "docs/deploy/Containerfile", 1, true)
   end)
 
+  it("tells members that were set up by hand what to mount", function ()
+    local dir = Cluster.folder()
+    finally(function () Cluster.sh("rm -rf " .. dir) end)
+    local code, said = Cluster.sh(("(cd %s && mkdir -p own data1/member tls1)"
+      .. " && sh docs/deploy/compose-setup %s"):format(dir, dir))
+    assert.equal(0, code, said)
+    assert.matches("mount /etc/luaraft/member1 in place of tls1", said)
+  end)
+
   it("has a valid systemd unit", function ()
     if Cluster.sh "command -v systemd-analyze" ~= 0 then
       pending "systemd-analyze is not installed"
