@@ -15,6 +15,7 @@ local cycle = require "raft.nemesis.cycle"
 local devices = require "raft.scenario.devices"
 local events = require "raft.scenario.events"
 local faults = require "raft.scenario.faults"
+local healing = require "raft.scenario.healing"
 local recorded = require("raft.nemesis.journal").recorded
 local messages = require "raft.support.messages"
 local processes = require "raft.scenario.processes"
@@ -49,9 +50,6 @@ local user_line = require "raft.support.user_line"
 local Cluster = {}
 
 local POLL_US = 1000 -- interval between two checks of a condition
-
-local NETWORK_OPTIONS = { "loss", "duplicate", "reorder", "corrupt",
-  "reorder_us", "delay_min_us", "delay_max_us", "tail", "tail_us" }
 
 local check_id = arguments.check_id
 
@@ -248,50 +246,7 @@ function Cluster:is_running()
   return not self.is_stopping
 end
 
--- ---- the end of all faults ------------------------------------------------
-
---- Restores all links that cluster:cut or cluster:partition has blocked, or
---- that cluster:slow_link has delayed.
-function Cluster:heal()
-  self.handle:heal()
-end
-
---- Ends network faults and clock drift, and repairs disks that are slow, are
---- full or skip syncs. Resumes or restarts all members and their machines. A
---- wall clock that a fault has moved forwards or backwards keeps that offset.
-function Cluster:heal_all()
-  self.handle:heal()
-  for _, field in ipairs(NETWORK_OPTIONS) do
-    self.handle:set(field, self.initial[field])
-  end
-  faults.network(self, { bandwidth = false })
-  for id = 1, self.nodes do
-    self.handle:resume(id)
-    self.handle:slow(id, 0)
-    self.handle:fill(id)
-    if self.has_rare_fault[id] then
-      self.handle:drift(id, 0)
-      self.handle:lie(id)
-    end
-    if self.is_stalled[id] then
-      devices.machine(self, id, { stalls = false })
-    end
-    self.handle:start(id)
-  end
-end
-
---- Ends all faults and waits until all members agree on the leader and the log,
---- the leader is stable, and every client call has ended. If that does not
---- happen, the run fails with a "liveness" violation.
-function Cluster:settle()
-  self.processes:current("cluster:settle")
-  self.is_settled = true
-  local goes_on = self.handle:settle()
-  scenario_client.collect(self.clients)
-  if not goes_on or self:now() >= self.processes.bound then
-    self.processes:wait("cluster:settle") -- the run is over; never returns
-  end
-end
+-- ---- the end of a run, upgrades -------------------------------------------
 
 --- Ends the run with the result "not applicable": the cluster lacks something
 --- that the scenario needs.
@@ -319,8 +274,10 @@ end
 
 -- ---- the class ------------------------------------------------------------
 
-for name, method in pairs(events) do
-  Cluster[name] = method
+for _, part in ipairs { events, healing } do
+  for name, method in pairs(part) do
+    Cluster[name] = method
+  end
 end
 
 Cluster.heal = recorded("heal", Cluster.heal)

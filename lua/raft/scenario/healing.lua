@@ -1,0 +1,58 @@
+-- SPDX-License-Identifier: MIT
+--
+-- healing.lua - the methods of a scenario's cluster that end faults.
+
+local devices = require "raft.scenario.devices"
+local faults = require "raft.scenario.faults"
+local scenario_client = require "raft.scenario.client"
+
+---@class Cluster
+local Cluster = {}
+
+local NETWORK_OPTIONS = { "loss", "duplicate", "reorder", "corrupt",
+  "reorder_us", "delay_min_us", "delay_max_us", "tail", "tail_us" }
+
+--- Restores all links that cluster:cut or cluster:partition has blocked, or
+--- that cluster:slow_link has delayed.
+function Cluster:heal()
+  self.handle:heal()
+end
+
+--- Ends network faults and clock drift, and repairs disks that are slow, are
+--- full or skip syncs. Resumes or restarts all members and their machines. A
+--- wall clock that a fault has moved forwards or backwards keeps that offset.
+function Cluster:heal_all()
+  self.handle:heal()
+  for _, field in ipairs(NETWORK_OPTIONS) do
+    self.handle:set(field, self.initial[field])
+  end
+  faults.network(self, { bandwidth = false })
+  for id = 1, self.nodes do
+    self.handle:resume(id)
+    self.handle:slow(id, 0)
+    self.handle:fill(id)
+    if self.has_rare_fault[id] then
+      self.handle:drift(id, 0)
+      self.handle:lie(id)
+    end
+    if self.is_stalled[id] then
+      devices.machine(self, id, { stalls = false })
+    end
+    self.handle:start(id)
+  end
+end
+
+--- Ends all faults and waits until all members agree on the leader and the log,
+--- the leader is stable, and every client call has ended. If that does not
+--- happen, the run fails with a "liveness" violation.
+function Cluster:settle()
+  self.processes:current("cluster:settle")
+  self.is_settled = true
+  local goes_on = self.handle:settle()
+  scenario_client.collect(self.clients)
+  if not goes_on or self:now() >= self.processes.bound then
+    self.processes:wait("cluster:settle") -- the run is over; never returns
+  end
+end
+
+return Cluster
