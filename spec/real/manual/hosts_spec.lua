@@ -189,10 +189,10 @@ describe("docs/deploy.md #once", function ()
   end)
 
   it("tells members that were set up by hand what to mount", function ()
-    local dir = Cluster.folder()
-    finally(function () Cluster.sh("rm -rf " .. dir) end)
+    local root = Cluster.folder()
+    finally(function () Cluster.sh("rm -rf " .. root) end)
     local code, said = Cluster.sh(("(cd %s && mkdir -p own data1/member tls1)"
-      .. " && sh docs/deploy/compose-setup %s"):format(dir, dir))
+      .. " && sh docs/deploy/compose-setup %s"):format(root, root))
     assert.equal(0, code, said)
     assert.matches("mount /etc/luaraft/member1 in place of tls1", said)
   end)
