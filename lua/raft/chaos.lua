@@ -200,7 +200,7 @@ end
 
 -- ---- running --------------------------------------------------------------
 
-local function new_service(asked, given)
+local function new_service(asked, given, warn)
   local nodes = given.flat.members
   local host = addresses_of(nodes, asked.port)[1]:match("^(.*):")
   return service_cluster.new {
@@ -208,14 +208,14 @@ local function new_service(asked, given)
     nodes = nodes, seed = given.flat.seed, host = host,
     port = asked.port or FIRST_PORT, keep_traces = asked.keep_traces,
     namespaces = asked.namespaces, owns_process = asked.owns_process,
+    warn = warn,
   }
 end
 
--- Opens the network of a service, and returns its initial settings. The rates
--- in sim_options apply only if the driver has opted in.
-local function open_network(service, flat, warn)
-  service:open_network(warn)
-  local has_rates = service.hosts and service.driver.faults.network
+-- Gives the network of a service its initial settings, and returns them. The
+-- rates in sim_options apply only if the driver has opted in.
+local function set_rates(service, flat, warn)
+  local has_rates = service:network_hosts() and service.driver.faults.network
   local initial = network_of(has_rates and flat or {})
   for _, name in ipairs(OF_NETWORK) do
     service:set(name, initial[name])
@@ -272,13 +272,12 @@ local function maker(asked, own)
     elseif given.read.driver and asked.plain then
       not_applicable("raft.plain cannot talk to other services")
     elseif given.read.driver then
-      local service = new_service(asked, given)
       local warn = not own.is_repeated and asked.warn or function(_) end
-      own.service, service.breaks_disks = service, own.breaks_disks
-      service.breaks_network, service.warn = own.breaks_network, warn
-      service:check_nemesis(given.read.nemesis, warn)
+      local service = new_service(asked, given, warn)
+      own.service = service
+      service:open(given.read.nemesis, own.missed)
       equip(service, asked, given, own)
-      return service, open_network(service, flat, warn)
+      return service, set_rates(service, flat, warn)
     end
     if not machine then
       not_applicable('the machine "register" is the simulator\'s own')
@@ -325,8 +324,8 @@ end
 -- Returns whether a run has ended only because its service had no supervisor or
 -- no namespaces.
 local function must_repeat(own, result)
-  return result.not_applicable and own.service
-    and (own.service.missed_supervisor or own.service.missed_hosts)
+  local missed = own.service and own.service:missed() or {}
+  return result.not_applicable and (missed.disks or missed.network)
 end
 
 local function attempt(scenario, asked, own)
@@ -343,7 +342,7 @@ local function attempt(scenario, asked, own)
     end,
     new_runtime = maker(asked, own),
   })
-  local hosts = own.hosts or own.service and own.service.hosts
+  local hosts = own.hosts or own.service and own.service:network_hosts()
   if hosts then
     hosts:close()
   end
@@ -368,19 +367,19 @@ local REPEATS = "a fault of %s, so the run starts again; faults = { %s = true }"
 ---@return SimResult
 function chaos.run(scenario, given)
   local asked = options.check("chaos.run", given, RUN)
-  local own = {}
+  local own = { missed = {} }
   local result = attempt(scenario, asked, own)
   while must_repeat(own, result) do -- at most twice
-    local service = own.service
+    local missed = own.service:missed()
     if asked.warn then
-      asked.warn(service.missed_hosts
+      asked.warn(missed.network
         and REPEATS:format("the network needs namespaces", "network")
         or REPEATS:format("a disk needs a supervisor", "disk"))
     end
-    service:remove_files()
-    own = { is_repeated = true,
-      breaks_disks = own.breaks_disks or service.missed_supervisor,
-      breaks_network = own.breaks_network or service.missed_hosts }
+    own.service:remove_files()
+    own = { is_repeated = true, missed = {
+      disks = own.missed.disks or missed.disks,
+      network = own.missed.network or missed.network } }
     result = attempt(scenario, asked, own)
   end
   return result

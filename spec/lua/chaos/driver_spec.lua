@@ -265,7 +265,12 @@ end)
 describe("the ports that all peers of a member share", function ()
   local proxy = require "raft.chaos.service.proxy"
   local links = require "raft.chaos.service.links"
-  local new = require("raft.chaos.service.cluster").new
+  local places = require "raft.chaos.service.places"
+
+  local function options(cuts)
+    return { driver = { cuts = cuts, faults = {}, peer_port = 100 }, dir = "d",
+      port = 100 }
+  end
 
   after_each(function ()
     mock.revert(proxy)
@@ -275,20 +280,14 @@ describe("the ports that all peers of a member share", function ()
     stub(proxy, "new", function (given) return given end)
     for cuts, kind in pairs { shared_ports = "function", doors = "function",
       [true] = "nil" } do
-      local given = links.new_proxy { driver = { cuts = cuts } }
-      assert.equal(kind, type(given.sender))
+      local network = links.new(options(cuts), {})
+      network:open()
+      assert.equal(kind, type(network.proxy.sender))
     end
   end)
 
   it("are returned by shared_port_of and door_of", function ()
-    local place_of
-    for i = 1, debug.getinfo(new, "u").nups do
-      local name, value = debug.getupvalue(new, i)
-      place_of = name == "ServiceCluster" and value.place_of or place_of
-    end
-    local place = place_of({ members = { {} }, port = 100, driver = {},
-      host_of = function () end,
-      peer_port = function (_, id) return 200 + id end }, 1)
+    local place = places.new(options(), links.new(options(), {})):of(1)
     assert.same({ 202, 202 }, { place.shared_port_of(2), place.door_of(2) })
   end)
 end)

@@ -3,52 +3,43 @@
 -- cluster.lua - a cluster of an external service such as Redis: processes of
 -- this computer, started by a driver (chaos/driver.lua).
 --
--- This cluster has the same methods as a simulated one. Processes start in
--- chaos/service/launch.lua and readiness.lua. Clients are in
--- calls.lua, links in links.lua, leaders in operators.lua and
--- elected.lua, disks and clocks in devices.lua, and the faults that a service
--- cannot have in support.lua. If a member exits on its own, the run fails,
--- unless its disk has had a fault.
+-- This cluster has the same methods as a simulated one. It inherits its event
+-- loop from chaos/clock.lua, and passes the rest on to its parts, which
+-- members.lua lists and which describe their methods. If a member exits on its
+-- own, the run fails, unless its disk has had a fault.
 
-local calls = require "raft.chaos.service.calls"
 local core = require "raft.core"
-local devices = require "raft.chaos.service.devices"
-local elected = require "raft.chaos.service.elected"
-local family = require "raft.chaos.service.family"
-local launch = require "raft.chaos.service.launch"
+local members = require "raft.chaos.service.members"
+local needs = require "raft.chaos.service.needs"
 local not_applicable = require("raft.chaos.process").not_applicable
-local operators = require "raft.chaos.service.operators"
-local packets = require "raft.chaos.service.packets"
 local readiness = require "raft.chaos.service.readiness"
-local output = require "raft.chaos.service.output"
 local real_clock = require "raft.chaos.clock"
-local records = require "raft.chaos.records"
-local links = require "raft.chaos.service.links"
-local shell = require "raft.support.shell"
 local support = require "raft.chaos.service.support"
 
----@class ServiceCluster: RealClock
+---@class ServiceOptions
 ---@field driver table
+---@field dir string
+---@field nodes integer
 ---@field seed integer
 ---@field host string
 ---@field port integer
----@field hosts Hosts?
----@field members table[]
----@field calls ServiceCalls
----@field output ServiceOutput
----@field cuts table
----@field slow_links table
----@field leaders { time: integer, member: integer }[]
----@field proxy Proxy|false|nil
-local ServiceCluster = {}
-ServiceCluster.__index = ServiceCluster
+---@field keep_traces integer
+---@field namespaces boolean? the option of chaos.run
+---@field owns_process boolean? the option of chaos.run
+---@field warn fun(text: string)
 
-for _, part in ipairs { real_clock, operators, elected, links, packets, devices,
-                        launch, readiness, support } do
-  for name, method in pairs(part) do
-    ServiceCluster[name] = method
-  end
-end
+---@class ServiceCluster: RealClock
+---@field driver table
+---@field namespaces boolean?
+---@field warn fun(text: string)
+---@field needs ServiceNeeds
+---@field parts ServiceParts
+---@field output ServiceOutput for reports
+---@field leaders { time: integer, member: integer }[] for reports
+---@field is_open boolean? all members have started once
+---@field blind_waits integer? see CountedCall
+local ServiceCluster = setmetatable({}, { __index = real_clock })
+ServiceCluster.__index = ServiceCluster
 
 local service_cluster = {}
 
@@ -56,251 +47,308 @@ local CLIENTS = 0
 -- Time that a service gets to recover if its driver has no function 'ready'.
 service_cluster.SETTLE_US = 5 * 1000 * 1000
 
--- ---- processes ------------------------------------------------------------
-
---- Returns the host at which clients reach a member.
----@param id integer
----@return string
-function ServiceCluster:host_of(id)
-  return self.hosts and self.hosts:address(id) or self.host
+--- Makes a cluster that can only say which faults it lacks.
+---@param given { driver: table, nodes: integer, namespaces: boolean?,
+---  owns_process: boolean? }
+---@return ServiceCluster
+function service_cluster.described(given)
+  return setmetatable({ driver = given.driver, nodes = given.nodes,
+    namespaces = given.namespaces, needs = needs.new(given) }, ServiceCluster)
 end
 
---- Starts a member unless it is already running.
----@param id integer
-function ServiceCluster:start(id)
-  local member = self.members[id]
-  if member.process then
-    return
-  end
-  member.process, member.state, member.paused = self:launch(id), "up", false
-  self.records:note(self:now(), "sim.start", id, { life = 1 })
-  self:queue_promotion(id)
-  if not self.is_open and id == self.nodes then
-    self.is_open = true
-    self:await_start()
-  end
+--- Creates the directories of all members. No process is started.
+---@param given ServiceOptions
+---@return ServiceCluster
+function service_cluster.new(given)
+  local self = service_cluster.described(given)
+  local parts = members.new_parts(given, self.needs)
+  self.parts, self.warn, self.seed = parts, given.warn, given.seed
+  self.check_time, self.iteration_time = 0, 0
+  -- The event loop and the reports read these.
+  self.began, self.records = parts.ledger.began, parts.ledger.records
+  self.counts, self.leaders = parts.ledger.counts, parts.ledger.leaders
+  self.calls, self.output = parts.calls, parts.output
+  return self
 end
 
-local function suspend(member)
-  member.suspended = member.suspended
-    or family.suspend(member.process, member.mark)
-  return member.suspended
+-- ---- which faults are possible ---------------------------------------------
+
+function ServiceCluster:device_need(device)
+  return self.needs:device(device)
 end
 
-local function check_reached(suspended, method, id)
-  if suspended.refused then
-    not_applicable(("cluster:%s: member %d has the process %s, which this user"
-      .. " may not signal"):format(method, id, suspended.refused))
-  end
+function ServiceCluster:network_need()
+  return self.needs:network()
 end
 
--- Ends all processes of a member.
-local function clean_up(self, member, state)
-  self:close_line(member)
-  self:forget_role(member)
-  suspend(member):kill()
-  member.suspended = nil
-  if member.devices then
-    member.devices:stop(member.process)
-  end
-  member.process:close()
-  member.process, member.state, member.paused = nil, state, false
-  if state == "stopped" then
-    self.records:note(self:now(), "sim.stop", member.id, {})
-  end
+function ServiceCluster:knows_leader()
+  return support.knows_leader(self)
 end
 
---- Kills the processes of a member, and returns whether it was running.
----@param id integer
----@param method string names the fault in messages
----@return boolean
-function ServiceCluster:stop(id, method)
-  local member = self.members[id]
-  if not member.process then
-    return false
-  end
-  check_reached(suspend(member), method, id)
-  clean_up(self, member, "down")
-  return true
+-- support.lua notes on this stand-in what the faults that it is asked for need.
+local function stand_in(self)
+  return setmetatable({ lacks = support.lacks }, { __index = self })
 end
 
---- Kills the processes of a member. Its unsynced writes stay in the page cache.
----@param id integer
-function ServiceCluster:kill(id)
-  if self:stop(id, "kill") then
-    self.counts.kills = self.counts.kills + 1
-    self.records:note(self:now(), "sim.kill", id)
-  end
+function ServiceCluster:lacks(name, o, is_mixed)
+  return stand_in(self):lacks(name, o, is_mixed)
 end
 
---- Suspends the processes of a member.
----@param id integer
-function ServiceCluster:pause(id)
-  local member = self.members[id]
-  if member.process and not member.paused then
-    check_reached(suspend(member), "pause", id)
-    if member.devices then -- a process stops only when its call is answered
-      shell.run("kill -CONT %d", member.process:pid())
-    end
-    member.paused = true
-    self.counts.pauses = self.counts.pauses + 1
-    self.records:note(self:now(), "sim.pause", id)
+-- ---- life cycle ------------------------------------------------------------
+
+--- Switches on what the nemesis needs. Must precede the first start. If the
+--- nemesis cannot run, closes the cluster and ends the run as not applicable.
+---@param nemesis table?
+---@param missed { disks: boolean?, network: boolean? } by earlier attempts
+function ServiceCluster:open(nemesis, missed)
+  local parts, asked = self.parts, stand_in(self)
+  support.check_nemesis(asked, nemesis, self.warn)
+  if asked.breaks_disks or missed.disks then
+    parts.devices:expect_disk_faults()
   end
+  parts.links:open(asked.breaks_network or missed.network, function()
+    return parts.processes:pids()
+  end)
 end
 
---- Resumes the processes of a member.
----@param id integer
-function ServiceCluster:resume(id)
-  local member = self.members[id]
-  if member.paused then
-    member.suspended:resume()
-    member.process:signal("CONT")
-    member.paused, member.suspended = false, nil
-    self.records:note(self:now(), "sim.resume", id)
-  end
+--- Returns the kinds of faults that have failed only because the cluster was
+--- not opened for them.
+---@return { disks: boolean?, network: boolean? }
+function ServiceCluster:missed()
+  return { disks = self.parts.devices.has_missed,
+           network = self.parts.links.has_missed }
 end
 
--- ---- state, loop ----------------------------------------------------------
-
---- Returns the state of a member.
----@param id integer
----@return table
-function ServiceCluster:status(id)
-  local member = self.members[id]
-  return { id = id, state = member.state, paused = member.paused,
-    role = (self.driver.has_leader or self.driver.leads)
-      and (id == self:leader() and "leader" or "follower") or nil }
-end
-
--- Exit codes of a shell if a program does not exist or cannot be executed.
-local NO_PROGRAM = { [126] = true, [127] = true }
-
---- Detects processes that have exited. If the test appoints the service's
---- leader (operators.lua), also sends the queued requests that announce it.
-function ServiceCluster:check_members()
-  self.output:read(self:now())
-  self:send_pending()
-  if self.driver.leads then
-    self:ask_roles()
-  end
-  for id, member in ipairs(self.members) do
-    local how, code = nil, nil
-    if member.process then
-      how, code = member.process:ended(0)
-    end
-    if how then
-      clean_up(self, member, "stopped")
-      if how == "exit" and NO_PROGRAM[code] then
-        error(("member %d cannot be started: %s"):format(id,
-          self:last_words(id)), 0)
-      end
-      if not (member.is_faulted or member.is_lost) then
-        self.violation = self.violation or { name = "member",
-          time = self:now(), text = ("member %d has ended; its log ends with:"
-            .. " %s"):format(id, self:last_words(id)) }
-      end
-    end
-  end
+--- Returns the network namespaces, if any. The caller of 'open' closes them.
+---@return Hosts?
+function ServiceCluster:network_hosts()
+  return self.parts.links.hosts
 end
 
 --- Waits for answers to clients and passes bytes between members.
 ---@param wait_us integer longest time to wait
 ---@return boolean any whether calls have ended
 function ServiceCluster:listen(wait_us)
-  if self.hosts then
-    self.hosts:check()
-  end
   local list = {}
-  self.calls:descriptors(list)
-  if self.proxy then
-    self.proxy:descriptors(list)
-  end
+  self.parts.calls:descriptors(list)
+  self.parts.links:descriptors(list)
   core.poll(list, {}, wait_us)
-  if self.proxy then
-    self.proxy:run_once()
-  end
-  return self.calls:run_once()
+  self.parts.links:run_once()
+  return self.parts.calls:run_once()
 end
 
--- ---- waiting for the cluster to recover -----------------------------------
+--- Reads the members' output, announces or finds the leader, and detects
+--- processes that have exited.
+function ServiceCluster:check_members()
+  self.parts.output:read(self:now())
+  members.announce(self.parts)
+  self.parts.roles:run_once()
+  for id = 1, self.nodes do
+    local violation = members.check(self.parts, id)
+    self.violation = self.violation or violation
+  end
+end
 
 --- Ends all faults and gives the service some time to recover.
 ---@return boolean ok false if the run has failed, before or during this call
 function ServiceCluster:settle()
   self:heal()
-  self:calm_network()
+  self.parts.links:calm()
   for id = 1, self.nodes do
     self:resume(id)
     self:start(id)
   end
-  self:await_recovery(service_cluster.SETTLE_US)
-  self:check_cuts()
-  self:check_devices()
+  if readiness.await_recovery(self, self.parts, service_cluster.SETTLE_US) then
+    self.blind_waits = (self.blind_waits or 0) + 1
+  end
+  if not self.violation then
+    self.parts.links:check_cuts()
+  end
+  self.parts.devices:check()
   return self.violation == nil
 end
 
 --- Ends all processes.
 function ServiceCluster:close()
-  for _, member in ipairs(self.members) do
-    if member.process then
-      clean_up(self, member, "down")
+  members.close(self.parts)
+end
+
+--- Removes the files of a closed cluster, so that the run can start again.
+function ServiceCluster:remove_files()
+  self.parts.devices:remove_files()
+  for id = 1, self.nodes do
+    os.remove(self.parts.places:log_of(id))
+  end
+end
+
+-- ---- processes -------------------------------------------------------------
+
+--- Starts a member unless it is up. After the first start of the last member,
+--- waits until the service can serve.
+function ServiceCluster:start(id)
+  if self.parts.processes:is_up(id) then
+    return
+  end
+  members.start(self.parts, id)
+  if not self.is_open and id == self.nodes then
+    self.is_open = true
+    local warning = readiness.await_start(self, self.parts)
+    if warning then
+      self.warn(warning)
     end
   end
-  if self.sweeper then
-    self.sweeper:close()
-    self.sweeper = nil
-  end
-  self.output:close(self:now())
-  self.calls:close()
-  if self.proxy then
-    self.proxy:close()
+end
+
+--- Kills the processes of a member. Its unsynced writes stay in the page cache.
+function ServiceCluster:kill(id)
+  if members.stop(self.parts, id, "kill") then
+    self.parts.ledger:count "kills"
+    self.parts.ledger:note("sim.kill", id)
   end
 end
 
---- Makes a cluster that can only say which faults it lacks (support.lua).
----@param given { driver: table, nodes: integer, namespaces: boolean?,
----  owns_process: boolean? }
----@return ServiceCluster
-function service_cluster.described(given)
-  return setmetatable(given, ServiceCluster) --[[@as ServiceCluster]]
+--- Cuts the power of a member. One that is down loses its unsynced writes too.
+---@param id integer
+---@param keeps string? see chaos/faults.lua
+function ServiceCluster:crash(id, keeps)
+  if keeps then
+    not_applicable("cluster:lose_names works only with members of luaraft, not"
+      .. " with " .. self.driver.name)
+  end
+  self.parts.devices:check_power(id)
+  local was_up = members.stop(self.parts, id, "crash")
+  self.parts.devices:lose_power(id)
+  if was_up then
+    self.parts.ledger:count "crashes"
+    self.parts.ledger:note("sim.crash", id)
+  end
 end
 
---- Creates the directories of all members. No process is started.
----@param given { driver: table, dir: string, nodes: integer, seed: integer,
----  host: string, port: integer, keep_traces: integer, namespaces: boolean?,
----  owns_process: boolean? }
----@return ServiceCluster
-function service_cluster.new(given)
-  local self = setmetatable({ driver = given.driver, dir = given.dir,
-    nodes = given.nodes, seed = given.seed, host = given.host,
-    port = given.port, began = core.now(), check_time = 0, iteration_time = 0,
-    namespaces = given.namespaces, owns_process = given.owns_process,
-    slow_links = {}, members = {}, cuts = {}, primary = 1,
-    leaders = given.driver.has_leader and { { time = 0, member = 1 } } or {},
-    counts = { kills = 0, pauses = 0, resets = 0 } }, ServiceCluster)
-  for id = 1, given.nodes do
-    local base = ("%s/%d"):format(given.dir, id)
-    shell.run("mkdir -p -- %s", base)
-    self.members[id] = { id = id, dir = base, log = base .. ".log",
-                         state = "down" }
-  end
-  self.records = records.new { nodes = 0, wall = core.wall(),
-    keep = given.keep_traces }
-  self.output = output.new(given.dir, self.members, self.records)
-  self.calls = calls.new { driver = given.driver, nodes = given.nodes,
-    now = function()
-      return self:now()
-    end,
-    connection_to = function(id)
-      return self:connection_to(id)
-    end,
-    target = function(id)
-      return given.driver.has_leader and self.primary or id
-    end,
-    is_cut = function(id)
-      return self:is_cut(CLIENTS, id) or self:is_cut(id, CLIENTS)
-    end }
-  return self
+function ServiceCluster:pause(id)
+  self.parts.processes:pause(id)
 end
+
+function ServiceCluster:resume(id)
+  self.parts.processes:resume(id)
+end
+
+---@param id integer
+---@return table
+function ServiceCluster:status(id)
+  local status = self.parts.processes:status(id)
+  if self.driver.has_leader or self.driver.leads then
+    status.role = id == self:leader() and "leader" or "follower"
+  end
+  return status
+end
+
+-- ---- leaders ---------------------------------------------------------------
+
+--- Returns the member that the test has made the primary, even if it is down.
+--- For a service that elects its own leader, returns that leader. If the driver
+--- cannot find it, returns any running member, so that a scenario which waits
+--- for a leader goes on.
+---@return integer?
+function ServiceCluster:leader()
+  if self.driver.has_leader then
+    return self.parts.places.primary
+  elseif self.driver.leads then
+    return self.parts.roles:leader()
+  end
+  for id = 1, self.nodes do
+    if self.parts.processes:is_up(id) then
+      return id
+    end
+  end
+end
+
+function ServiceCluster:is_electing()
+  return self.parts.roles:is_electing()
+end
+
+function ServiceCluster:transfer(_, to)
+  if self.parts.operator:transfer(to) then
+    members.announce(self.parts)
+  end
+end
+
+-- ---- network ---------------------------------------------------------------
+
+function ServiceCluster:cut(from, to)
+  self.parts.links:cut(from, to, self.iteration_time)
+end
+
+function ServiceCluster:mend(from, to)
+  self.parts.links:mend(from, to, self.iteration_time)
+end
+
+function ServiceCluster:heal()
+  self.parts.links:heal(self.iteration_time)
+end
+
+function ServiceCluster:slow_link(from, to, us)
+  self.parts.links:slow_link(from, to, us, self.iteration_time)
+end
+
+function ServiceCluster:set(name, value)
+  self.parts.links:set(name, value)
+end
+
+--- Closes the connections between two members. If one id is 0, closes all
+--- client connections to the other member.
+function ServiceCluster:reset(from, to)
+  if from == CLIENTS or to == CLIENTS then
+    self.parts.calls:reset(from == CLIENTS and to or from)
+  else
+    self.parts.links:reset(from, to)
+  end
+  self.parts.ledger:count "resets"
+  self.parts.ledger:note("sim.reset", 0, { from = from, to = to })
+end
+
+-- ---- disks and clocks ------------------------------------------------------
+
+function ServiceCluster:slow(id, us)
+  self.parts.devices:slow(id, us)
+end
+
+function ServiceCluster:fill(id, bytes)
+  self.parts.devices:fill(id, bytes)
+end
+
+function ServiceCluster:fail(id, part, nth)
+  self.parts.devices:fail(id, part, nth)
+end
+
+function ServiceCluster:lie(id, word)
+  self.parts.devices:lie(id, word)
+end
+
+function ServiceCluster:may_lose(id)
+  return self.parts.devices:may_lose(id)
+end
+
+function ServiceCluster:lose(id)
+  self.parts.devices:lose(id)
+end
+
+function ServiceCluster:wipe(id)
+  self.parts.devices:wipe(id)
+end
+
+function ServiceCluster:rot(id)
+  return self.parts.devices:rot(id)
+end
+
+function ServiceCluster:jump(id, us)
+  self.parts.devices:jump(id, us)
+end
+
+-- ---- what only members of luaraft can do -----------------------------------
+
+ServiceCluster.drift = support.drift
+ServiceCluster.set_back = support.set_back
+ServiceCluster.set_members = support.set_members
+ServiceCluster.snapshot = support.snapshot
 
 return service_cluster

@@ -1,23 +1,166 @@
 -- SPDX-License-Identifier: MIT
 --
--- links.lua - cuts the links between members of an external service, and those
--- to its clients.
+-- links.lua - the links between members of an external service, and those to
+-- its clients: cuts, resets, and faults of packets such as loss and delays.
 --
 -- There are two ways to cut a link between members. Either the members reach
 -- each other through a proxy in this process, which can hold back bytes
 -- (chaos/service/proxy.lua), or each member runs in a network namespace
 -- (chaos/hosts.lua). The proxy also works where namespaces are forbidden.
+--
+-- Faults of packets need namespaces. Namespaces hide the rest of the computer
+-- from a service, so a run has them only if the user or the driver asks for
+-- them, or the scenario is known to need them.
 
+local chaos_hosts = require "raft.chaos.hosts"
 local not_applicable = require("raft.chaos.process").not_applicable
 local owner = require "raft.chaos.service.owner"
 local proxy = require "raft.chaos.service.proxy"
 
----@class ServiceCluster
-local ServiceCluster = {}
+---@class ServiceLinks
+---@field given ServiceOptions
+---@field needs ServiceNeeds
+---@field ledger ServiceLedger
+---@field hosts Hosts?
+---@field proxy Proxy?
+---@field cuts table<string, integer> how often each link has been cut
+---@field slow table<string, integer[]> the ends of each link that has a delay
+---@field has_cut boolean? a link between members has been cut
+---@field has_missed boolean? a fault has failed only for lack of namespaces
+local Links = {}
+Links.__index = Links
+
+local service_links = {}
 
 local CLIENTS = 0
+-- These settings are 0 in a network without faults.
+local RATES = { "loss", "duplicate", "reorder", "corrupt", "delay_min_us",
+  "delay_max_us", "tail", "bandwidth" }
+-- These only modify others.
+local IS_LENGTH = { reorder_us = true, tail_us = true }
 
--- ---- blocking and restoring links -----------------------------------------
+--- Creates links that have neither namespaces nor a proxy yet.
+---@param given ServiceOptions
+---@param parts ServiceParts
+---@return ServiceLinks
+function service_links.new(given, parts)
+  return setmetatable({ given = given, needs = parts.needs,
+    ledger = parts.ledger, cuts = {}, slow = {} }, Links)
+end
+
+-- ---- namespaces or proxy ---------------------------------------------------
+
+local function peer_port(self, id)
+  return self.given.port + id + (self.given.driver.peer_port or 0)
+end
+
+local function new_proxy(self, pids)
+  local cuts = self.given.driver.cuts
+  local shares_ports = cuts == "shared_ports" or cuts == "doors" -- earlier name
+  local function sender_of(link)
+    local own, other = link:ports()
+    return own and other and owner.of(own, other, pids())
+  end
+  return proxy.new { host = self.given.host, nodes = self.given.nodes,
+    port = function(id)
+      return peer_port(self, id)
+    end,
+    is_cut = function(from, to)
+      return self:is_cut(from, to)
+    end,
+    sender = shares_ports and sender_of or nil }
+end
+
+--- Creates the namespaces, or else the proxy if the driver can use one. Must
+--- precede the first start.
+---@param is_needed boolean? the scenario is known to need namespaces
+---@param pids fun(): table<integer, integer> returns the process ids of the
+--- members, by which a shared port of the proxy tells who has connected
+function Links:open(is_needed, pids)
+  local given = self.given
+  local is_wanted = given.driver.faults.network or is_needed
+  if given.namespaces or is_wanted and not self.needs:network() then
+    self.hosts = chaos_hosts.new { nodes = given.nodes, dir = given.dir,
+      seed = given.seed }
+    return
+  elseif is_wanted then
+    given.warn(("%s runs without faults of packets, which need %s"):format(
+      given.driver.name, self.needs:network()))
+  end
+  if given.driver.cuts then
+    self.proxy = new_proxy(self, pids)
+  end
+end
+
+-- Returns the namespaces, or ends the run as not applicable.
+local function hosts_for(self, method)
+  if not self.hosts then
+    local need = self.needs:network()
+    self.has_missed = not need
+    not_applicable(("cluster:%s on %s needs %s"):format(method,
+      self.given.driver.name,
+      need or "a driver with faults = { network = true }"))
+  end
+  return self.hosts
+end
+
+--- Appends to 'list' the descriptors that should be polled for input. Raises an
+--- error if the relay between the namespaces has ended.
+---@param list integer[]
+function Links:descriptors(list)
+  if self.hosts then
+    self.hosts:check()
+  elseif self.proxy then
+    self.proxy:descriptors(list)
+  end
+end
+
+--- Passes on the bytes that have arrived at the proxy.
+function Links:run_once()
+  if self.proxy then
+    self.proxy:run_once()
+  end
+end
+
+--- Closes the proxy. The namespaces are closed by chaos.run, in any case.
+function Links:close()
+  if self.proxy then
+    self.proxy:close()
+  end
+end
+
+-- ---- addresses -------------------------------------------------------------
+
+--- Returns the host at which clients reach a member.
+---@param id integer
+---@return string
+function Links:host_of(id)
+  return self.hosts and self.hosts:address(id) or self.given.host
+end
+
+--- Returns the port at which one member reaches another.
+---@param from integer? nil: any member
+---@param to integer
+---@return integer
+function Links:port_of(from, to)
+  if self.proxy and from ~= to then
+    return self.proxy:port_of(from, to)
+  end
+  return peer_port(self, to)
+end
+
+--- Calls a function in the network of a member, and returns its results.
+---@param id integer
+---@param fn function
+---@return any ...
+function Links:within(id, fn)
+  if self.hosts then
+    return self.hosts:within(id, fn)
+  end
+  return fn()
+end
+
+-- ---- cuts and resets -------------------------------------------------------
 
 local function link_key(from, to)
   return ("%d>%d"):format(from, to)
@@ -28,8 +171,15 @@ end
 ---@param from integer
 ---@param to integer
 ---@return boolean
-function ServiceCluster:is_cut(from, to)
+function Links:is_cut(from, to)
   return (self.cuts[link_key(from, to)] or 0) > 0
+end
+
+--- Returns whether clients cannot reach a member, or it cannot answer them.
+---@param id integer
+---@return boolean
+function Links:is_cut_off(id)
+  return self:is_cut(CLIENTS, id) or self:is_cut(id, CLIENTS)
 end
 
 -- Adds 'by' to a link's cut count. The link is blocked while the count is above
@@ -43,99 +193,98 @@ local function change(self, from, to, by)
 end
 
 --- Cuts a link in one direction.
-function ServiceCluster:cut(from, to)
+---@param from integer
+---@param to integer
+---@param time integer of its trace record, equal within a partition
+function Links:cut(from, to, time)
   if from ~= CLIENTS and to ~= CLIENTS then
-    self.has_cut = (self.proxy or self:hosts_for "cut") ~= nil
+    self.has_cut = (self.proxy or hosts_for(self, "cut")) ~= nil
   end
   change(self, from, to, 1)
-  self.counts.partitions = (self.counts.partitions or 0) + 1
-  self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
-end
-
---- Ends the run as not applicable if its partitions had no effect, because the
---- members do not talk through the proxy or the relay.
-function ServiceCluster:check_cuts()
-  if not self.has_cut or self.violation then
-    return
-  elseif self.proxy and not self.proxy.is_used then
-    not_applicable(("the partitions cut nothing: no member of %s has connected"
-      .. " to another at place.port_of or place.shared_port_of"):format(
-      self.driver.name))
-  elseif self.hosts and not self.namespaces and not self.hosts:is_used() then
-    not_applicable(("the partitions cut nothing: no member of %s has sent a"
-      .. " packet to another at place.host_of"):format(self.driver.name))
-  end
+  self.ledger:count "partitions"
+  self.ledger:note("sim.cut", 0, { from = from, to = to }, time)
 end
 
 --- Undoes one call of cut. A link that was cut twice stays blocked until it is
 --- mended twice.
-function ServiceCluster:mend(from, to)
+---@param from integer
+---@param to integer
+---@param time integer of its trace record
+function Links:mend(from, to, time)
   change(self, from, to, -1)
-  self.records:note(self.iteration_time, "sim.mend", 0,
-    { from = from, to = to })
+  self.ledger:note("sim.mend", 0, { from = from, to = to }, time)
 end
 
 --- Restores all links that were cut or slowed down.
-function ServiceCluster:heal()
-  for from = CLIENTS, self.nodes do
-    for to = CLIENTS, self.nodes do
+---@param time integer of the trace records
+function Links:heal(time)
+  for from = CLIENTS, self.given.nodes do
+    for to = CLIENTS, self.given.nodes do
       change(self, from, to, -math.huge)
     end
   end
-  for _, link in pairs(self.slow_links) do
-    self:slow_link(link[1], link[2], 0)
+  for _, link in pairs(self.slow) do
+    self:slow_link(link[1], link[2], 0, time)
   end
-  self.records:note(self.iteration_time, "sim.heal")
+  self.ledger:note("sim.heal", nil, nil, time)
 end
 
---- Closes the connections between two members. If one id is 0, closes all
---- client connections to the other member.
-function ServiceCluster:reset(from, to)
-  if from == CLIENTS or to == CLIENTS then
-    self.calls:reset(from == CLIENTS and to or from)
-  elseif self.proxy then
-    self.proxy:reset(from, to)
-  else
-    self:hosts_for "reset":reset(from, to)
+--- Ends the run as not applicable if its partitions had no effect, because the
+--- members do not talk through the proxy or the relay.
+function Links:check_cuts()
+  local service = self.given.driver.name
+  if not self.has_cut then
+    return
+  elseif self.proxy and not self.proxy.is_used then
+    not_applicable(("the partitions cut nothing: no member of %s has connected"
+      .. " to another at place.port_of or place.shared_port_of")
+      :format(service))
+  elseif self.hosts and not self.given.namespaces
+         and not self.hosts:is_used() then
+    not_applicable(("the partitions cut nothing: no member of %s has sent a"
+      .. " packet to another at place.host_of"):format(service))
   end
-  self.counts.resets = self.counts.resets + 1
-  self.records:note(self:now(), "sim.reset", 0, { from = from, to = to })
 end
 
--- ---- ports ----------------------------------------------------------------
-
---- Returns the port at which a member listens for the others.
----@param id integer
----@return integer
-function ServiceCluster:peer_port(id)
-  return self.port + id + (self.driver.peer_port or 0)
+--- Closes the connections between two members.
+---@param one integer
+---@param other integer
+function Links:reset(one, other)
+  local carrier = self.proxy or hosts_for(self, "reset")
+  carrier:reset(one, other)
 end
 
--- Returns the id of the member that opened a connection to the proxy. This is
--- needed when all members connect to the same proxy port.
-local function sender_of(self, link)
-  local pids = {}
-  for id = 1, self.nodes do
-    pids[id] = self:service_pid(id)
+-- ---- faults of packets -----------------------------------------------------
+
+--- Sets a fault rate or a delay for all packets, also those of clients.
+---@param name string see chaos/relay/network.lua
+---@param value integer 0 switches the fault off
+function Links:set(name, value)
+  if self.hosts or value > 0 and not IS_LENGTH[name] then
+    hosts_for(self, "network"):set(name, value)
   end
-  local own, other = link:ports()
-  return own and other and owner.of(own, other, pids)
 end
 
---- Creates the proxy between members.
-function ServiceCluster:new_proxy()
-  local cuts = self.driver.cuts
-  local shares_ports = cuts == "shared_ports" or cuts == "doors" -- earlier name
-  return proxy.new { host = self.host, nodes = self.nodes,
-    port = function(id)
-      return self:peer_port(id)
-    end,
-    is_cut = function(from, to)
-      return self:is_cut(from, to)
-    end,
-    sender = shares_ports and function(link)
-      return sender_of(self, link)
-    end or nil }
+--- Ends the faults that 'set' has begun.
+function Links:calm()
+  for _, name in ipairs(RATES) do
+    self:set(name, 0)
+  end
 end
 
-return ServiceCluster
+--- Delays packets in one direction.
+---@param from integer
+---@param to integer
+---@param us integer 0 removes the delay
+---@param time integer of its trace record
+function Links:slow_link(from, to, us, time)
+  if self.hosts or us > 0 then
+    hosts_for(self, "slow_link"):slow(from, to, us)
+    self.slow[link_key(from, to)] = us > 0 and { from, to } or nil
+    self.ledger:count("slow_links", us > 0 and 1 or 0)
+    self.ledger:note("sim.slow_link", 0, { from = from, to = to, by = us },
+      time)
+  end
+end
+
+return service_links

@@ -10,97 +10,108 @@
 local connection = require "raft.chaos.driver.connection"
 local not_applicable = require("raft.chaos.process").not_applicable
 
----@class ServiceCluster
----@field term integer? counts the appointments; nil: 1
-local ServiceCluster = {}
+---@class ServiceAnnouncement
+---@field conn DriverConnection? on which the member hears of the primary
+---@field is_pending boolean? it has yet to hear
+---@field has_heard boolean? it has heard of the current primary
+---@field start_term integer? the term in which it has started
 
-local CLIENTS = 0
+---@class ServiceOperator
+---@field driver table
+---@field ledger ServiceLedger
+---@field links ServiceLinks
+---@field places ServicePlaces
+---@field processes ServiceProcesses
+---@field members ServiceAnnouncement[]
+local Operator = {}
+Operator.__index = Operator
+
+local service_operators = {}
+
 local RETRY_US = 50 * 1000
 local ANSWER_US = 10 * 1000 * 1000 -- then the announcement is repeated
 
---- Returns the member that the test has made the primary, even if it is down.
---- For a service that elects its own leader, returns that leader. If the driver
---- cannot find it, returns any running member, so that a scenario which waits
---- for a leader goes on.
----@return integer?
-function ServiceCluster:leader()
-  if self.driver.has_leader then
-    return self.primary
-  elseif self.driver.leads then
-    return self:elected()
+---@param given ServiceOptions
+---@param parts ServiceParts
+---@return ServiceOperator
+function service_operators.new(given, parts)
+  local members = {}
+  for id = 1, given.nodes do
+    members[id] = {}
   end
-  for id, member in ipairs(self.members) do
-    if member.state == "up" then
-      return id
-    end
-  end
+  return setmetatable({ driver = given.driver, ledger = parts.ledger,
+    links = parts.links, places = parts.places, processes = parts.processes,
+    members = members }, Operator)
 end
 
 --- Notes that a member which has just started must hear of the primary.
 ---@param id integer
-function ServiceCluster:queue_promotion(id)
+function Operator:on_start(id)
   local member = self.members[id]
-  member.pending, member.start_term = self.driver.appoint ~= nil, self.term
+  member.is_pending = self.driver.appoint ~= nil
+  member.start_term = self.places.term
 end
 
-local function is_reachable(self, member)
-  return member.process and not member.paused
-    and not self:is_cut(CLIENTS, member.id)
-    and not self:is_cut(member.id, CLIENTS)
+--- Returns whether a member has yet to hear of the primary.
+---@param id integer
+---@return boolean?
+function Operator:is_pending(id)
+  return self.members[id].is_pending
 end
 
---- Closes the connection that is used to tell this member who the primary is.
-function ServiceCluster:close_line(member) -- luacheck: no self
-  if member.line then
-    connection.close(member.line)
-    member.line = nil
+--- Closes the connection on which a member hears of the primary.
+---@param id integer
+function Operator:disconnect(id)
+  local member = self.members[id]
+  if member.conn then
+    connection.close(member.conn)
+    member.conn = nil
   end
 end
 
-local function must_restart(self, member)
-  return self.driver.restarts_followers and member.id ~= self.primary
-    and member.start_term ~= self.term and member.process and not member.paused
+--- Returns whether a member can follow the primary only after a restart.
+---@param id integer
+---@return boolean?
+function Operator:must_restart(id)
+  return self.driver.restarts_followers and id ~= self.places.primary
+    and self.members[id].start_term ~= self.places.term
+    and self.processes:is_running(id)
 end
 
 --- Takes the next step in announcing the primary to each member.
-function ServiceCluster:send_pending()
+function Operator:run_once()
   for id, member in ipairs(self.members) do
-    if must_restart(self, member) then
-      self:stop(id, "transfer")
-      self.records:note(self:now(), "sim.kill", id)
-      self:start(id)
-    end
-  end
-  for id, member in ipairs(self.members) do
-    if member.pending and is_reachable(self, member) then
-      member.line = member.line or self:connection_to(id)
-      if connection.poll(member.line, self.driver.appoint, RETRY_US,
+    if member.is_pending and self.processes:is_running(id)
+       and not self.links:is_cut_off(id) then
+      member.conn = member.conn or self.places:connection_to(id)
+      if connection.poll(member.conn, self.driver.appoint, RETRY_US,
                          ANSWER_US) == "ok" then
-        member.pending, member.has_heard = false, true
+        member.is_pending, member.has_heard = false, true
       end
     end
   end
 end
 
---- Makes another member the leader. If followers restart, one that is not back
+--- Makes another member the primary. If followers restart, one that is not back
 --- yet may have no data, so the request then has no effect.
----@param to integer? the new leader; default: the member with the next id
-function ServiceCluster:transfer(_, to)
+---@param to integer? the new primary; default: the member with the next id
+---@return boolean is_done
+function Operator:transfer(to)
   if not self.driver.appoint then
     not_applicable("the driver of " .. self.driver.name
       .. " cannot transfer leadership")
   end
-  to = to or self.primary % self.nodes + 1
+  to = to or self.places.primary % #self.members + 1
   if self.driver.restarts_followers and not self.members[to].has_heard then
-    return
+    return false
   end
-  self.primary, self.term = to, (self.term or 1) + 1
-  self.leaders[#self.leaders + 1] = { time = self:now(), member = to }
-  for _, member in ipairs(self.members) do
-    self:close_line(member)
-    member.pending, member.has_heard = true, false
+  self.places:appoint(to)
+  self.ledger:appointed(to)
+  for id, member in ipairs(self.members) do
+    self:disconnect(id)
+    member.is_pending, member.has_heard = true, false
   end
-  self:send_pending()
+  return true
 end
 
-return ServiceCluster
+return service_operators

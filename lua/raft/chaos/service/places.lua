@@ -1,11 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- launch.lua - starts the processes of an external service as its driver says:
--- with their ports, files, environment and user, and after a one-time set-up.
+-- places.lua - the members of an external service as its driver sees them:
+-- their directories, files, ports, user and appointed leader.
 
 local connection = require "raft.chaos.driver.connection"
-local core = require "raft.core"
-local family = require "raft.chaos.service.family"
 local fields = require "raft.chaos.driver.fields"
 local messages = require "raft.support.messages"
 local ordered = require "raft.ordered"
@@ -13,15 +11,27 @@ local output = require "raft.support.output"
 local shell = require "raft.support.shell"
 local shorten = require "raft.support.shorten"
 
----@class ServiceCluster
+---@class ServicePlaces
+---@field given ServiceOptions
+---@field driver table
+---@field links ServiceLinks
+---@field primary integer the leader that the test has appointed
+---@field term integer counts the appointments
 ---@field account { words: string[], owner: string? }? how to become the user
----@field sweeper Sweeper?
----@field is_set_up boolean?
-local ServiceCluster = {}
+local Places = {}
+Places.__index = Places
+
+local service_places = {}
 
 local PORT_STEP = 20 -- between named ports; more than there can be members
-local SETUP_US = 120 * 1000 * 1000 -- longest time for one member's set-up
-local POLL_US = 20 * 1000
+
+---@param given ServiceOptions
+---@param links ServiceLinks
+---@return ServicePlaces
+function service_places.new(given, links)
+  return setmetatable({ given = given, driver = given.driver, links = links,
+    primary = 1, term = 1 }, Places)
+end
 
 local function refuse(self, where, what, value)
   error(("driver %s: %s: %s"):format(self.driver.name, where,
@@ -33,7 +43,7 @@ end
 -- Root really becomes the user if that user can reach the run's directory.
 -- Otherwise it takes the user's number in a user namespace.
 local function find_account(self)
-  local user = self.driver.user
+  local user, dir = self.driver.user, self.given.dir
   if not user or select(2, shell.finish "id -u") ~= "0" then
     return { words = {} }
   end
@@ -45,14 +55,14 @@ local function find_account(self)
   local real = { "setpriv", "--reuid=" .. uid, "--regid=" .. gid,
                  "--clear-groups" }
   if shell.finish("chgrp -- %s %s; chmod g+x -- %s; %s test -x %s", gid,
-                  self.dir, self.dir, real, self.dir) then
+                  dir, dir, real, dir) then
     return { words = real, owner = uid .. ":" .. gid }
   end
   local mapped = { "unshare", "--map-user=" .. uid, "--map-group=" .. gid }
   if not shell.finish("%s true", mapped) then
     error(("driver %s: user %s cannot reach %s; install setpriv, and set TMPDIR"
       .. " to a directory that all users can enter"):format(self.driver.name,
-      user, self.dir), 0)
+      user, dir), 0)
   end
   return { words = mapped }
 end
@@ -111,29 +121,26 @@ end
 
 ---@param id integer
 ---@return DriverPlace
-function ServiceCluster:place_of(id)
-  local driver = self.driver
-  local place = { service = driver.name, id = id, nodes = self.nodes,
-    dir = self.members[id].dir, host = self:host_of(id), port = self.port + id,
-    ports = {}, leader = self.primary, term = self.term or 1,
-    settings = driver.settings, options = driver.options }
+function Places:of(id)
+  local driver, links = self.driver, self.links
+  local place = { service = driver.name, id = id, nodes = self.given.nodes,
+    dir = self:dir_of(id), host = links:host_of(id),
+    port = self.given.port + id, ports = {}, leader = self.primary,
+    term = self.term, settings = driver.settings, options = driver.options }
   for at, name in ipairs(driver.ports or {}) do
     place.ports[name] = place.port + at * PORT_STEP
   end
   function place.of(other)
-    return self:place_of(other)
+    return self:of(other)
   end
   function place.host_of(other)
-    return self:host_of(other)
+    return links:host_of(other)
   end
   function place.port_of(to, from)
-    from = from or id
-    return self.proxy and from ~= to and self.proxy:port_of(from, to)
-      or self:peer_port(to)
+    return links:port_of(from or id, to)
   end
   function place.shared_port_of(other)
-    return self.proxy and self.proxy:port_of(nil, other)
-      or self:peer_port(other)
+    return links:port_of(nil, other)
   end
   place.door_of = place.shared_port_of -- the earlier name
   function place.wrap(words)
@@ -145,11 +152,31 @@ end
 --- Returns a new connection to a member, which is not open yet.
 ---@param id integer
 ---@return DriverConnection
-function ServiceCluster:connection_to(id)
-  return connection.new(self:place_of(id), self.driver.handshake)
+function Places:connection_to(id)
+  return connection.new(self:of(id), self.driver.handshake)
+end
+
+--- Makes a member the leader of all later places, in a new term.
+---@param id integer
+function Places:appoint(id)
+  self.primary, self.term = id, self.term + 1
 end
 
 -- ---- files -----------------------------------------------------------------
+
+--- Returns the directory of a member.
+---@param id integer
+---@return string
+function Places:dir_of(id)
+  return ("%s/%d"):format(self.given.dir, id)
+end
+
+--- Returns the file with what a member prints.
+---@param id integer
+---@return string
+function Places:log_of(id)
+  return self:dir_of(id) .. ".log"
+end
 
 local function read(path)
   local file = io.open(path, "rb")
@@ -163,8 +190,8 @@ end
 --- Returns the end of what a member has printed, on one line.
 ---@param id integer
 ---@return string
-function ServiceCluster:last_words(id)
-  return (shorten.keep_last(read(self.members[id].log) or "", 300)
+function Places:last_words(id)
+  return (shorten.keep_last(read(self:log_of(id)) or "", 300)
     :gsub("%s+", " "):gsub(" $", ""))
 end
 
@@ -183,9 +210,11 @@ local function write_file(self, place, name, given)
   end
 end
 
--- Touches only what must change, because a supervisor takes a file that changes
--- while its member is down as durable.
-local function prepare_directory(self, place)
+--- Writes the driver's files for a member, and gives them to its user. Touches
+--- only what must change, because a supervisor takes a file that changes while
+--- its member is down as durable.
+---@param place DriverPlace
+function Places:prepare(place)
   local files, owner = self.driver.files, account_of(self).owner
   for name, given in pairs(files and files(place) or {}) do
     write_file(self, place, name, given)
@@ -196,73 +225,4 @@ local function prepare_directory(self, place)
   end
 end
 
--- ---- processes -------------------------------------------------------------
-
--- A service may start child processes. A watchdog shell in the service's
--- process group kills that group, and all processes with the member's mark,
--- when the test runner exits. The shell is detached, so that the service does
--- not see a child process that it did not start.
-local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL $('
-  .. 'grep -qs "^NSpid:.[0-9]*$" /proc/self/status &&'
-  .. ' grep -lszxF "$0" /proc/[0-9]*/environ | cut -d/ -f3) 0) &);'
-  .. ' exec 3<&-; export "$0"; %s; exec "$@"'
-
-local function start_process(self, id, given)
-  local member = self.members[id]
-  member.mark = family.new_mark()
-  self.sweeper = self.sweeper or family.new_sweeper()
-  local words = { "/bin/sh", "-c", WATCHED:format(self.sweeper.tag),
-    member.mark, log = member.log }
-  for _, word in ipairs(given) do
-    words[#words + 1] = word
-  end
-  local function start()
-    return core.process_start(words)
-  end
-  local process, message
-  if self.hosts then
-    process, message = self.hosts:within(id, start)
-  else
-    process, message = start()
-  end
-  return process or error(("member %d: %s"):format(id, message), 0)
-end
-
-local function set_up(self, id)
-  local place = self:place_of(id)
-  prepare_directory(self, place)
-  local words = self.driver.setup(place)
-  if not words then
-    return
-  end
-  local process = start_process(self, id, place.wrap(words))
-  local ends = core.now() + SETUP_US
-  local how, code
-  repeat
-    how, code = process:ended(POLL_US)
-  until how or core.sim_interrupted() or core.now() > ends
-  family.suspend(process, self.members[id].mark):kill()
-  process:close()
-  if not (how == "exit" and code == 0 or core.sim_interrupted()) then
-    error(("member %d: its set-up %s; its log ends with: %s"):format(id,
-      how and ("has ended with %s %d"):format(how, code)
-        or ("takes more than %.0f s"):format(SETUP_US / 1e6),
-      self:last_words(id)), 0)
-  end
-end
-
---- Starts the process of a member. Before the first, all members are set up.
----@param id integer
----@return any process as from core.process_start
-function ServiceCluster:launch(id)
-  for other = 1, self.driver.setup and not self.is_set_up and self.nodes or 0 do
-    set_up(self, other)
-  end
-  self.is_set_up = true
-  local place = self:place_of(id)
-  local words = self.driver.start(place)
-  prepare_directory(self, place)
-  return start_process(self, id, self:supervised(id, place.wrap(words)))
-end
-
-return ServiceCluster
+return service_places

@@ -1,0 +1,68 @@
+-- SPDX-License-Identifier: MIT
+--
+-- ledger.lua - what has happened in a run of an external service: its faults,
+-- how many of each kind, and its leaders.
+
+local core = require "raft.core"
+local records = require "raft.chaos.records"
+
+---@class ServiceLedger
+---@field began integer monotonic time at the start of the run
+---@field records Records
+---@field counts table<string, integer>
+---@field leaders { time: integer, member: integer }[]
+local Ledger = {}
+Ledger.__index = Ledger
+
+local ledger = {}
+
+---@param keep integer how many trace records are kept
+---@param first_leader integer? the member that leads from the start
+---@return ServiceLedger
+function ledger.new(keep, first_leader)
+  return setmetatable({ began = core.now(),
+    records = records.new { nodes = 0, wall = core.wall(), keep = keep },
+    counts = { kills = 0, pauses = 0, resets = 0 },
+    leaders = { first_leader and { time = 0, member = first_leader } } },
+    Ledger)
+end
+
+--- Returns the time since the run began, in microseconds.
+---@return integer
+function Ledger:now()
+  return core.now() - self.began
+end
+
+--- Adds a trace record for a fault.
+---@param kind string such as "sim.kill"
+---@param member integer?
+---@param fields table?
+---@param time integer? default: now
+function Ledger:note(kind, member, fields, time)
+  self.records:note(time or self:now(), kind, member, fields)
+end
+
+--- Counts a fault for the result of the run.
+---@param name string such as "kills"
+---@param by integer? default: 1
+function Ledger:count(name, by)
+  self.counts[name] = (self.counts[name] or 0) + (by or 1)
+end
+
+--- Notes that the test has made a member the leader.
+---@param id integer
+function Ledger:appointed(id)
+  self.leaders[#self.leaders + 1] = { time = self:now(), member = id }
+end
+
+--- Notes that a member says that it leads. A new leader counts as an election.
+---@param id integer
+function Ledger:elected(id)
+  local last = self.leaders[#self.leaders]
+  if not last or last.member ~= id then
+    self:appointed(id)
+    self.records.elections = self.records.elections + 1
+  end
+end
+
+return ledger

@@ -1,0 +1,152 @@
+-- SPDX-License-Identifier: MIT
+--
+-- members.lua - creates the parts of a cluster of an external service, and
+-- takes the steps that involve several: starting and stopping a member.
+--
+-- Each part owns its state, also what it knows about each member. Others may
+-- read it, but change it only through the part's functions. A part uses only
+-- those that stand before it in ServiceParts.
+
+local calls = require "raft.chaos.service.calls"
+local devices = require "raft.chaos.service.devices"
+local elected = require "raft.chaos.service.elected"
+local ledger = require "raft.chaos.service.ledger"
+local links = require "raft.chaos.service.links"
+local operators = require "raft.chaos.service.operators"
+local output = require "raft.chaos.service.output"
+local places = require "raft.chaos.service.places"
+local processes = require "raft.chaos.service.processes"
+
+---@class ServiceParts
+---@field needs ServiceNeeds what is missing for a supervisor or namespaces
+---@field ledger ServiceLedger the faults and leaders so far
+---@field links ServiceLinks the namespaces or the proxy, and the cuts
+---@field places ServicePlaces what the driver is told, such as the primary
+---@field devices ServiceDevices the supervisors, and the faults of disks
+---@field processes ServiceProcesses which members are up or paused
+---@field operator ServiceOperator which members have heard of the primary
+---@field roles ServiceRoles which members say that they lead
+---@field output ServiceOutput what the members have printed
+---@field calls ServiceCalls the clients
+
+local members = {}
+
+local function new_calls(given, parts)
+  return calls.new { driver = given.driver, nodes = given.nodes,
+    now = function()
+      return parts.ledger:now()
+    end,
+    connection_to = function(id)
+      return parts.places:connection_to(id)
+    end,
+    target = function(id)
+      return given.driver.has_leader and parts.places.primary or id
+    end,
+    is_cut = function(id)
+      return parts.links:is_cut_off(id)
+    end }
+end
+
+--- Creates the parts, and the directories of all members.
+---@param given ServiceOptions
+---@param needs ServiceNeeds
+---@return ServiceParts
+function members.new_parts(given, needs)
+  local parts, logs = { needs = needs }, {}
+  parts.ledger = ledger.new(given.keep_traces,
+    given.driver.has_leader and 1 or nil)
+  parts.links = links.new(given, parts)
+  parts.places = places.new(given, parts.links)
+  parts.devices = devices.new(given, parts)
+  parts.processes = processes.new(given, parts)
+  parts.operator = operators.new(given, parts)
+  parts.roles = elected.new(given, parts)
+  for id = 1, given.nodes do
+    logs[id] = { id = id, log = parts.places:log_of(id) }
+  end
+  parts.output = output.new(given.dir, logs, parts.ledger.records)
+  parts.calls = new_calls(given, parts)
+  return parts
+end
+
+--- Starts a member that is not up.
+---@param parts ServiceParts
+---@param id integer
+function members.start(parts, id)
+  parts.processes:start(id)
+  parts.operator:on_start(id)
+end
+
+local function clean_up(parts, id, state)
+  parts.operator:disconnect(id)
+  parts.roles:forget(id)
+  parts.processes:kill(id, state)
+end
+
+--- Kills the processes of a member, and returns whether it was up.
+---@param parts ServiceParts
+---@param id integer
+---@param method string names the fault in messages
+---@return boolean
+function members.stop(parts, id, method)
+  if not parts.processes:is_up(id) then
+    return false
+  end
+  parts.processes:suspend(id, method)
+  clean_up(parts, id, "down")
+  return true
+end
+
+--- Takes the next step in making the members follow the appointed leader.
+---@param parts ServiceParts
+function members.announce(parts)
+  for id = 1, parts.places.given.nodes do
+    if parts.operator:must_restart(id) then
+      members.stop(parts, id, "transfer")
+      parts.ledger:note("sim.kill", id)
+      members.start(parts, id)
+    end
+  end
+  parts.operator:run_once()
+end
+
+-- Exit codes of a shell if a program does not exist or cannot be executed.
+local NO_PROGRAM = { [126] = true, [127] = true }
+
+--- Cleans up after a member if it has exited by itself.
+---@param parts ServiceParts
+---@param id integer
+---@return table? violation see SimResult; nil: it has not exited, or its disk
+--- has had a fault
+function members.check(parts, id)
+  local how, code = parts.processes:ended(id)
+  if not how then
+    return nil
+  end
+  clean_up(parts, id, "stopped")
+  parts.ledger:note("sim.stop", id, {})
+  if how == "exit" and NO_PROGRAM[code] then
+    error(("member %d cannot be started: %s"):format(id,
+      parts.places:last_words(id)), 0)
+  elseif not parts.devices:excuses_exit(id) then
+    return { name = "member", time = parts.ledger:now(),
+      text = ("member %d has ended; its log ends with: %s"):format(id,
+        parts.places:last_words(id)) }
+  end
+end
+
+--- Ends all processes, and closes all files and connections.
+---@param parts ServiceParts
+function members.close(parts)
+  for id = 1, parts.places.given.nodes do
+    if parts.processes:is_up(id) then
+      clean_up(parts, id, "down")
+    end
+  end
+  parts.processes:close()
+  parts.output:close(parts.ledger:now())
+  parts.calls:close()
+  parts.links:close()
+end
+
+return members
