@@ -14,10 +14,12 @@
 
 local chaos = require "raft.chaos"
 local core = require "raft.core"
+local exit_code = require "raft.support.exit_code"
 local directory = require "raft.chaos.directory"
 local faults_command = require "raft.cli.chaos.faults"
 local replay = require "raft.cli.chaos.replay"
 local resolve = require("raft.scenario").resolve
+local scenario_result = require "raft.scenario.result"
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
 local statistics = require "raft.trace.statistics"
@@ -28,28 +30,14 @@ local totals = require "raft.cli.sim.totals"
 
 local cli_chaos = {}
 
-local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
--- If runs have different exit codes, the one with the highest rank is used.
-local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
+local OK, FAILED = exit_code.OK, exit_code.FAILED
+local USAGE, UNKNOWN = exit_code.USAGE, exit_code.UNKNOWN
 
 -- In a run that lasts longer than this, members by default do not log each
 -- network message, because the logs would fill the disk.
 local LONG_US = 3600 * 1000 * 1000
 
 -- ---- output ---------------------------------------------------------------
-
-local function verdict_of(result)
-  local violation = result.violation
-  if violation then
-    return violation.is_misuse and USAGE or FAILED, violation.name,
-      violation.text, violation.time
-  elseif result.not_applicable then
-    return UNKNOWN, "not applicable", result.not_applicable
-  elseif result.unknown then
-    return UNKNOWN, "unknown", result.unknown
-  end
-  return OK
-end
 
 local function listed(counts, names)
   local parts = {}
@@ -86,14 +74,13 @@ local function describe(subject, result, seed)
   for _, row in ipairs(result.nemeses or {}) do
     nemeses[row.name], names[#names + 1] = row.count, row.name
   end
-  local _, name, text, time = verdict_of(result)
-  local head = name and ("%s: seed %.0f: %s: %s%s\n"):format(subject.label,
-    seed, name, text, time and (" (at %.3f s)"):format(time / 1e6) or "")
-    or ""
+  local failure = scenario_result.failure(result, seed)
+  local head = failure and scenario_result.headline(subject.label, seed,
+    failure) or ""
   local service = result.turns and "" or (", %d elections, longest time without"
     .. " an acknowledged write %.2f s"):format(result.elections or 0,
     (result.longest_us or 0) / 1e6)
-  return head .. results.stderr(result.violation)
+  return head .. results.stderr(failure)
     .. ("%s: seed %.0f, %.1f s, %d operations (not ok: %s)%s\n"
     .. "  faults: %s\n  nemeses: %s\n"):format(subject.label, seed,
     result.now / 1e6, total, failures, service, listed(result, FAULTS),
@@ -104,7 +91,6 @@ end
 ---@param kept string? the directory with all files of the run
 ---@param saved table? as from replay.save
 local function as_json(subject, result, seed, kept, saved)
-  local _, name, text, time = verdict_of(result)
   local faults, nemeses = {}, {}
   for _, fault in ipairs(FAULTS) do
     faults[fault] = result[fault]
@@ -112,8 +98,7 @@ local function as_json(subject, result, seed, kept, saved)
   for _, row in ipairs(result.nemeses or {}) do
     nemeses[row.name] = row.count
   end
-  return results.line(name and { name = name, text = text, seed = seed,
-    time = time, stderr = (result.violation or {}).stderr } or nil, {
+  return results.line(scenario_result.failure(result, seed), {
     file = subject.label, seed = seed, duration_us = result.now,
     calls = core.map(result.calls or {}), elections = result.elections or 0,
     faults = faults, nemeses = nemeses, longest_outage_us = result.longest_us,
@@ -216,10 +201,10 @@ end
 
 local function run_in(io, dir, subject, seed, given)
   local one = { dir = dir, seed = seed }
-  limits.last_words(FAILED, given.json and as_json(subject, { violation = {
-    name = "scenario", text = limits.CALL } }, seed)
-    or ("%s: seed %.0f: scenario: %s\n"):format(subject.label, seed,
-      limits.CALL))
+  local endless = { violation = { name = "scenario", text = limits.CALL } }
+  limits.last_words(FAILED, given.json and as_json(subject, endless, seed)
+    or scenario_result.headline(subject.label, seed,
+      scenario_result.failure(endless)))
   one.result = chaos.run(subject.scenario, {
     dir = dir, seed = seed, nodes = given.nodes, bug = subject.bug,
     duration = given.time and subject.duration
@@ -249,8 +234,8 @@ local function run_seed(io, subject, seed, given)
     make_directory(dir)
     local one = run_in(io, dir, subject, seed, given)
     io.progress(nil)
-    ---@type integer, string?, string?
-    local verdict, name, text = verdict_of(one.result)
+    local failure = scenario_result.failure(one.result, seed) or { code = OK }
+    local verdict, name, text = failure.code, failure.name, failure.text
     given.all.totals[1].seeds = given.all.totals[1].seeds + 1
     if name then
       totals.add_failure(given.all, name, verdict ~= UNKNOWN)
@@ -338,7 +323,7 @@ local function run_all(io, list, given)
       totals.add_failure(given.all, "cannot run", true)
       one = FAILED
     end
-    code = RANK[one] > RANK[code] and one or code
+    code = exit_code.worse(code, one)
   end
   io.text(totals.last_line(given.all))
   return given.suite:close(io, code)

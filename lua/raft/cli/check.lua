@@ -12,14 +12,13 @@ local check_evidence = require("raft.check.evidence")
 local check_report = require("raft.check.report")
 local history = require("raft.history")
 local json = require("raft.support.json")
+local exit_code = require("raft.support.exit_code")
 local limits = require("raft.support.limits")
 local workload = require("raft.workload")
 
 local cli_check = {}
 
--- If files have different exit codes, the one with the highest rank is used.
-local RANK = { [0] = 0, [3] = 1, [1] = 2, [2] = 3 }
-local USAGE = 2
+local USAGE = exit_code.USAGE
 local PROGRESS = 0.2 -- seconds of processor time between progress lines
 local CODES = { linearizable = 0, ["not"] = 1, unknown = 3 }
 
@@ -208,7 +207,7 @@ end
 function cli_check.run(io, given)
   local worst = 0
   local function count(code)
-    worst = RANK[code] > RANK[worst] and code or worst
+    worst = exit_code.worse(worst, code)
   end
   io = { out = io.out, err = io.err, progress = io.progress
          or function () end }

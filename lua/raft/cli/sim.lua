@@ -13,12 +13,14 @@
 --             or not applicable, or the command was interrupted.
 
 local core = require "raft.core"
+local exit_code = require "raft.support.exit_code"
 local jobs = require "raft.cli.sim.jobs"
 local json = require "raft.support.json"
 local ordered = require "raft.ordered"
 local prints = require "raft.support.prints"
 local processes = require "raft.scenario.processes"
 local results = require "raft.cli.sim.result"
+local scenario_result = require "raft.scenario.result"
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
 local suite = require "raft.cli.sim.suite"
@@ -28,29 +30,19 @@ local warnings = require "raft.support.warnings"
 
 local cli_sim = {}
 
-local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
-
--- If runs have different exit codes, the one with the highest rank is used.
-local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
+local OK, FAILED = exit_code.OK, exit_code.FAILED
+local USAGE, UNKNOWN = exit_code.USAGE, exit_code.UNKNOWN
 
 -- ---- failures -------------------------------------------------------------
 
--- Returns a table that describes why a run failed or was inconclusive; its
--- field 'code' is the exit code. Returns nil if the run succeeded.
+-- Says why a run has not passed. In the simulator, an undecided run has a time
+-- too: that of its end.
 local function failure_of(result, seed)
-  if result.violation then
-    return { code = result.violation.is_misuse and USAGE or FAILED,
-             seed = seed, name = result.violation.name,
-             text = result.violation.text, time = result.violation.time,
-             is_endless = result.violation.is_endless,
-             stderr = result.violation.stderr, traceback = result.traceback }
-  elseif result.not_applicable then
-    return { code = UNKNOWN, seed = seed, name = "not applicable",
-             text = result.not_applicable, time = result.now }
-  elseif result.unknown then
-    return { code = UNKNOWN, seed = seed, name = "unknown",
-             text = result.unknown, time = result.now }
+  local failure = scenario_result.failure(result, seed)
+  if failure and failure.code == UNKNOWN then
+    failure.time = result.now
   end
+  return failure
 end
 
 -- Returns the command line that reproduces a failure.
@@ -62,10 +54,8 @@ end
 
 -- Describes a failure, with the command that repeats it.
 local function describe(subject, failure, given)
-  return ("%s: seed %.0f: %s: %s%s\n%s\n"):format(subject.label, failure.seed,
-    failure.name, failure.text,
-    failure.time and (" (at %.3f s)"):format(failure.time / 1e6) or "",
-    again(subject, failure, given)) .. results.stderr(failure)
+  return scenario_result.headline(subject.label, failure.seed, failure)
+    .. again(subject, failure, given) .. "\n" .. results.stderr(failure)
 end
 
 -- Returns the line that --json prints.
@@ -230,8 +220,7 @@ end
 local function run_all(io, list, given)
   local code = OK
   for _, subject in ipairs(list) do
-    local one = run_one(io, subject, given)
-    code = RANK[one] > RANK[code] and one or code
+    code = exit_code.worse(code, run_one(io, subject, given))
   end
   return code
 end

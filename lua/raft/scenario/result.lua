@@ -4,33 +4,57 @@
 -- describes it, and result:page(path) draws it.
 
 local check_report = require "raft.check.report"
+local exit_code = require "raft.support.exit_code"
 local picture = require "raft.scenario.result.picture"
 local report = require "raft.report"
 local statistics = require "raft.trace.statistics"
 
 local scenario_result = {}
 
+--- Why a run has not passed.
+---@class RunFailure
+---@field code integer the exit code of the command
+---@field name string of the check that failed, "unknown" or "not applicable"
+---@field text string
+---@field seed integer
+---@field time integer? in the run
+---@field is_endless boolean? the user's code did not return
+---@field stderr string? the end of what a program has written there
+---@field traceback string?
+
 --- Says why a run has not passed.
 ---@param result SimResult
----@return string? name of the check that failed, "unknown" or "not applicable";
---- nil: the run has passed
----@return string? text
-function scenario_result.failure(result)
-  if result.violation then
-    return result.violation.name, result.violation.text
+---@param seed integer? default: that of the result
+---@return RunFailure? failure nil: the run has passed
+function scenario_result.failure(result, seed)
+  local violation = result.violation
+  seed = seed or result.seed
+  if violation then
+    return { code = violation.is_misuse and exit_code.USAGE or exit_code.FAILED,
+      name = violation.name, text = violation.text, seed = seed,
+      time = violation.time, is_endless = violation.is_endless,
+      stderr = violation.stderr, traceback = result.traceback }
   elseif result.not_applicable then
-    return "not applicable", result.not_applicable
+    return { code = exit_code.UNKNOWN, name = "not applicable",
+      text = result.not_applicable, seed = seed }
   elseif result.unknown then
-    return "unknown", result.unknown
+    return { code = exit_code.UNKNOWN, name = "unknown", text = result.unknown,
+      seed = seed }
   end
 end
 
-local function head_of(name, result)
-  local failed, text = scenario_result.failure(result)
-  local time = result.violation and result.violation.time
-  return ("%s: seed %.0f: %s%s\n"):format(name, result.seed,
-    failed and failed .. ": " .. text or "ok",
-    time and (" (at %.3f s)"):format(time / 1e6) or "")
+--- Returns the line with the verdict on a run.
+---@param label string names the scenario
+---@param seed integer
+---@param failure RunFailure? nil: the run has passed
+---@return string line
+function scenario_result.headline(label, seed, failure)
+  if not failure then
+    return ("%s: seed %.0f: ok\n"):format(label, seed)
+  end
+  return ("%s: seed %.0f: %s: %s%s\n"):format(label, seed, failure.name,
+    failure.text,
+    failure.time and (" (at %.3f s)"):format(failure.time / 1e6) or "")
 end
 
 local function outcomes_of(history)
@@ -44,7 +68,8 @@ local function outcomes_of(history)
 end
 
 local function describe(name, result)
-  local parts, faults = { head_of(name, result) }, {}
+  local parts, faults = { scenario_result.headline(name, result.seed,
+    scenario_result.failure(result)) }, {}
   for i, row in ipairs(result.nemeses or {}) do
     faults[i] = ("%s %d"):format(row.name, row.count)
   end

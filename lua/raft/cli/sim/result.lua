@@ -25,8 +25,7 @@ local function counts(given)
 end
 
 --- Builds the JSON line that reports one result.
----@param failure { name: string, text: string, seed: integer, time: integer?,
---- stderr: string? }? nil: all checks passed
+---@param failure RunFailure? nil: all checks passed
 ---@param more table further keys; 'faults' and 'nemeses' are counts by name
 ---@return string line
 function result.line(failure, more)
@@ -44,7 +43,7 @@ function result.line(failure, more)
 end
 
 --- Shows what a program wrote to stderr before it failed.
----@param failure { stderr: string? }?
+---@param failure RunFailure?
 ---@return string lines possibly none
 function result.stderr(failure)
   return failure and failure.stderr and "  the end of its stderr:\n"
