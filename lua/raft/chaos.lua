@@ -10,8 +10,8 @@
 local chaos_hosts = require "raft.chaos.hosts"
 local chaos_cluster = require "raft.chaos.cluster"
 local core = require "raft.core"
-local directory = require "raft.chaos.directory"
 local driver = require "raft.chaos.driver"
+local evidence = require "raft.chaos.directory.evidence"
 local journal = require "raft.nemesis.journal"
 local options = require "raft.support.options"
 local scenario_result = require "raft.scenario.result"
@@ -335,7 +335,7 @@ local function attempt(scenario, asked, own)
     duration = asked.duration and ("%.0fus"):format(asked.duration),
     keep_traces = asked.keep_traces,
     watch = function(handle, so_far, cluster)
-      collect = directory.collector(handle, so_far, cluster)
+      collect = evidence.collector(handle, so_far, cluster)
       if asked.watch and not must_repeat(own, so_far) then
         asked.watch(handle, so_far, cluster)
       end

@@ -262,7 +262,8 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
   end)
 
   it("draws a failure that happened early in the run", function ()
-    local chaos, folder = require "raft.chaos", require "raft.chaos.directory"
+    local chaos = require "raft.chaos"
+    local evidence = require "raft.chaos.directory.evidence"
     local history, failed_at = { model = "register", client = function () end }
     function history:setup(cluster) -- luacheck: no self
       local list = cluster:history()
@@ -286,7 +287,7 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
     Cluster.sh("mkdir " .. dir)
     chaos.run(scenario, { dir = dir, level = "wire", keep_traces = 100,
       watch = function (handle, result, cluster)
-        run = folder.collect(handle, result, cluster, { title = "gone" })
+        run = evidence.collect(handle, result, cluster, { title = "gone" })
       end })
     local first, last = run.records[1].time, run.records[#run.records].time
     assert.is_true(last <= run.window.to and last < failed_at + 2.4e6, last)

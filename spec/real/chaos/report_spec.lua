@@ -7,6 +7,7 @@ local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local directory = require "raft.chaos.directory"
+local evidence = require "raft.chaos.directory.evidence"
 local raft = require "raft"
 local service_cluster = require "raft.chaos.service.cluster"
 
@@ -58,7 +59,7 @@ describe("the report of another service #once", function()
         cluster:restart(2)
         await_starts(3)
       end }, { dir = runs.dir .. "/run", watch = function(handle, own, cluster)
-        local run = directory.collect(handle, own, cluster, { title = "t" })
+        local run = evidence.collect(handle, own, cluster, { title = "t" })
         assert(directory.write { run = run, result = own, head = "",
           from = runs.dir .. "/run", to = runs.dir .. "/kept" })
         local merged = handle.merged
@@ -66,7 +67,7 @@ describe("the report of another service #once", function()
           return { merged(handle)[4] }, -math.huge
         end
         handle.output.merge = function(_, records) return records end
-        late = directory.collect(handle, own, cluster, { title = "t" })
+        late = evidence.collect(handle, own, cluster, { title = "t" })
         handle.merged, handle.output.merge = nil, nil
       end })
   end)

@@ -1,0 +1,158 @@
+-- SPDX-License-Identifier: MIT
+--
+-- evidence.lua - collects what the reports of a run on real processes show: the
+-- records, operations and faults around its failure.
+
+local nemesis = require "raft.nemesis"
+local picture = require "raft.scenario.result.picture"
+local sim = require "raft.sim"
+local trace = require "raft.trace"
+
+local evidence = {}
+
+-- Time that a report shows before a failure.
+evidence.BEFORE_US = 3 * 1000 * 1000
+local AFTER_US = 2 * 1000 * 1000 -- time that a report shows after a failure
+-- A report covers at most this much time of a long counterexample.
+local LONGEST_US = 30 * 1000 * 1000
+
+--- Returns the start and end time of the failure, or nil if the run did not
+--- fail. If the history is not linearizable, these times span the operations
+--- that prove it (the counterexample). Otherwise both are the time at which the
+--- violation was found.
+---@param result SimResult
+---@return number? first
+---@return number? last
+function evidence.moment_of(result)
+  local first, last
+  local found = picture.counterexample(result)
+  for _, operation in ipairs(found and found.operations or {}) do
+    local from, to = operation.call_time, operation.end_time
+    first = math.min(first or math.huge, from or to or math.huge)
+    last = math.max(last or 0, to or from or 0)
+  end
+  if result.violation and not last then
+    last = result.violation.time or result.now
+  end
+  return last and math.min(first or last, last), last
+end
+
+-- Decides whether the report needs older trace records than those in memory,
+-- which go back to the time 'since'. If so, returns the time window around the
+-- failure ('from' and 'to'), for which the caller reads the log files.
+-- Otherwise, or if there is no failure, returns nil.
+local function window_of(result, since)
+  local first, last = evidence.moment_of(result)
+  local from = last and math.max(first, last - LONGEST_US) - evidence.BEFORE_US
+  if from and from < since then
+    return { from = from, to = last + AFTER_US }
+  end
+end
+
+local function within(window, operations)
+  local list = {}
+  for _, operation in ipairs(operations) do
+    if not window or operation.from <= window.to
+       and (operation.to or math.huge) >= window.from then
+      list[#list + 1] = operation
+    end
+  end
+  return list
+end
+
+local DOWN = { ["sim.crash"] = true, ["sim.kill"] = true, ["sim.stop"] = true,
+               ["sim.start"] = false }
+
+-- Lists the members that were down just before a time.
+local function down_before(handle, time)
+  local is_up, list = {}, {}
+  for _, note in ipairs(handle.records.notes) do
+    if note.time < time and DOWN[note.kind] ~= nil then
+      is_up[note.member] = not DOWN[note.kind]
+    end
+  end
+  for id = 1, handle.nodes do
+    list[#list + 1] = not is_up[id] and id or nil
+  end
+  return list
+end
+
+-- Returns the records that a report shows, and its time window, if any.
+local function records_of(handle, result)
+  local records, since = handle:merged()
+  local window = window_of(result, since)
+  records = window and handle:around(window.from, window.to) or records
+  if handle.output then
+    local _, failed = evidence.moment_of(result)
+    records = handle.output:merge(records, { now = handle:now(),
+      from = window and window.from or since,
+      to = failed and failed + AFTER_US or math.huge })
+  end
+  return records, window
+end
+
+local function completed(run, result, cluster)
+  run.calls = cluster and cluster.counted or nil
+  local found = picture.counterexample(result)
+  if found then
+    picture.mark(run, found)
+  end
+  return run
+end
+
+--- Collects the data for the report. Call it before the cluster is closed.
+---@param handle RealCluster|ServiceCluster|ProgramHost
+---@param result SimResult
+---@param cluster Cluster
+---@param given { title: string, bands: table[]? }
+---@return Run run if it covers only the time around the failure, run.window
+--- holds that time span
+function evidence.collect(handle, result, cluster, given)
+  local bands = given.bands or cluster and nemesis.bands(cluster) or {}
+  if handle.runs_program then
+    local simulation = sim.of(handle --[[@as any]], result.nodes)
+    return completed(trace.of(simulation, { title = given.title,
+      notes = result.notes, faults = bands[1] and bands or nil,
+      violation = result.violation }), result, cluster)
+  end
+  local records, window = records_of(handle, result)
+  local recorded = { members = handle.nodes, handle = handle,
+    result = function()
+      return result
+    end,
+    records = function()
+      return records
+    end,
+    operations = function()
+      return within(window, handle:operations())
+    end }
+  local run = trace.of(recorded, { title = given.title, notes = result.notes,
+    faults = bands[1] and bands or nil })
+  run.window = window
+  run.dropped = not window and handle:trace_span() - 1 or nil
+  run.violation = result.violation
+  run.service = handle.leaders and { leaders = handle.leaders }
+  run.down = down_before(handle, records[1] and records[1].time
+    or window and window.from or 0)
+  return completed(run, result, cluster)
+end
+
+--- Returns a function that collects the report when the cluster is closed, as
+--- long as the directory of the members exists.
+---@param handle RealCluster|ServiceCluster|ProgramHost not yet closed
+---@param result SimResult
+---@param cluster Cluster
+---@return fun(title: string): Run?, string?
+function evidence.collector(handle, result, cluster)
+  local bands = cluster and nemesis.bands(cluster)
+  return function(title)
+    if handle.runs_program then
+      return nil, "the trace of a program ends with its run: use luaraft chaos"
+        .. " --keep"
+    end
+    return evidence.collect(handle, result, cluster,
+      { title = title, bands = bands })
+  end
+end
+
+return evidence

@@ -1,0 +1,97 @@
+-- SPDX-License-Identifier: MIT
+--
+-- summary.lua - the text of summary.txt, which says where to begin with a run
+-- that has been saved.
+
+local check_report = require "raft.check.report"
+local evidence = require "raft.chaos.directory.evidence"
+local picture = require "raft.scenario.result.picture"
+
+local summary = {}
+
+local function seconds(us)
+  return ("%.3f s"):format(us / 1e6)
+end
+
+local function near_faults(run, first, moment)
+  local lines = {}
+  for _, fault in ipairs(run.faults) do
+    if fault.from <= moment and fault.to >= first - evidence.BEFORE_US then
+      lines[#lines + 1] = ("    %s %s, %s to %s"):format(fault.name,
+        table.concat(fault.targets, " "), seconds(fault.from),
+        seconds(fault.to))
+    end
+  end
+  return lines[1] and lines or { "    none" }
+end
+
+-- For each member, the summary shows the last important trace record up to the
+-- failure. A record is important if it is a role change or has one of these log
+-- levels.
+local IMPORTANT = { error = true, warn = true }
+
+local function important_records(run, moment)
+  local last, lines = {}, {}
+  for _, record in ipairs(run.records) do
+    if record.time <= moment and (IMPORTANT[record.level]
+       or record.kind == "raft.role" or record.kind == "service.log") then
+      last[record.member] = record
+    end
+  end
+  for id = 1, run.nodes do
+    local record = last[id]
+    if record then
+      lines[#lines + 1] = ("    member %d, term %.0f, at %s: %s"):format(id,
+        record.term, seconds(record.time),
+        record.kind == "service.log" and record.fields.text or record.kind)
+    end
+  end
+  return lines
+end
+
+local FILES = [[
+  page.html      messages and log lines around that time; latency and rate
+  trace.txt      the records of all members, sorted by time; also trace.jsonl
+  all.log        the same for the whole run, one line per record
+  history.edn    what clients did and saw, with the faults; also history.jsonl
+  members/       the disk N/ and the log N.log of each member N
+]]
+
+---@param run Run
+---@param result SimResult
+---@param head string the first lines
+---@return string
+function summary.text(run, result, head)
+  local lines = { (head:gsub("%s+$", "")), "" }
+  local function add(text)
+    lines[#lines + 1] = text
+  end
+  if not run.violation then
+    add("No failure was found.")
+  else
+    local first, moment = evidence.moment_of(result)
+    add(("Look first at %s: page.html#t=%.3fs&w=1s"):format(seconds(moment),
+      moment / 1e6))
+    add("  faults at that time, or shortly before:")
+    add(table.concat(near_faults(run, first, moment), "\n"))
+    add("  the last important record of each member before it:")
+    add(table.concat(important_records(run, moment), "\n"))
+    local _, check = picture.counterexample(result)
+    if check then
+      add("\n" .. check_report.text(check):gsub("[^\n]+", "  %0"))
+    end
+  end
+  if run.window then
+    add(("\npage.html and trace.txt show %s to %s; the whole run is in"
+      .. " members/N.log."):format(seconds(run.window.from),
+      seconds(run.window.to)))
+  end
+  add("")
+  add((FILES:gsub("%s+$", "")))
+  if result.fault_schedule then
+    add "  replay.lua     the same faults, for luaraft chaos"
+  end
+  return table.concat(lines, "\n") .. "\n"
+end
+
+return summary
