@@ -78,9 +78,7 @@ struct replica_options {
   ** required or because the operator says so. A new cluster then enables stored
   ** format 2 without waiting for absent members to announce support for it. */
   bool assumes_format_2;
-  /* Keeps the cluster from using any feature or semantics that it does not use
-  ** yet, so that members can return to their previous build. */
-  bool holds_features;
+  bool holds_features;          /* --hold-features (requests/features.c) */
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;

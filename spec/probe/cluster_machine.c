@@ -13,6 +13,7 @@
 #include "base/panic.h"
 #include "bindings/compat.h"
 #include "bindings/value/field.h"
+#include "wire/upgrade.h"
 #include "wire/value.h"
 
 void raft_probe_cluster_machine (lua_State *L);
@@ -397,6 +398,30 @@ static int cluster_l_fail_machine (lua_State *L) {
   return 0;
 }
 
+/* cluster:report (from, to, term, subject, hash, error, text) sends a message
+** of wire/upgrade.h in the name of member 'from'. */
+static int cluster_l_report (lua_State *L) {
+  struct cluster_member *from = cluster_member_at (L, 2);
+  struct cluster_member *to = cluster_member_at (L, 3);
+  struct wire_upgrade_report report = { 0 };
+  struct raft_buffer out;
+  struct raft_slice bytes;
+  report.term = (raft_term)luaL_checknumber (L, 4);
+  report.subject = (enum wire_upgrade_subject)luaL_checkinteger (L, 5);
+  report.hash = (uint64_t)luaL_checknumber (L, 6);
+  report.error = (uint64_t)luaL_checknumber (L, 7);
+  report.text.data
+    = (const uint8_t *)luaL_checklstring (L, 8, &report.text.size);
+  raft_buffer_init (&out, &raft_memory_plain);
+  if (wire_upgrade_encode (&out, 0, from->id, to->id, &report) == RAFT_OK
+      && raft_slice_copy (&raft_memory_plain, out.data, out.size, &bytes)
+           == RAFT_OK) {
+    from->net.send (&from->net, to->id, NET_NORMAL, bytes);
+  }
+  raft_buffer_free (&out);
+  return 0;
+}
+
 void cluster_machine_add_methods (lua_State *L) {
   static const luaL_Reg methods[] = {
     { "bare_machine", cluster_l_bare_machine },
@@ -407,6 +432,7 @@ void cluster_machine_add_methods (lua_State *L) {
     { "set_copy_us", cluster_l_set_copy_us },
     { "set_query_us", cluster_l_set_query_us },
     { "set_vm", cluster_l_set_vm },
+    { "report", cluster_l_report },
     { "set_source", cluster_l_set_source },
     { "fail_machine", cluster_l_fail_machine },
     { NULL, NULL }

@@ -14,7 +14,6 @@
 #include "bindings/value/value.h"
 #include "spec/probe/cluster_machine.h"
 #include "wire/rpc.h"
-#include "wire/upgrade.h"
 
 void raft_probe_replica (lua_State *L);
 
@@ -435,30 +434,6 @@ static int cluster_l_cut (lua_State *L) {
   return 0;
 }
 
-/* cluster:report (from, to, term, subject, hash, error, text) sends a message
-** of wire/upgrade.h in the name of member 'from'. */
-static int cluster_l_report (lua_State *L) {
-  struct cluster_member *from = cluster_member_at (L, 2);
-  struct cluster_member *to = cluster_member_at (L, 3);
-  struct wire_upgrade_report report = { 0 };
-  struct raft_buffer out;
-  struct raft_slice bytes;
-  report.term = (raft_term)luaL_checknumber (L, 4);
-  report.subject = (enum wire_upgrade_subject)luaL_checkinteger (L, 5);
-  report.hash = (uint64_t)luaL_checknumber (L, 6);
-  report.error = (uint64_t)luaL_checknumber (L, 7);
-  report.text.data
-    = (const uint8_t *)luaL_checklstring (L, 8, &report.text.size);
-  raft_buffer_init (&out, &raft_memory_plain);
-  if (wire_upgrade_encode (&out, 0, from->id, to->id, &report) == RAFT_OK
-      && raft_slice_copy (&raft_memory_plain, out.data, out.size, &bytes)
-           == RAFT_OK) {
-    from->net.send (&from->net, to->id, NET_NORMAL, bytes);
-  }
-  raft_buffer_free (&out);
-  return 0;
-}
-
 /* cluster:fail_disk (id, "write" | "sync", after): lets 'after' requests of
 ** this kind succeed, and fails the next one. */
 static int cluster_l_fail_disk (lua_State *L) {
@@ -577,7 +552,6 @@ static const luaL_Reg cluster_methods[] = {
   { "round_trip", cluster_l_round_trip },
   { "link_down", cluster_l_link_down },
   { "cut", cluster_l_cut },
-  { "report", cluster_l_report },
   { "fail_disk", cluster_l_fail_disk },
   { "fail_memory", cluster_l_fail_memory },
   { "set_capacity", cluster_l_set_capacity },
