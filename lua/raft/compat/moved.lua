@@ -6,7 +6,8 @@
 -- copy with the old name as its argument, and the copy returns the module with
 -- the new name. Under its own name this module returns the table of all names.
 
----@type table<string, string> maps each old module name to the new name
+---@type table<string, string> maps each old module name to the new name, or
+--- to the script of lua/raft/report whose text the module returned
 local moved = {
   ["raft.address"] = "raft.support.address",
   ["raft.blame"] = "raft.support.user_line",
@@ -70,15 +71,15 @@ local moved = {
   ["raft.quantity"] = "raft.support.quantity",
   ["raft.real_world"] = "raft.chaos.clock",
   ["raft.recover_judge"] = "raft.recover.checks",
-  ["raft.report_arrow"] = "raft.report.arrow",
-  ["raft.report_data"] = "raft.report.data",
-  ["raft.report_draw"] = "raft.report.draw",
+  ["raft.report_arrow"] = "lanes/arrow.js",
+  ["raft.report_data"] = "lanes/data.js",
+  ["raft.report_draw"] = "lanes/draw.js",
   ["raft.report_html"] = "raft.report.html",
-  ["raft.report_list"] = "raft.report.list",
+  ["raft.report_list"] = "lanes/list.js",
   ["raft.report_logs"] = "raft.report.logs",
-  ["raft.report_notes"] = "raft.report.notes",
+  ["raft.report_notes"] = "lanes/notes.js",
   ["raft.report_style"] = "raft.report.style",
-  ["raft.report_view"] = "raft.report.view",
+  ["raft.report_view"] = "lanes/view.js",
   ["raft.sandbox"] = "raft.machine.sandbox",
   ["raft.sandbox_guard"] = "raft.machine.guard",
   ["raft.sandbox_pattern"] = "raft.machine.patterns",
@@ -116,7 +117,11 @@ local moved = {
 }
 
 local new = moved[...]
-if new then
+if new and new:find "%.js$" then
+  local stage = require "raft.report.stage"
+  return require("raft.support.input").installed(stage.DIRECTORY .. "../",
+    { new })
+elseif new then
   return require(new)
 end
 return moved

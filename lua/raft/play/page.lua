@@ -2,18 +2,19 @@
 --
 -- page.lua - the pages of luaraft play: the live one, and the one to share.
 
+local input = require "raft.support.input"
 local stage = require "raft.report.stage"
 
 local page = {}
 
-local HERE = debug.getinfo(1, "S").source:match "^@(.*/)" .. "page/"
+local HERE = input.here() .. "page/"
 
 --- Makes the page that shows the server's run, and sends it actions.
 ---@return string html
 function page.live()
   return stage.page { title = "luaraft play", connects = true,
-    style = stage.read(HERE, { "live.css" }),
-    script = stage.read(HERE, { "server.js", "actions.js", "menus.js",
+    style = input.installed(HERE, { "live.css" }),
+    script = input.installed(HERE, { "server.js", "actions.js", "menus.js",
       "live.js" }) }
 end
 

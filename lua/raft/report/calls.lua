@@ -45,33 +45,6 @@ report_calls.style = [==[
 #calls .line.fail, #calls .line.max { stroke-dasharray: 1 3; }
 ]==]
 
--- A bar below each chart marks the time that the lanes show, and a click on a
--- chart moves the lanes.
-report_calls.script = [==[
-const CHARTS = Array.from(document.querySelectorAll("svg.chart"), svg => ({
-  svg, from: Number(svg.dataset.from), to: Number(svg.dataset.to),
-  left: Number(svg.dataset.left), right: Number(svg.dataset.right) }));
-function markCharts() {
-  for (const c of CHARTS) {
-    const x = t => c.left + (c.right - c.left)
-      * Math.max(0, Math.min(1, (t - c.from) / (c.to - c.from)));
-    const bar = c.svg.querySelector(".seen");
-    bar.setAttribute("x", x(view.from));
-    bar.setAttribute("width", Math.max(2, x(view.to) - x(view.from)));
-  }
-}
-for (const c of CHARTS) {
-  c.svg.addEventListener("click", e => {
-    const box = c.svg.getBoundingClientRect(), part = (c.to - c.from) / 20;
-    const x = (e.clientX - box.left) / box.width * c.svg.viewBox.baseVal.width;
-    const t = c.from + (x - c.left) / (c.right - c.left) * (c.to - c.from);
-    const half = Math.min(view.to - view.from, 2 * part) / 2;
-    setView(t - half, t + half);
-    canvas.scrollIntoView({ block: "nearest" });
-  });
-}
-]==]
-
 -- Makes a table. The column number 'text' is aligned left; the rest are
 -- numbers.
 local function table_of(rows, text)

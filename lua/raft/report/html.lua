@@ -2,12 +2,12 @@
 --
 -- html.lua - renders a run as one HTML file that works without a network.
 --
--- A simulated run begins with the stage (report/stage.lua). Below it, the other
--- scripts of lua/raft/report draw the run as lanes, from JSON that
--- report/data.lua reads. All text of a run is escaped, so that it cannot become
--- markup or code.
+-- A simulated run begins with the stage (report/stage.lua). Below it, the
+-- scripts of report/lanes draw the run as lanes, from JSON that lanes/data.js
+-- reads. All text of a run is escaped, so that it cannot become markup or code.
 
 local film = require "raft.report.film"
+local input = require "raft.support.input"
 local json = require "raft.support.json"
 local report_calls = require "raft.report.calls"
 local report_logs = require "raft.report.logs"
@@ -130,6 +130,10 @@ end
 
 -- ---- the HTML page --------------------------------------------------------
 
+local LANES = input.here() .. "lanes/"
+local SCRIPTS = { "data.js", "draw.js", "arrow.js", "notes.js", "list.js",
+  "calls.js", "output.js", "view.js" }
+
 local BODY = [==[
 $stage
 <header>$heading<div id="sum"></div>$violation
@@ -182,17 +186,13 @@ function report_html.page(run)
       .. escape(violation.name) .. "</b><span>" .. escape(violation.text)
       .. "</span></button>") or "",
     data = data_json(run),
-    script = require "raft.report.data" .. require "raft.report.draw"
-      .. require "raft.report.arrow" .. require "raft.report.notes"
-      .. require "raft.report.list"
-      .. report_calls.script .. report_output.script
-      .. require "raft.report.view",
+    script = input.installed(LANES, SCRIPTS),
   }
   return stage.page { title = title, film = frames,
     body = BODY:gsub("%$(%l+)", values),
     style = report_calls.style .. report_output.style
       .. require "raft.report.style",
-    script = frames and stage.read(stage.DIRECTORY, { "lanes.js" }) }
+    script = frames and input.installed(stage.DIRECTORY, { "lanes.js" }) }
 end
 
 return report_html

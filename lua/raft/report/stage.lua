@@ -7,10 +7,12 @@
 -- The scripts and style sheets of the directory stage/ are copied into each
 -- page, and the page's policy forbids loading anything else.
 
+local input = require "raft.support.input"
+
 local stage = {}
 
 --- Where the scripts and style sheets are installed.
-stage.DIRECTORY = debug.getinfo(1, "S").source:match "^@(.*/)" .. "stage/"
+stage.DIRECTORY = input.here() .. "stage/"
 
 local STYLES = { "theme.css", "layout.css", "shapes.css" }
 local SCRIPTS = { "dom.js", "film.js", "player.js", "ring.js", "logs.js",
@@ -61,23 +63,6 @@ function stage.escape(text)
     ["&"] = "&amp;", ["<"] = "&lt;", [">"] = "&gt;", ['"'] = "&quot;" }))
 end
 
---- Joins files that are installed with luaraft.
----@param directory string with a final slash
----@param names string[]
----@return string
-function stage.read(directory, names)
-  local texts = {}
-  for i, name in ipairs(names) do
-    local file, message = io.open(directory .. name, "rb")
-    if not file then
-      error("luaraft is not completely installed: " .. message, 0)
-    end
-    texts[i] = file:read "*a"
-    file:close()
-  end
-  return table.concat(texts)
-end
-
 ---@class StagePage
 ---@field title string plain text
 ---@field script string? runs last, and alone sees the names of the stage's
@@ -94,10 +79,10 @@ function stage.page(page)
   return (FRAME:gsub("%$(%l+)", {
     title = stage.escape(page.title),
     policy = POLICY .. (page.connects and "; connect-src 'self'" or ""),
-    style = stage.read(stage.DIRECTORY, STYLES) .. (page.style or ""),
+    style = input.installed(stage.DIRECTORY, STYLES) .. (page.style or ""),
     body = page.body or stage.ELEMENT,
     film = page.film and require("raft.report.film").json(page.film) or "null",
-    script = page.script and stage.read(stage.DIRECTORY, SCRIPTS)
+    script = page.script and input.installed(stage.DIRECTORY, SCRIPTS)
       .. page.script or "",
   }))
 end

@@ -42,9 +42,14 @@ describe("names of modules", function ()
   end
 
   it("of commit 5fdc1c5 still lead to a module", function ()
+    local load_moved = assert(loadfile(find "raft.compat.moved"))
     for short in INSTALLED:gmatch("%S+") do
       local name = "raft." .. short
-      assert.truthy(find(moved[name] or name), name)
+      if moved[name] and moved[name]:find "%.js$" then
+        assert.matches("function ", load_moved(name))
+      else
+        assert.truthy(find(moved[name] or name), name)
+      end
     end
   end)
 

@@ -3,8 +3,10 @@
 -- html.lua - the status page that a member serves over HTTP. The markup is
 -- static, and never includes text from users or members.
 
-local script = require "raft.node.live.script"
+local input = require "raft.support.input"
 local style = require "raft.node.live.style"
+
+local script = input.installed(input.here(), { "script.js" })
 
 return [[
 <!doctype html>

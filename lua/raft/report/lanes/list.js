@@ -1,10 +1,14 @@
--- SPDX-License-Identifier: MIT
---
--- list.lua - a script of the HTML page that shows the selected item and the
--- table of visible events. The table gives as text everything that the page's
--- canvas draws, so that screen readers can present it too.
+// SPDX-License-Identifier: MIT
+//
+// list.js - a script of the HTML page that shows the selected item and the
+// table of visible events. The table gives as text everything that the page's
+// canvas draws, so that screen readers can present it too.
 
-return [==[
+/* global ticks, drawn, describeArrow, requestOf, answerOf, describe, ms,
+   outcomeOf, word, byId, picked:writable, refresh, playhead, show, view, lower,
+   R, shows, passes, recordsIn, D, listOutput, canvas */
+/* exported ROWS, at, timeOf, headOf, pick, element, step, fillList */
+
 const ROWS = 200;
 
 /* ---- selecting an item ---- */
@@ -152,4 +156,3 @@ function fillList() {
     + ms(view.from) + " to " + ms(view.to) + " ms: " + data.messages
     + " messages, " + items.length + " events");
 }
-]==]

@@ -1,13 +1,19 @@
--- SPDX-License-Identifier: MIT
---
--- view.lua - the last script of the HTML page: panning, zooming, filters and
--- links.
---
--- Everything can be done with the mouse or with the keyboard. The URL stores
--- the visible time range, such as #t=1.25s&w=80ms, so that a link restores the
--- view.
+// SPDX-License-Identifier: MIT
+//
+// view.js - the last script of the HTML page: panning, zooming, filters and
+// links.
+//
+// Everything can be done with the mouse or with the keyboard. The URL stores
+// the visible time range, such as #t=1.25s&w=80ms, so that a link restores the
+// view.
 
-return [==[
+/* global byId, D, view, fillList, draw, markCharts, X, W, R, fitCanvas,
+   colours, MEMBERS, STATES, MARKED, hidden, THICK, LINES, element, readColours,
+   A, FAMILIES, DELAY, step, pick, canvas, GUTTER, RIGHT, T, at,
+   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut */
+/* exported setView, refresh, show, playhead, movePlayhead, button,
+   linkedTime */
+
 const map = byId("map"), mapCtx = map.getContext("2d");
 let mapDots = null, waiting = 0, linkLater = 0, listLater = 0;
 
@@ -125,15 +131,19 @@ function toggle(set, value) {
   }
   refresh();
 }
+function shape(name, attributes) {
+  const made = document.createElementNS("http://www.w3.org/2000/svg", name);
+  for (const key in attributes) made.setAttribute(key, attributes[key]);
+  return made;
+}
 function sample(family) {
-  const dash = LINES[family].join(" ");
-  const svg = document.createElementNS("http://www.w3.org/2000/svg", "svg");
-  svg.setAttribute("width", 26);
-  svg.setAttribute("height", 10);
-  svg.innerHTML = '<line x1="0" y1="5" x2="18" y2="5" stroke-width="'
-    + (THICK[family] + .4) + '" stroke-dasharray="' + dash + '"/>'
-    + '<path d="M18 1 L26 5 L18 9 Z" fill="'
-    + (family === "ack" ? "none" : "var(--" + family + ")") + '"/>';
+  const svg = shape("svg", { width: 26, height: 10 });
+  svg.append(
+    shape("line", { x1: 0, y1: 5, x2: 18, y2: 5,
+      "stroke-width": THICK[family] + .4,
+      "stroke-dasharray": LINES[family].join(" ") }),
+    shape("path", { d: "M18 1 L26 5 L18 9 Z",
+      fill: family === "ack" ? "none" : "var(--" + family + ")" }));
   svg.style.stroke = "var(--" + (family === "ack" ? "append" : family) + ")";
   return svg;
 }
@@ -341,4 +351,3 @@ function begin() {
 }
 window.addEventListener("resize", () => { layOut(); paint(); });
 begin();
-]==]

@@ -1,14 +1,21 @@
--- SPDX-License-Identifier: MIT
---
--- draw.lua - the second script of the HTML page: draws the time axis, faults,
--- the timelines of members and the operations of clients on the canvas. Only
--- what is visible is drawn.
+// SPDX-License-Identifier: MIT
+//
+// draw.js - the second script of the HTML page: draws the time axis, faults,
+// the timelines of members and the operations of clients on the canvas. Only
+// what is visible is drawn.
 
-return [==[
+/* global D, byId, NOTEROWS, FAULTROWS, MEMBERS, CLIENTS, lower, STATES, hidden,
+   recordsIn, requestOf, answerOf, MARKED, arrowsIn, drawDensity, drawArrow,
+   labelArrows, drawNotes */
+/* exported GUTTER, AXIS, RIGHT, view, canvas, ctx, colours, haloed, W, H,
+   picked, drawn, ticks, X, T, readColours, lanes, layOut, fitCanvas, FONT,
+   text, fitted, line, draw */
+
 const DENSE = 4000, GUTTER = 112, AXIS = 26, RIGHT = 14;
 const view = { from: D.from, to: Math.max(D.to, D.from + 1) };
 const canvas = byId("view"), ctx = canvas.getContext("2d");
-let colours = {}, haloed = false, W = 0, H = 0, picked = null;
+const colours = {};
+let haloed = false, W = 0, H = 0, picked = null;
 let drawn = [], ticks = [];
 const X = t => GUTTER + (t - view.from) / (view.to - view.from)
   * (W - GUTTER - RIGHT);
@@ -334,4 +341,3 @@ function draw() {
   data.from = Math.round(view.from);
   data.to = Math.round(view.to);
 }
-]==]

@@ -1,12 +1,16 @@
--- SPDX-License-Identifier: MIT
---
--- arrow.lua - the third script of the HTML page: draws messages as arrows.
---
--- With more than DENSE (see draw.lua) visible messages, individual arrows would
--- be unreadable. Each member's timeline then shows a histogram of the messages
--- that the member sent.
+// SPDX-License-Identifier: MIT
+//
+// arrow.js - the third script of the HTML page: draws messages as arrows.
+//
+// With more than DENSE (see draw.js) visible messages, individual arrows would
+// be unreadable. Each member's timeline then shows a histogram of the messages
+// that the member sent.
 
-return [==[
+/* global lanes, X, ctx, colours, FAMILIES, picked, line, drawn,
+   FONT, GUTTER, text, MEMBERS */
+/* global haloed:writable */ // eslint-disable-line no-unused-vars
+/* exported LINES, THICK, drawArrow, labelArrows, drawDensity */
+
 /* ---- arrows ---- */
 const LINES = { pre_vote: [6, 4], vote: [], append: [], heartbeat: [2, 3],
   ack: [], other: [9, 3, 2, 3] };
@@ -112,4 +116,3 @@ function drawDensity(list) {
     }
   }
 }
-]==]

@@ -1,16 +1,16 @@
--- SPDX-License-Identifier: MIT
---
--- script.lua - the script of a member's status page, which polls /cluster once
--- a second.
---
--- The script sets only textContent, and only when the text has changed. This
--- way a screen reader keeps its position and does not repeat the summary.
+// SPDX-License-Identifier: MIT
+//
+// script.js - the script of a member's status page, which polls /cluster once
+// a second.
+//
+// The script sets only textContent, and only when the text has changed. This
+// way a screen reader keeps its position and does not repeat the summary.
 
-return [==[
 "use strict";
 const EVERY_MS = 1000, TIMEOUT_MS = 5000, POINTS = 60, NONE = "–";
 const WINDOW_US = 10e6; // latencies are measured over this window
 const byId = id => document.getElementById(id);
+const statusOf = member => member && member.status || {};
 const sum = list => list.reduce((a, b) => a + b, 0);
 let samples = [], points = [], paused = false, updated = null;
 
@@ -48,11 +48,11 @@ function quantile(buckets, part) {
 function growth(members, earlier, key) {
   const total = [];
   for (const { id, status } of members) {
-    const before = earlier.members.find(m => m.id === id)?.status?.[key];
-    if (!before || !status?.[key]) continue;
+    const before = statusOf(earlier.members.find(m => m.id === id))[key];
+    if (!before || !status || !status[key]) continue;
     const restarted = status[key].some((n, i) => n < before[i]);
     status[key].forEach((n, i) => {
-      total[i] = (total[i] ?? 0) + n - (restarted ? 0 : before[i]);
+      total[i] = (total[i] || 0) + n - (restarted ? 0 : before[i]);
     });
   }
   return total;
@@ -60,11 +60,11 @@ function growth(members, earlier, key) {
 
 // ---- what is wrong
 
-const lagOf = (id, leader) => id === leader?.id ? undefined
-  : leader?.members.find(m => m.id === id)?.lag;
+const lagOf = (id, leader) => !leader || id === leader.id ? undefined
+  : (leader.members.find(m => m.id === id) || {}).lag;
 
 // A member without troubles may send {} instead of [].
-const troublesOf = status => Array.from(status?.troubles ?? []);
+const troublesOf = status => Array.from(status && status.troubles || []);
 const isCritical = trouble => trouble.severity === "critical";
 
 // Returns the troubles of a member that the page does not show in another way:
@@ -109,7 +109,7 @@ function complaints(members, leader) {
     const own = troubles(status, members, leader);
     const text = own.map(trouble => textOf(trouble.text)).join("; ")
       || leader && status.leader !== leader.id && "does not follow the leader";
-    if (text) ids.set(text, [...ids.get(text) ?? [], String(id)]);
+    if (text) ids.set(text, [...ids.get(text) || [], String(id)]);
   }
   return [...ids].map(([text, list]) => (list.length > 1 ? "Members" : "Member")
     + ` ${new Intl.ListFormat("en").format(list)}: ${text}`
@@ -130,11 +130,11 @@ function showSummary(members, leader) {
 // ---- the parts of the page
 
 function drawLine(key) {
-  const top = Math.max(0, ...points.map(point => point[key] ?? 0));
+  const top = Math.max(0, ...points.map(point => point[key] || 0));
   const step = (POINTS - 1) / Math.max(points.length - 1, 1);
   byId(key + "-line").setAttribute("d", points.map((point, i) =>
     point[key] === undefined ? ""
-    : (points[i - 1]?.[key] === undefined ? "M" : "L")
+    : (i === 0 || points[i - 1][key] === undefined ? "M" : "L")
       + `${i * step} ${20 - 18 * point[key] / (top || 1)}`
       + `h${points.length === 1 ? step : 0}`
   ).join(""));
@@ -143,13 +143,13 @@ function drawLine(key) {
 
 function failedShare(members) {
   const total = key =>
-    sum(members.map(m => m.status?.recent_commands?.[key] ?? 0));
+    sum(members.map(m => (statusOf(m).recent_commands || {})[key] || 0));
   return total("failed") / total("count");
 }
 
 function showTiles(view, leader) {
   const highest = key =>
-    Math.max(0, ...view.members.map(m => m.status?.[key] ?? 0));
+    Math.max(0, ...view.members.map(m => statusOf(m)[key] || 0));
   const last = samples.at(-2);
   const recent = growth(view.members, samples[0], "propose_us");
   const rate = last && leader && sum(growth(view.members, last, "propose_us"))
@@ -160,7 +160,7 @@ function showTiles(view, leader) {
       { rate, latency, us: view.clock_us }].slice(-POINTS);
   }
   put(byId("leader"), leader ? `Member ${leader.id}` : "None");
-  put(byId("term"), `term ${count(leader?.term ?? highest("term"))}`);
+  put(byId("term"), `term ${count(leader ? leader.term : highest("term"))}`);
   put(byId("commit"), count(highest("commit")));
   put(byId("waiting"), `${count(highest("pending_proposals"))} waiting`);
   put(byId("rate"), count(rate));
@@ -187,11 +187,12 @@ function addRow(body) {
 
 // Returns the text, the note and the CSS classes for each column of a row.
 function cellsOf(member, members, leader) {
-  const status = member.status ?? {};
+  const status = statusOf(member);
   const wrong = troubles(status, members, leader);
   const names = new Set(wrong.map(({ name }) => name.replaceAll("_", " ")));
   const lag = lagOf(member.id, leader);
-  const role = member.learner ? "learner" : status.role?.replace("_", "-");
+  const role = member.learner ? "learner"
+    : status.role && status.role.replace("_", "-");
   return [
     [`Member ${member.id}`, member.address],
     !member.status ? ["unreachable", member.error, "error"]
@@ -215,8 +216,8 @@ function showMembers(members, leader) {
     const cells = cellsOf(member, members, leader);
     cells.forEach(([text, note, kind, noteKind], column) => {
       const cell = byId("members").rows[i].cells[column];
-      put(cell.firstChild, text, kind ?? "");
-      put(cell.lastChild, note ?? "", noteKind ?? "");
+      put(cell.firstChild, text, kind || "");
+      put(cell.lastChild, note || "", noteKind || "");
       cell.className = text === NONE ? "empty" : "";
     });
   });
@@ -243,7 +244,7 @@ function showEvents(view) {
 
 function show(view) {
   const leader = view.members.map(m => m.status)
-    .filter(status => status?.role === "leader")
+    .filter(status => status && status.role === "leader")
     .sort((a, b) => b.term - a.term)[0];
   samples = [...samples.filter(old => old.clock_us < view.clock_us
     && view.clock_us - old.clock_us < WINDOW_US), view];
@@ -278,7 +279,9 @@ async function update() {
     const body = await response.json();
     if (response.ok) view = body;
     else why = `${member} refuses: ${body.message}.`;
-  } catch {}
+  } catch {
+    // 'why' already says that the member does not answer.
+  }
   if (paused) return;
   if (view) show(view);
   else showOutdated(why, "error");
@@ -299,4 +302,3 @@ byId("pause").addEventListener("click", () => {
   if (paused) showOutdated("Paused.", "");
 });
 repeat();
-]==]

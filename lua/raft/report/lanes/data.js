@@ -1,12 +1,15 @@
--- SPDX-License-Identifier: MIT
---
--- data.lua - the first script of the HTML page: converts the data of the run to
--- message arrows, member timelines (lanes) and lists.
---
--- Visible items are found by binary search, so the cost of drawing does not
--- grow with the length of the run.
+// SPDX-License-Identifier: MIT
+//
+// data.js - the first script of the HTML page: converts the data of the run to
+// message arrows, member timelines (lanes) and lists.
+//
+// Visible items are found by binary search, so the cost of drawing does not
+// grow with the length of the run.
 
-return [==[
+/* exported byId, D, FAMILIES, R, DELAY, A, hidden, passes, shows, lower,
+   arrowsIn, recordsIn, MEMBERS, STATES, CLIENTS, MARKED, FAULTROWS, word,
+   requestOf, answerOf, outcomeOf, ms, describeArrow, describe */
+
 const byId = id => document.getElementById(id);
 window.addEventListener("error", e => {
   document.body.dataset.error = e.message; });
@@ -240,4 +243,3 @@ function describe(r) {
   return r.kind + " " + Object.keys(f).filter(k => f[k] !== "")
     .map(k => k + "=" + word(f[k])).join(" ");
 }
-]==]

@@ -1,10 +1,14 @@
--- SPDX-License-Identifier: MIT
---
--- notes.lua - a script of the HTML page that shows the texts passed to
--- cluster:note, as a numbered list above the diagram and as markers on the time
--- axis.
+// SPDX-License-Identifier: MIT
+//
+// notes.js - a script of the HTML page that shows the texts passed to
+// cluster:note, as a numbered list above the diagram and as markers on the time
+// axis.
 
-return [==[
+/* global D, AXIS, view, X, W, RIGHT, line, H, colours, ctx, text, FONT,
+   fitted, byId, MARKED, button, headOf, pick, setView */
+/* global haloed:writable */ // eslint-disable-line no-unused-vars
+/* exported NOTEROWS, drawNotes, listMarked, listNotes */
+
 const NOTEROWS = D.notes.length ? 1 : 0;
 
 function drawNotes() {
@@ -48,4 +52,3 @@ function listNotes() {
   }
   list.hidden = !D.notes.length;
 }
-]==]
