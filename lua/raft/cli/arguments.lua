@@ -12,6 +12,8 @@ local parsers = require("raft.cli.parsers")
 
 local arguments = {}
 
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
 local READS = { "linear", "lease", "follower", "stale" }
 local FORMS = { "text", "json" }
 
@@ -277,11 +279,66 @@ local function add_lint(parser)
   command:flag("--json", "Print JSON.")
 end
 
--- Builds the command line parser of luaraft, with all subcommands.
+-- What the files that declare their own subcommands need from this one.
+local READ = {
+  address = named("--listen", one_address),
+  directory = named("directory", directory),
+  duration = named("--timeout", one_duration),
+  file = named("file", directory),
+  time = quantity.duration,
+  tls = add_tls,
+  to = add_to,
+  named = named,
+  number = a_number,
+  one_of = one_of,
+}
+
+-- The groups of --help. Each of 'adds' is a function that adds subcommands, or
+-- the name of a module of raft.cli with such a function.
+local USES = {
+  { title = "Replicate a machine", adds = { add_init, add_serve, add_clients,
+    "services", "status", "admin", "cert", "wal", "backup", add_move,
+    "recover" } },
+  { title = "Test machines and clusters",
+    adds = { add_sim, add_chaos, add_check, add_lint, "bugs" } },
+  { title = "Learn", adds = { "lab", "play", "files" } },
+}
+
+-- Returns whether a word is the name of a subcommand.
+local function has_command(parser, word)
+  for _, command in ipairs(parser._commands) do
+    if command._name == word then
+      return true
+    end
+  end
+  return false
+end
+
+-- Adds the groups up to the one with the subcommand 'wanted', so that a member
+-- loads nothing for testing or learning.
+local function add_commands(parser, wanted)
+  for _, use in ipairs(USES) do
+    local first = #parser._commands + 1
+    for _, add in ipairs(use.adds) do
+      if type(add) == "string" then
+        add = require("raft.cli." .. add).add
+      end
+      add(parser, READ)
+    end
+    parser:group(use.title, unpack(parser._commands, first))
+    if has_command(parser, wanted) then
+      return
+    end
+  end
+end
+
+-- Builds the command line parser of luaraft.
+---@param version string?
+---@param wanted string? the first word of the command line
 ---@return table parser
 ---@return { text: string? } shown the text for --help or --version, after one
 --- of them has ended the parsing
-local function parser_of(version)
+local function parser_of(version, wanted)
   local argparse = require("argparse")
   local shown = {}
   local function show(text)
@@ -294,37 +351,7 @@ local function parser_of(version)
       show(version or "")
     end)
   parser:require_command(true):command_target("command")
-  add_init(parser)
-  add_serve(parser)
-  add_clients(parser)
-  add_check(parser)
-  add_sim(parser)
-  add_chaos(parser)
-  local read = {
-    address = named("--listen", one_address),
-    directory = named("directory", directory),
-    duration = named("--timeout", one_duration),
-    file = named("file", directory),
-    time = quantity.duration,
-    tls = add_tls,
-    to = add_to,
-    named = named,
-    number = a_number,
-    one_of = one_of,
-  }
-  require("raft.cli.services").add(parser, read)
-  require("raft.cli.status").add(parser, read)
-  require("raft.cli.admin").add(parser, read)
-  require("raft.cli.cert").add(parser, read)
-  require("raft.cli.wal").add(parser, read)
-  require("raft.cli.backup").add(parser, read)
-  add_move(parser)
-  require("raft.cli.recover").add(parser, read)
-  require("raft.cli.bugs").add(parser, read)
-  require("raft.cli.lab").add(parser, read)
-  require("raft.cli.play").add(parser, read)
-  add_lint(parser)
-  require("raft.cli.files").add(parser, read)
+  add_commands(parser, wanted)
   local function with_help(one)
     for _, option in ipairs(one._options) do
       option:overwrite(false) -- an option given twice is an error
@@ -340,15 +367,6 @@ local function parser_of(version)
   return parser, shown
 end
 
--- Returns the subcommand of a command line; nil if there is none.
-local function subcommand_of(parser, words)
-  for _, command in ipairs(parser._commands) do
-    if command._name == words[1] then
-      return words[1]
-    end
-  end
-end
-
 --- Parses a command line.
 ---@param version string for --version
 ---@param words string[]
@@ -356,7 +374,7 @@ end
 ---@return string? message the usage error
 ---@return string? shown the text for --help or --version
 function arguments.read(version, words)
-  local parser, shown = parser_of(version)
+  local parser, shown = parser_of(version, words[1])
   local ran, ok, result = pcall(parser.pparse, parser,
     parsers.mark_numbers(words))
   if shown.text then
@@ -364,7 +382,8 @@ function arguments.read(version, words)
   elseif not ran then
     error(ok, 0)
   elseif not ok then
-    return nil, parsers.message(result, subcommand_of(parser, words))
+    return nil, parsers.message(result,
+      has_command(parser, words[1]) and words[1] or nil)
   end
   local mistake = require("raft.cli.target").check(result)
   if mistake then

@@ -92,14 +92,15 @@ local function module_of(path)
 end
 
 --- Parses the dependency tables of a document. Each row has a directory's
---- 'path' and its 'line' in the document. The resulting list is also indexed by
---- path.
+--- 'path', its 'line' in the document, and the 'heading' above its table. The
+--- resulting list is also indexed by path.
 function include.rows(document)
-  local rows = {}
+  local rows, heading = {}, nil
   for number, line in ipairs(source.lines(document)) do
+    heading = line:match("^#+ (.*)") or heading
     local path = line:match("^| `([%w_/]+)` |[^|]+|$")
     if path and root_of(path) then
-      local row = { path = path, line = number }
+      local row = { path = path, line = number, heading = heading }
       rows[#rows + 1], rows[path] = row, row
     end
   end
