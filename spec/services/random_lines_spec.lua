@@ -30,9 +30,11 @@ local SOURCE = [[
   function S.question:counts()
     local all, own = self._service.lines, self._service
     local kept, counted = {}, {}
-    for ticket, line in pairs(all.tickets) do
+    for ticket in pairs(all.grouped) do assert(all.tickets[ticket]) end
+    for ticket, ungrouped in pairs(all.tickets) do
+      local line = all.grouped[ticket] or ungrouped
       add(counted, "size " .. line)
-      add(counted, "verb " .. all.commands[line .. ticket][1])
+      add(counted, "verb " .. all.commands[ungrouped .. ticket][1])
       counted["topic " .. line] = true
       if all.waiting[line .. ticket] == nil then
         add(counted, "called " .. line)

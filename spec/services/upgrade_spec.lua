@@ -94,6 +94,20 @@ describe("the way back to the first library", function()
     assert.equal(0, crowd:seconds_until(other, 1))
   end)
 
+  it("is open for waiters in groups, which keep their order", function()
+    local crowd, permit = Crowd.new(SOURCE), { "permit", "p", 1, "1s" }
+    crowd.rig:apply { command = permit }
+    crowd:join_dead(1, permit)
+    local clients = {}
+    for i = 1, 3 do
+      clients[i] = crowd:join(permit)
+    end
+    crowd:answer()
+    crowd:move_to(first_library.rig(SOURCE))
+    crowd:pass(5 * S)
+    assert.same(clients, crowd.served)
+  end)
+
   it("is closed while permits share a timer", function()
     local rig = Rig.new(SOURCE)
     rig:run("permit", "few", 64, "1h")

@@ -5,6 +5,9 @@
 -- There is one line for each name of a command, topic and group. A waiter is
 -- known by its ticket, a text that sorts by arrival. It is either waiting, or
 -- called: its turn has come, and it is expected to send its command again.
+--
+-- An earlier library knows no groups, and would never move their lines. So the
+-- two maps that it reads have each waiter in the line without its group.
 
 local ordered = require "raft.ordered"
 local values = require "raft.service.values"
@@ -20,8 +23,9 @@ lines.UNKNOWN = true
 ---@field asked string? the latest ticket that a roll call has reached
 
 ---@class raft.service.Lines
----@field commands table<string, table> by line and ticket
----@field tickets table<string, string> the line of each ticket
+---@field commands table<string, table> by line without group, and ticket
+---@field tickets table<string, string> that line, by ticket
+---@field grouped table<string, string> the real line by ticket, if it differs
 ---@field count integer
 ---@field last integer the number of the latest ticket
 ---@field waiting table<string, string|boolean> the name of each client that is
@@ -36,6 +40,7 @@ local NO_LINE = { size = 0, called = 0 }
 local function clear_indexes(self)
   self.waiting, self.records = ordered.compact {}, ordered.compact {}
   self.by_topic, self.verbs = ordered.compact {}, {}
+  self.grouped = ordered.compact {}
   return self
 end
 
@@ -78,6 +83,22 @@ function lines.of_topic(self, topic, after)
   return line
 end
 
+--- Returns the line of a waiter.
+---@param self raft.service.Lines
+---@param ticket string
+---@return string? line nil: there is no such waiter
+function lines.of_ticket(self, ticket)
+  return self.grouped[ticket] or self.tickets[ticket]
+end
+
+--- Returns the command of a waiter.
+---@param self raft.service.Lines
+---@param ticket string
+---@return table
+function lines.command(self, ticket)
+  return self.commands[self.tickets[ticket] .. ticket]
+end
+
 --- Returns the counts of a line, which the caller must not change.
 ---@param self raft.service.Lines
 ---@param line string
@@ -115,7 +136,7 @@ function lines.reindex(self)
   for ticket, line in pairs(self.tickets) do
     self.waiting[line .. ticket] = lines.UNKNOWN
     count(self, line, 1, 0)
-    count_verb(self, self.commands[line .. ticket][1], 1)
+    count_verb(self, lines.command(self, ticket)[1], 1)
   end
 end
 
@@ -134,7 +155,8 @@ end
 ---@param ticket string
 ---@return boolean
 function lines.is_called(self, line, ticket)
-  return self.tickets[ticket] == line and self.waiting[line .. ticket] == nil
+  return lines.of_ticket(self, ticket) == line
+    and self.waiting[line .. ticket] == nil
 end
 
 --- Returns a new ticket. Tickets follow the time, so that one from before a
@@ -154,7 +176,11 @@ end
 ---@param command table
 ---@param caller string?
 function lines.join(self, line, ticket, command, caller)
-  self.commands[line .. ticket], self.tickets[ticket] = command, line
+  local ungrouped = lines.name(command[1], lines.topic(line))
+  self.commands[ungrouped .. ticket], self.tickets[ticket] = command, ungrouped
+  if line ~= ungrouped then
+    self.grouped[ticket] = line
+  end
   self.waiting[line .. ticket], self.count = caller or false, self.count + 1
   count(self, line, 1, 0)
   count_verb(self, command[1], 1)
@@ -196,11 +222,11 @@ end
 ---@param ticket string
 ---@return table command
 function lines.leave(self, line, ticket)
-  local key = line .. ticket
-  local command = self.commands[key]
+  local key, command = line .. ticket, lines.command(self, ticket)
   count(self, line, -1, self.waiting[key] == nil and -1 or 0)
   count_verb(self, command[1], -1)
-  self.commands[key], self.waiting[key], self.tickets[ticket] = nil, nil, nil
+  self.commands[self.tickets[ticket] .. ticket], self.waiting[key] = nil, nil
+  self.tickets[ticket], self.grouped[ticket] = nil, nil
   self.count = self.count - 1
   return command
 end

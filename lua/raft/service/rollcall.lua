@@ -74,7 +74,7 @@ end
 ---@param own raft.service.State
 ---@param silent string a ticket
 function rollcall.ask_behind(own, silent)
-  local line = own.lines.tickets[silent]
+  local line = lines.of_ticket(own.lines, silent)
   if not line then
     return
   end

@@ -61,7 +61,7 @@ local function guard_of_waiter(self, line, ticket)
   local name = all.waiting[line .. ticket]
   running.caller = type(name) == "string" and name or nil
   local ok, free, wanted, is_counted
-    = pcall(turns.guard, self, all.commands[line .. ticket])
+    = pcall(turns.guard, self, lines.command(all, ticket))
   running.caller, running.is_reading = caller, was_reading
   if ok and wanted == line then
     return free, is_counted
@@ -148,7 +148,7 @@ end
 ---@return boolean
 function turns.is_due(self, ticket)
   local own = self._service
-  local line = own.lines.tickets[ticket]
+  local line = lines.of_ticket(own.lines, ticket)
   if not line or rollcall.is_asked(own, ticket)
      or own.lines.waiting[line .. ticket] == lines.UNKNOWN then
     return true
@@ -172,8 +172,9 @@ end
 ---@return integer
 function turns.count_bytes(all)
   local bytes = 0
-  for ticket, line in pairs(all.tickets) do
-    bytes = bytes + bytes_of(line, all.commands[line .. ticket])
+  for ticket in pairs(all.tickets) do
+    bytes = bytes
+      + bytes_of(lines.of_ticket(all, ticket), lines.command(all, ticket))
   end
   return bytes
 end
@@ -184,7 +185,7 @@ end
 ---@return boolean was_waiting
 function turns.leave(self, ticket)
   local own = self._service
-  local line = own.lines.tickets[ticket]
+  local line = lines.of_ticket(own.lines, ticket)
   if not line then
     return false
   end
@@ -204,7 +205,7 @@ end
 ---@return string?
 function turns.place(self, line, ticket)
   local own = self._service
-  local old = own.lines.tickets[ticket]
+  local old = lines.of_ticket(own.lines, ticket)
   if not old then
     return timers.cancel(own.timers, rollcall.KIND, ABSENT .. ticket)
       and ticket or nil
@@ -240,7 +241,7 @@ end
 ---@return string
 function turns.wait(self, line, command, ticket)
   local own = self._service
-  if ticket and own.lines.tickets[ticket] then
+  if ticket and lines.of_ticket(own.lines, ticket) then
     rollcall.forget(own, ticket)
     lines.keep(own.lines, line, ticket, running.caller)
   else
@@ -254,7 +255,7 @@ end
 
 local function on_claim(self, ticket)
   local own = self._service
-  local line = own.lines.tickets[ticket]
+  local line = lines.of_ticket(own.lines, ticket)
   if line and not lines.is_called(own.lines, line, ticket) then
     rollcall.start(own, ABSENT_CLAIMS, ABSENT .. ticket)
   end
