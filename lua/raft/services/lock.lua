@@ -19,6 +19,12 @@ local function bytes_of(name, owner)
   return LOCK_BYTES + 3 * #name + service.size(owner)
 end
 
+-- A user's handler may call acquire although the lock is held.
+local function bytes_held(self, name)
+  local lock = self.locks[name]
+  return lock and bytes_of(name, lock.owner) or 0
+end
+
 service.account(Lock, "locks", function(self)
   local bytes = 0
   for name, lock in pairs(self.locks) do
@@ -49,7 +55,7 @@ function Lock.ready:acquire(name, _, ttl)
 end
 
 function Lock.command:acquire(name, owner, ttl)
-  local bytes = bytes_of(name, owner)
+  local bytes = bytes_of(name, owner) - bytes_held(self, name)
   values.check_answer(service.size(owner), "owner")
   service.check_room(self, "locks", bytes)
   self:after(ttl, "unlock", name)
@@ -78,10 +84,7 @@ function Lock.command:release(name, token)
 end
 
 function Lock.timer:unlock(name)
-  local lock = self.locks[name]
-  if lock then
-    service.add_bytes(self, "locks", -bytes_of(name, lock.owner))
-  end
+  service.add_bytes(self, "locks", -bytes_held(self, name))
   self.locks[name] = nil
   self:wake(topic_of(name))
 end
