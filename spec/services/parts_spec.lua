@@ -15,4 +15,19 @@ describe("a user's service", function()
       assert.is_number((rig:run("steal", "x", "ann", "1h")))
     end
   end)
+
+  it("sees each set in its own version of transact", function()
+    local rig = Rig.new [[
+      S = require "raft.services.store"
+      local transact = S.command.transact
+      function S.command:transact(given)
+        if given.set.secret then self:refuse "forbidden" end
+        return transact(self, given)
+      end]]
+    assert.same({ nil, "forbidden" }, { rig:run("set", "secret", 1) })
+    assert.same({ nil, "forbidden" }, { rig:run("set", "secret") })
+    rig:run("set", "open", false, "1s")
+    assert.is_false(rig:ask("get", "open").value)
+    assert.is_number(rig:ask("get", "open").ends)
+  end)
 end)

@@ -133,10 +133,17 @@ function Store.command:transact(given)
   return commit(self, changes)
 end
 
+local transact = Store.command.transact
+
+-- This is a transaction of one key. It takes a shorter way, unless a user has
+-- replaced transact, as for a check of all writes.
 function Store.command:set(key, value, ttl, ...)
   if values.has_any(...) then
     self:refuse("invalid", 'expected ["set", key, value, ttl], got more'
       .. " arguments; for a condition, use transact")
+  elseif self.command.transact ~= transact then
+    return self.command.transact(self, { ttl = ttl,
+      set = { [service.text(key, "key")] = value == nil and null or value } })
   end
   return commit(self, { checked_change(self, key, value, end_of(self, ttl)) })
 end
