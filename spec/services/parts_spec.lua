@@ -31,3 +31,29 @@ describe("a user's service", function()
     assert.is_number(rig:ask("get", "open").ends)
   end)
 end)
+
+-- A question runs at one member, which would then differ from the others.
+describe("a ready-made question writes nothing", function()
+  local function check(rig, ...)
+    local digest = rig.machine:digest()
+    assert.is_not_nil((rig:ask(...)))
+    assert.equal(digest, rig.machine:digest())
+  end
+
+  it("if a user's handler has made its map a plain table", function()
+    local rig = Rig.new(ALL
+      .. "function S.command:clear() self.jobs, self.items = {}, {} end")
+    rig:run "clear"
+    rig:run("set", "k", 1)
+    check(rig, "job", (rig:run("put", "q", "job")))
+    check(rig, "list")
+  end)
+
+  it("if a service has only borrowed the handlers of a part", function()
+    check(Rig.new [[
+      local Queue = require "raft.services.queue"
+      function S:init() self.free_jobs = service.compact() end
+      S.ready.take, S.command.take = Queue.ready.take, Queue.command.take
+    ]], "ready", { "take", "q", "1s" })
+  end)
+end)

@@ -61,14 +61,17 @@ local function accounts_in(class)
 end
 
 --- Returns a compact map of a part, which takes no name among the fields. The
--- part's init must ask for it too.
+-- part's init should ask for it too: a question or a guard cannot add it.
 ---@param self raft.Service
 ---@param name string
 ---@return table
 function state.map(self, name)
   local maps = self._service.maps
-  maps[name] = maps[name] or ordered.compact {}
-  return maps[name]
+  local map = maps[name] or ordered.compact {}
+  if not running.is_reading then
+    maps[name] = map
+  end
+  return map
 end
 
 -- ---- options ----------------------------------------------------------------

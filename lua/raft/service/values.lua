@@ -114,6 +114,21 @@ function values.options(given, known)
   return options
 end
 
+--- Returns a copy of a record in which one field differs. A question must not
+-- change the record itself: only a compact map hands out copies.
+---@param record table
+---@param name string
+---@param value any
+---@return table
+function values.with(record, name, value)
+  local copy = {}
+  for key, inner in pairs(record) do
+    copy[key] = inner
+  end
+  copy[name] = value
+  return copy
+end
+
 -- ---- sizes, as core/wire/value.h encodes values -----------------------------
 
 local function size_of_number(number)

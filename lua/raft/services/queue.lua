@@ -172,10 +172,7 @@ end
 
 function Queue.question:job(receipt)
   local job = find(self, receipt)
-  if job then
-    job.put = nil
-  end
-  return job
+  return job and values.with(job, "put", nil)
 end
 
 return Queue

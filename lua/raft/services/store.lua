@@ -178,7 +178,7 @@ function Store.question:list(prefix, after)
     if seen == LIST_ITEMS or bytes >= LIST_BYTES then
       return { items = items, position = self:position "changes", after = last }
     elseif is_alive(self, item) then
-      item.key, items[#items + 1] = key, item
+      items[#items + 1] = values.with(item, "key", key)
     end
     seen, bytes, last = seen + 1, bytes + #key + service.size(item.value), key
     key, item = next(self.items, key)
