@@ -86,6 +86,21 @@ describe("a line", function()
     assert.is_true(client.ticket > ticket)
   end)
 
+  it("is looked at once, however often an entry wakes its topic", function()
+    local crowd = Crowd.new [[
+      local guards = 0
+      function S.ready:enter() guards = guards + 1 return false, "a" end
+      function S.command:enter() end
+      function S.command:stir()
+        guards = 0
+        for _ = 1, 3 do self:wake "a" self:wake "b" end
+      end
+      function S.question:guards() return guards end]]
+    crowd:join { "enter" }
+    crowd.rig:run "stir"
+    assert.equal(1, crowd.rig:ask "guards")
+  end)
+
   it("sets no timer while a ready-made lock is held", function()
     local crowd = Crowd.new "raft.services.lock"
     crowd.rig:run("acquire", "x", "a", "1h")

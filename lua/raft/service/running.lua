@@ -13,7 +13,7 @@ local running = {
   view = nil, ---@type table? while a question runs
   caller = nil, ---@type string? the name of the client
   is_reading = false, -- a question or a guard runs
-  woken = {}, ---@type string[] the topics that the entry has woken
+  woken = {}, ---@type table the entry's woken topics, as a list and as a set
   asked = 0, -- waiters that the entry's roll calls have asked
   warnings = {}, ---@type { subject: string, text: string, count: integer }[]
 }
@@ -97,8 +97,8 @@ end
 function running.wake(topic)
   local woken = running.woken
   running.entry_for("wake").wake(topic)
-  if woken[#woken] ~= topic then
-    woken[#woken + 1] = topic
+  if not woken[topic] then
+    woken[#woken + 1], woken[topic] = topic, true
   end
 end
 
