@@ -11,7 +11,7 @@ local variants = require "spec.lab.variants"
 local LUA = languages.all[1]
 
 -- The hash of seed 1 of stages/09/changes.lua, on every Lua.
-local HASH = "fe14c4bce19251dd"
+local HASH = "1715405d73baed0e"
 
 describe("the model solution", function()
   local own

@@ -46,7 +46,7 @@ function failure.results(call, message, code, response)
   end
   local text, own = refusal.of_service(message, code)
   if own then
-    return nil, text, own, { refused = true }
+    return nil, text --[[@as string]], own, { refused = true }
   end
   response = response or call.refusal
   local leader, retry_ms = response and response.detail.leader,
@@ -74,13 +74,16 @@ function failure.why_unanswered(call)
   end
   local members, is_reached, denial = client.members, false, nil
   for _, at in ipairs(members.list) do
-    is_reached = is_reached
-      or call.refusal and at.reason == call.refusal.message
-    denial = denial or at.is_denied and at.reason
+    if call.refusal and at.reason == call.refusal.message then
+      is_reached = true
+    end
+    if at.is_denied and not denial then
+      denial = at.reason
+    end
   end
   local is_slow = call.sent_at and call.deadline - call.sent_at >= SLOW_US
   local code = not is_slow and is_reached and call.refusal.code
-  if UNTIL_DEADLINE[code] then
+  if code and UNTIL_DEADLINE[code] then
     return UNTIL_DEADLINE[code] .. members:describe(call.only), code
   elseif is_slow or call.unresolved > 0 then
     return "the deadline passed before a response arrived: "

@@ -103,7 +103,7 @@ function Task.copy(_, value)
   return bytes and select(2, decode.value(bytes, 1)) or value
 end
 
----@return boolean
+---@return boolean?
 function Task:is_over()
   if self.method == "query" then
     maybe_cancel(self)

@@ -119,7 +119,7 @@ function front.run(job, link, holder)
   if self.is_interrupted and code == 128 + posix.INT then
     signals.raise(posix.INT)
   end
-  return code
+  return code --[[@as integer]]
 end
 
 return front
