@@ -50,7 +50,7 @@ end
 -- ---- state -----------------------------------------------------------------
 
 ---@param id integer
----@return { id: integer, state: string, paused: boolean? }
+---@return { id: integer, state: string, paused: boolean?, role: string? }
 function Processes:status(id)
   local member = self.members[id]
   return { id = id, state = member.state, paused = member.paused }

@@ -40,7 +40,7 @@ end
 
 --- Describes the result of a run in a few lines.
 ---@param subject table
----@param result SimResult
+---@param result table a SimResult
 ---@param seed integer
 ---@return string
 function describe.text(subject, result, seed)

@@ -16,8 +16,10 @@ end
 local function choose_directory()
   local ok, name = shell.finish [[cd "${TMPDIR:-/tmp}"
     mktemp -d -u "$PWD/luaraft.XXXXXXXX"]]
-  return ok and name:find "^/" and name
-    or fail(name == "" and "mktemp printed nothing" or name)
+  if not (ok and name:find "^/") then
+    fail(name == "" and "mktemp printed nothing" or name)
+  end
+  return name
 end
 
 -- Creates the temporary directory for the members. The caller has already
