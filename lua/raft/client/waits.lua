@@ -4,6 +4,7 @@
 -- for a time, for cqueues, or for a callback of the host's event loop.
 
 local core = require("raft.core")
+local heap = require("raft.support.heap")
 
 local waits = {}
 
@@ -12,12 +13,12 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 -- How often the client looks at sockets and conditions of cqueues.
 local POLL_US = 2000
 
----@class raft.client.Sleeper
+---@class raft.client.Sleeper: raft.support.Due
 ---@field task thread? nil: the sleep is over
 ---@field due number monotonic time, in microseconds
 
 ---@class raft.client.Waits
----@field sleepers raft.client.Sleeper[] a binary heap, the earliest first
+---@field sleepers raft.support.Heap of raft.client.Sleeper
 ---@field controller any a controller of cqueues, while coroutines wait in it
 ---@field answers table<thread, table> what cqueues.poll will return to them
 
@@ -25,26 +26,8 @@ local POLL_US = 2000
 ---@param client raft.Client
 ---@return raft.client.Waits
 local function waits_of(client)
-  client.waits = client.waits or { sleepers = {}, answers = {} }
+  client.waits = client.waits or { sleepers = heap.new(), answers = {} }
   return client.waits
-end
-
----@param heap raft.client.Sleeper[]
----@return raft.client.Sleeper
-local function pop(heap)
-  local first, last, at = heap[1], table.remove(heap), 1
-  while heap[at] do
-    local child = 2 * at
-    if heap[child + 1] and heap[child + 1].due < heap[child].due then
-      child = child + 1
-    end
-    if not heap[child] or last.due <= heap[child].due then
-      heap[at] = last
-      break
-    end
-    heap[at], at = heap[child], child
-  end
-  return first
 end
 
 --- Makes a coroutine ready at the time 'due'.
@@ -53,13 +36,9 @@ end
 ---@param due number
 ---@return raft.client.Sleeper
 function waits.sleep(client, task, due)
-  local heap = waits_of(client).sleepers
-  local at = #heap + 1
-  while at > 1 and heap[math.floor(at / 2)].due > due do
-    heap[at], at = heap[math.floor(at / 2)], math.floor(at / 2)
-  end
-  heap[at] = { task = task, due = due }
-  return heap[at]
+  local sleeper = { task = task, due = due }
+  waits_of(client).sleepers:add(sleeper)
+  return sleeper
 end
 
 --- Makes a sleeping coroutine ready, unless its sleep is over. The sleeper
@@ -135,10 +114,9 @@ end
 ---@param client raft.Client
 function waits.wake(client)
   local own = waits_of(client)
-  local heap = own.sleepers
   local now = client.handle:is_closed() and math.huge or core.now()
-  while heap[1] and heap[1].due <= now do
-    waits.end_sleep(client, pop(heap))
+  while own.sleepers[1] and own.sleepers[1].due <= now do
+    waits.end_sleep(client, own.sleepers:take(now))
   end
   if own.controller then
     step(own.controller)
@@ -171,7 +149,7 @@ function waits.timeout(client)
     return nil
   end
   while own.sleepers[1] and not own.sleepers[1].task do
-    pop(own.sleepers)
+    own.sleepers:take(math.huge)
   end
   local left = own.sleepers[1] and math.max(0, own.sleepers[1].due - core.now())
   return own.controller and math.min(left or POLL_US, POLL_US) or left

@@ -8,7 +8,7 @@
 -- each link and direction.
 
 local connections = require "raft.chaos.relay.connections"
-local queue = require "raft.chaos.relay.queue"
+local heap = require "raft.support.heap"
 local random = require "raft.support.random"
 
 ---@class RelayLink one direction between two hosts
@@ -22,7 +22,7 @@ local random = require "raft.support.random"
 ---@class RelayNetwork
 ---@field links table<integer, table<integer, RelayLink>> by sender and receiver
 ---@field settings table<string, number>
----@field queue PacketQueue
+---@field queue raft.support.Heap the delayed packets: due, link, bytes
 ---@field connections Connections
 ---@field generator raft.support.Random
 ---@field deliver fun(host: integer, packet: string)
@@ -55,7 +55,7 @@ function network.new(given)
     end
   end
   return setmetatable({ links = links, deliver = given.deliver,
-    queue = queue.new(), connections = connections.new(given.deliver),
+    queue = heap.new(), connections = connections.new(given.deliver),
     generator = random.new(given.seed), on_use = given.on_use,
     settings = { loss = 0, duplicate = 0, reorder = 0, reorder_us = 0,
       corrupt = 0, delay_min_us = 0, delay_max_us = 0, tail = 0, tail_us = 0,
@@ -132,9 +132,9 @@ local function pass(self, link, packet, now)
   end
   for _ = 1, happens(self, "duplicate") and 2 or 1 do
     local due = due_of(self, link, #packet, now)
-    if due and due <= now and not self.queue.heap[1] then
+    if due and due <= now and not self.queue[1] then
       self.deliver(link.to, packet)
-    elseif due and not self.queue.heap[QUEUE_MAX] then
+    elseif due and not self.queue[QUEUE_MAX] then
       self.queue:add { due = due, link = link, bytes = packet }
     end
   end
@@ -171,7 +171,7 @@ function Network:advance(now)
     end
     packet = self.queue:take(now)
   end
-  return self.queue.heap[1] and self.queue.heap[1].due
+  return self.queue[1] and self.queue[1].due
 end
 
 return network
