@@ -15,6 +15,7 @@
 
 local code = require "raft.machine.code"
 local files = require "raft.machine.files"
+local input = require "raft.support.input"
 local machine_error = require "raft.machine.error_text"
 local semantics = require "raft.machine.semantics"
 
@@ -206,7 +207,7 @@ local function name_modules()
   local load = rawget(_G, "loadstring") or load
   add_searcher(function(name)
     local path = files.search(name, package.path)
-    local source = path and files.read(path)
+    local source = path and input.read(path)
     if not source then
       return nil
     end

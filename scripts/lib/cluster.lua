@@ -8,6 +8,7 @@
 -- the Lua program ends for any reason. The functions that wait do so by
 -- requesting the members' status repeatedly, and have a time limit.
 
+local input = require("raft.support.input")
 local raft = require("raft")
 local shell = require("raft.support.shell")
 
@@ -50,12 +51,7 @@ local function random_host()
 end
 
 local function read_all(path)
-  local file = io.open(path)
-  local text = file and file:read("*a") or ""
-  if file then
-    file:close()
-  end
-  return text
+  return input.read(path) or ""
 end
 
 --- Creates the members' data directories, but does not start the members.

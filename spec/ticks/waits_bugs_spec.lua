@@ -2,7 +2,7 @@
 --
 -- A waiting query is answered when the state changes, wherever it waits.
 
-local files = require "raft.machine.files"
+local input = require "raft.support.input"
 local story = require "spec.ticks.story"
 local workshop = require "spec.support.workshop"
 
@@ -108,7 +108,7 @@ describe("a waiting query", function()
   end)
 
   it("runs again after an upgrade", function()
-    local path = workshop.write((files.read(story.LEASE)
+    local path = workshop.write((input.read(story.LEASE)
       :gsub("owner or false", 'owner or "nobody"')))
     finally(function() os.remove(path) end)
     check({ "nobody", 0 }, function(cluster)
@@ -120,7 +120,7 @@ describe("a waiting query", function()
   end)
 
   it("shows a wake that the machine lacks", function()
-    local path = workshop.write((files.read(story.LEASE)
+    local path = workshop.write((input.read(story.LEASE)
       :gsub('entry.wake "owner"', "")))
     finally(function() os.remove(path) end)
     check("no_lost_wake", function(cluster)

@@ -10,6 +10,7 @@
 -- raft.upgrade.Failure.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 local output = require "raft.support.output"
 local player = require "raft.upgrade.player"
 local request = require "raft.admin.request"
@@ -125,9 +126,7 @@ function Log:each(range, fn)
     local from = math.max(part.first, range.from)
     local to = math.min(part.last, range.to)
     if from <= to then
-      local file = assert(io.open(part.path, "rb"))
-      local entries = version.decode(file:read "*a")
-      file:close()
+      local entries = version.decode(assert(input.read(part.path)))
       for index = from, to do
         fn(core.survey_entry(entries[index - part.first + 1]))
       end

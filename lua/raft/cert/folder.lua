@@ -12,6 +12,7 @@
 -- raises, so the caller must run them inside folder.try.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 local names = require "raft.cert.names"
 local output = require "raft.support.output"
 
@@ -49,11 +50,8 @@ end
 ---@param path string
 ---@return string
 function folder.read(path)
-  local file, message = io.open(path, "rb")
-  file = check(file, message, core.file_look(path) and "io" or "not_found")
-  local text, why = file:read "*a"
-  file:close()
-  return (check(text, ("%s: %s"):format(path, tostring(why))))
+  local text, message = input.read(path)
+  return (check(text, message, core.file_look(path) and "io" or "not_found"))
 end
 
 ---@param dir string

@@ -7,6 +7,7 @@
 -- that are followed by a later batch. Damage to the last batch would look like
 -- a write torn by a crash, which a member must repair silently.
 
+local input = require "raft.support.input"
 local inspect = require "raft.inspect"
 
 local SECTOR = 512
@@ -34,15 +35,6 @@ end
 local function number_at(bytes, at)
   local a, b, c, d = bytes:byte(at + 1, at + 4)
   return a + b * 0x100 + c * 0x10000 + d * 0x1000000
-end
-
-local function read_all(path)
-  local file = io.open(path, "rb")
-  local bytes = file and file:read("*a")
-  if file then
-    file:close()
-  end
-  return bytes
 end
 
 -- Calls fn with the offset and size of each write batch in a log segment.
@@ -91,7 +83,7 @@ local function draw_entry(dir, draw)
   for i = 0, #segments - 1 do
     local segment = segments[(from + i - 1) % #segments + 1]
     local path = dir .. "/" .. segment.name
-    local entries = proven_entries(read_all(path) or "")
+    local entries = proven_entries(input.read(path) or "")
     if entries[1] then
       return path, entries[draw(#entries)]
     end

@@ -14,6 +14,7 @@
 -- loopback interface.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 local process = require "raft.chaos.process"
 local relay_main = require "raft.chaos.relay.main"
 
@@ -30,12 +31,7 @@ local CLIENTS = 0
 local POLL_US = 1000
 
 local function read(path)
-  local file = io.open(path, "rb")
-  local text = file and file:read "*a"
-  if file then
-    file:close()
-  end
-  return text or ""
+  return input.read(path) or ""
 end
 
 -- ---- what the host allows --------------------------------------------------

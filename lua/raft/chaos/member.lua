@@ -11,6 +11,7 @@
 -- ends at once, because a run without records cannot be checked.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 local node = require "raft.node"
 
 local chaos_member = {}
@@ -32,9 +33,7 @@ local function write_record(wall, member, term, text, json)
 end
 
 local function read_options(path)
-  local file = assert(io.open(path, "rb"))
-  local ok, given = core.decode(file:read("*a"))
-  file:close()
+  local ok, given = core.decode(assert(input.read(path)))
   assert(ok, given)
   return given
 end

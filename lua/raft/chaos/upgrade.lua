@@ -6,7 +6,7 @@
 -- in files next to the member's directory.
 
 local core = require "raft.core"
-local files = require "raft.machine.files"
+local input = require "raft.support.input"
 local output = require "raft.support.output"
 local version = require "raft.upgrade.version"
 
@@ -38,14 +38,14 @@ end
 ---@return string? text
 function upgrade.outcome(member)
   local outcome = version.decode(member.upgrader
-    and files.read(member.dir .. ".outcome"))
+    and input.read(member.dir .. ".outcome"))
   return outcome[1], outcome[2]
 end
 
 --- The main function of the process that sends the upgrade.
 ---@param dir string directory of the member
 function upgrade.run(dir)
-  local request = version.decode((files.read(dir .. ".upgrade")))
+  local request = version.decode((input.read(dir .. ".upgrade")))
   local ok, message, code = version.propose(function(method, params, us)
     local answer, text, why = core.ask(dir, method, version.encode(params), us)
     return answer and true, answer or text, why

@@ -6,6 +6,7 @@
 -- Each bug is a patch in spec/bugs that introduces the bug into luaraft.
 
 local files = require "raft.support.files"
+local input = require "raft.support.input"
 local messages = require "raft.support.messages"
 local shell = require "raft.support.shell"
 
@@ -23,13 +24,6 @@ function bugs.add(parser, read)
   command:argument("name", "Name of the bug."):args("?"):argname("NAME")
 end
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read("*a")
-  file:close()
-  return text
-end
-
 -- Reads all patches. Returns a list with each bug's 'name' (such as
 -- "stale_vote"), its 'group' (such as "votes") and the 'text' of its patch.
 local function all(folder)
@@ -37,7 +31,7 @@ local function all(folder)
   local pipe = shell.open("cd -- %s 2> /dev/null && find . -name '*.patch'"
     .. " | LC_ALL=C sort", folder)
   for path in pipe:lines() do
-    local text = read(folder .. "/" .. path)
+    local text = assert(input.read(folder .. "/" .. path))
     if text:find("^Bug: ") then
       list[#list + 1] = { name = path:match("([^/]+)%.patch$"),
                           group = path:match("^%./([^/]+)/"), text = text }

@@ -11,6 +11,7 @@
 -- unless --replace-state is given or the member would run changed code, which
 -- may have fixed the bug.
 
+local input = require("raft.support.input")
 local output = require("raft.support.output")
 local shell = require("raft.support.shell")
 
@@ -19,13 +20,7 @@ local diverged = {}
 ---@param path string?
 ---@return string text empty if there is no such file
 local function read(path)
-  local file = path and io.open(path, "rb")
-  if not file then
-    return ""
-  end
-  local text = file:read("*a")
-  file:close()
-  return text or ""
+  return path and input.read(path) or ""
 end
 
 ---@param given table the options of serve

@@ -2,6 +2,8 @@
 --
 -- course.lua - the stages of the course, and where their files are.
 
+local input = require "raft.support.input"
+
 local course = {}
 
 ---@class LabStage
@@ -35,19 +37,13 @@ function course.folder(number)
   return ("stages/%02d/"):format(number)
 end
 
-local HERE = debug.getinfo(1, "S").source:match "^@(.*/)"
+local HERE = input.here()
 
 --- Reads a file that is installed with the course.
 ---@param path string relative to this directory
 ---@return string
 function course.read(path)
-  local file, message = io.open(HERE .. path, "rb")
-  if not file then
-    error("the course is not completely installed: " .. message, 0)
-  end
-  local text = file:read "*a"
-  file:close()
-  return text
+  return input.installed(HERE, { path })
 end
 
 return course

@@ -9,6 +9,7 @@
 
 local Handlers = require "raft.lint.handlers"
 local core = require "raft.core"
+local input = require "raft.support.input"
 local lint_source = require "raft.lint.source"
 local random = require "raft.support.random"
 
@@ -27,27 +28,18 @@ Commands.__index = Commands
 
 local KEYS = { "a", "b", "c", "d" }
 
-local function read_file(path)
-  local file = io.open(path, "rb")
-  local text = file and file:read("*a")
-  if file then
-    file:close()
-  end
-  return text
-end
-
 -- Returns the source of the machine and of the modules that it requires. If a
 -- string literal in the machine's source names a module, this function assumes
 -- that the machine requires that module.
 local function texts_of(path)
-  local texts = { read_file(path) }
+  local texts = { (input.read(path)) }
   local folder = path:match("^(.*/)[^/]*$") or "./"
   local _, strings = lint_source.read(texts[1])
   for _, name in ipairs(strings) do
     if name:find("^[%a_][%w_.]*$") then
       local inner = name:gsub("%.", "/")
-      local beside = read_file(folder .. inner .. ".lua")
-        or (name == "raft.kv" or name:find "^raft%.services") and read_file(
+      local beside = input.read(folder .. inner .. ".lua")
+        or (name == "raft.kv" or name:find "^raft%.services") and input.read(
           (require("raft.machine").find(name, package.path)) or "")
       texts[#texts + 1] = beside or nil
     end

@@ -4,6 +4,7 @@
 -- stored in the log, and encodes local files as such a version.
 
 local files = require "raft.machine.files"
+local input = require "raft.support.input"
 local semantics = require "raft.machine.semantics"
 
 local code = {}
@@ -80,7 +81,7 @@ function code.from_files(options, templates, kv)
       return files.installed(kv, templates), "raft/kv.lua"
     elseif options.sandbox and code.is_library(module_name) then
       local found = files.search(module_name, templates)
-      return found and files.read(found), found
+      return found and input.read(found), found
         or ("'" .. module_name .. "' is not part of luaraft")
     end
     local found, why = path, nil ---@type string?, any
@@ -90,7 +91,7 @@ function code.from_files(options, templates, kv)
     if not found then
       return nil, why
     end
-    local text, problem = files.read(found)
+    local text, problem = input.read(found)
     if not text then
       error("machine: cannot read " .. problem, 0)
     elseif module_name == "" and name == "kv.lua" and kv ~= "raft.kv"

@@ -2,6 +2,8 @@
 --
 -- files.lua - finds and reads the source files of a machine.
 
+local input = require "raft.support.input"
+
 local files = {}
 
 local io_open = io.open
@@ -19,19 +21,6 @@ files.KV_MODULES = { "raft.machine.kv_1", "raft.machine.kv_2", "raft.kv" }
 -- The raft.kv that a file gets while the log stores no machine code, by the
 -- number of the file's semantics. Each number must keep its text.
 files.UNVERSIONED_KV = { "raft.machine.kv_1", "raft.kv" }
-
----@param path string
----@return string? text
----@return string? message
-function files.read(path)
-  local file, message = io_open(path, "rb")
-  if not file then
-    return nil, message
-  end
-  local source, why = file:read("*a")
-  file:close()
-  return source, why and path .. ": " .. why
-end
 
 --- Looks for a module's file in a search path such as "./?.lua;./?/init.lua".
 ---@param name string
@@ -61,7 +50,7 @@ end
 ---@return string
 function files.installed(name, templates)
   local path, tried = files.search(name, templates)
-  return path and files.read(path) or error("machine: '" .. name
+  return path and input.read(path) or error("machine: '" .. name
     .. "' is not installed; looked for " .. (tried or path), 0)
 end
 
@@ -115,7 +104,7 @@ end
 ---@return string? message
 function files.find(name, templates)
   if files.is_path(name) then
-    local source, message = files.read(name)
+    local source, message = input.read(name)
     if not source then
       return nil, "machine: cannot read " .. message
     end

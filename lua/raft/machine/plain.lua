@@ -7,6 +7,7 @@
 -- found by hash, not by name, so two versions can share one directory.
 
 local files = require "raft.machine.files"
+local input = require "raft.support.input"
 
 local plain = {}
 
@@ -19,14 +20,14 @@ local plain = {}
 ---@return string? text
 ---@return string? path
 local function find_near(host, path, hash)
-  local text = files.read(path)
+  local text = input.read(path)
   if text and host.hash(text) == hash then
     return text, path
   end
   local folder = files.folder(path)
   for _, name in ipairs(host.file_list(folder) or {}) do
     text = name:find "%.lua$" and host.file_look(folder .. name) == "file"
-      and files.read(folder .. name) or nil
+      and input.read(folder .. name) or nil
     if text and host.hash(text) == hash then
       return text, folder .. name
     end

@@ -11,6 +11,7 @@
 
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
+local input = require "raft.support.input"
 local json = require "raft.support.json"
 local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
@@ -121,12 +122,11 @@ function moved.read(dir)
   if not core.file_look(dir .. FILE) then
     return nil
   end
-  local file, message = io.open(dir .. FILE, "rb")
-  if not file then
+  local text, message = input.read(dir .. FILE)
+  if not text then
     return nil, message
   end
-  local ok, moves = json.decode(file:read("*a") or "")
-  file:close()
+  local ok, moves = json.decode(text)
   if not ok or not is_list_of_moves(moves) then
     return nil, dir .. FILE .. " is damaged: repeat luaraft move"
   end

@@ -3,6 +3,7 @@
 -- certificate.lua - finds a client's files for the option tls, as
 -- core/uv/tls/files.c does.
 
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local certificate = {}
@@ -17,13 +18,11 @@ local certificate = {}
 ---@return string? text
 ---@return string? message
 function certificate.read(path)
-  local file, message = io.open(path, "rb")
-  if not file then
+  local text, message = input.read(path)
+  if not text then
     return nil, "expected a readable file: " .. message
   end
-  local text = file:read "*a"
-  file:close()
-  return text, not text and "expected a readable file: " .. path or nil
+  return text
 end
 
 -- Lua cannot list a directory by itself.

@@ -12,6 +12,7 @@
 
 local clients = require "raft.program.child.clients"
 local core = require "raft.core"
+local input = require "raft.support.input"
 local json = require "raft.support.json"
 local ordered = require "raft.ordered"
 local outputs = require "raft.program.child.outputs"
@@ -185,7 +186,7 @@ end
 
 -- ---- the module -------------------------------------------------------------
 
-local HERE = debug.getinfo(1, "S").source:match "^@(.*/)"
+local HERE = input.here()
 
 -- Makes Python find the module luaraft, order its sets equally in each process,
 -- and write what is printed at once.

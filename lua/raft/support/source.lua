@@ -6,6 +6,8 @@
 -- Lua's load accepts neither of these, and loadfile in Lua 5.1 rejects a
 -- byte-order mark.
 
+local input = require "raft.support.input"
+
 local source = {}
 
 --- Reads a file as a text that load accepts. Line numbers stay the same.
@@ -13,14 +15,9 @@ local source = {}
 ---@return string? text
 ---@return string? message
 function source.read(path)
-  local file, message = io.open(path, "rb")
-  if not file then
-    return nil, message
-  end
-  local text, why = file:read("*a")
-  file:close()
+  local text, message = input.read(path)
   if not text then
-    return nil, path .. ": " .. tostring(why)
+    return nil, message
   elseif text:find "^\255\254" or text:find "^\254\255" then
     return nil, path .. ": expected UTF-8, got UTF-16: save the file as UTF-8"
   end

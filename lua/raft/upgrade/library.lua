@@ -5,6 +5,7 @@
 
 local core = require "raft.core"
 local files = require "raft.machine.files"
+local input = require "raft.support.input"
 
 local library = {}
 
@@ -14,7 +15,7 @@ local library = {}
 function library.differs(stored)
   for _, item in ipairs(stored or {}) do
     local path = files.search(item.module, package.path)
-    local text = path and files.read(path)
+    local text = path and input.read(path)
     if not text or core.machine_hash(text) ~= item.hash then
       return true
     end

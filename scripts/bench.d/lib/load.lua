@@ -4,6 +4,7 @@
 
 local Cluster = require("cluster")
 local core = require("raft.core")
+local input = require("raft.support.input")
 local shell = require("raft.support.shell")
 
 local now_us = core.now
@@ -114,11 +115,10 @@ end
 function load.processor_time(cluster)
   local user, kernel = 0, 0
   for _, pid in pairs(cluster.pids) do
-    local file = assert(io.open("/proc/" .. pid .. "/stat"))
+    local stat = assert(input.read("/proc/" .. pid .. "/stat"))
     -- Fields 14 to 17 of proc(5): the process, and children that have ended.
-    local utime, stime, cutime, cstime = file:read("*a")
+    local utime, stime, cutime, cstime = stat
       :match("%) " .. ("%S+ "):rep(11) .. ("(%d+) "):rep(4))
-    file:close()
     user = user + tonumber(utime) + tonumber(cutime)
     kernel = kernel + tonumber(stime) + tonumber(cstime)
   end

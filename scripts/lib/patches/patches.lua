@@ -9,6 +9,7 @@
 -- directory of the checkout.
 
 local diff = require "scripts.lib.patches.diff"
+local input = require "raft.support.input"
 local renamed = require "scripts.lib.patches.renamed"
 local shell = require "raft.support.shell"
 local switched = require "scripts.lib.patches.switched"
@@ -22,12 +23,7 @@ local ADDED = { ["spec/bugs/switch/bug.h"] = "core/base/bug.h",
                 ["spec/bugs/switch/bug_switch.h"] = "bindings/bug_switch.h" }
 
 local function read(path)
-  local file = io.open(path, "rb")
-  local text = file and file:read("*a")
-  if file then
-    file:close()
-  end
-  return text
+  return (input.read(path))
 end
 
 local function write(path, text)

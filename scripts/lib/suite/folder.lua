@@ -8,7 +8,7 @@
 --   NAME.durations  the seconds that each spec file took, the longest first
 --   NAME.passed     the stage has passed; holds the number of its specs
 
-local Workers = require "scripts.lib.suite.workers"
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local Folder = {}
@@ -43,17 +43,17 @@ end
 ---@return string
 function Folder:seed(seed)
   local path = self.path .. "/seed"
-  if not Workers.read(path) then
+  if not input.read(path) then
     write(path, "w", seed .. "\n")
   end
-  return Workers.read(path):match "[^\n]*"
+  return input.read(path):match "[^\n]*"
 end
 
 --- Returns how many specs a stage had, or nil unless it has passed.
 ---@param name string
 ---@return integer?
 function Folder:passed(name)
-  return tonumber(Workers.read(self:file(name, "passed")) or "")
+  return tonumber(input.read(self:file(name, "passed")) or "")
 end
 
 --- Deletes what an earlier run of a stage has left.
@@ -75,7 +75,7 @@ end
 ---@param name string
 ---@param sum suite.Result
 function Folder:finish(name, sum)
-  local lines, log = {}, Workers.read(self:file(name, "log")) or ""
+  local lines, log = {}, input.read(self:file(name, "log")) or ""
   for line in log:gmatch "\nfile: ([%d.]+ s, [^\n]*)" do
     lines[#lines + 1] = line .. "\n"
   end

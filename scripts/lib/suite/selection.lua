@@ -2,6 +2,7 @@
 --
 -- selection.lua - decides which specs run at a level, in each variant.
 
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local selection = {}
@@ -89,10 +90,7 @@ end
 ---@param tag string without "#"
 ---@return boolean
 function selection.has_tag(path, tag)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text:find("#" .. tag .. "%f[%W]") ~= nil
+  return assert(input.read(path)):find("#" .. tag .. "%f[%W]") ~= nil
 end
 
 --- Lists all spec files, sorted.

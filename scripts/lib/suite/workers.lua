@@ -6,6 +6,7 @@
 -- processor. So they have workers of their own, and all other jobs run at a
 -- lower priority, one for each core.
 
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local Workers = {}
@@ -27,19 +28,6 @@ mv "$base.new" "$base.status"]]
 ---@field status integer its exit code
 ---@field log string its output
 ---@field cpu number seconds of processor time
-
---- Returns the contents of a file, or nil if there is none.
----@param path string
----@return string?
-function Workers.read(path)
-  local file = io.open(path, "rb")
-  if not file then
-    return nil
-  end
-  local text = file:read "*a"
-  file:close()
-  return text
-end
 
 ---@param cores integer
 ---@param variables raft.support.shell.Line set for every job: "A=1 B=2"
@@ -84,7 +72,7 @@ local function collect(self, one, status)
   self.free[kind_of(one.job)] = self.free[kind_of(one.job)] + 1
   local ended = { job = one.job, owner = one.owner, cpu = 0,
     status = tonumber(status:match "^%d+"),
-    log = Workers.read(one.base .. ".log") or "" }
+    log = input.read(one.base .. ".log") or "" }
   for minutes, whole, part in status:gmatch "(%d+)m(%d+)[.,](%d+)s" do
     ended.cpu = ended.cpu + minutes * 60 + tonumber(whole .. "." .. part)
   end
@@ -99,7 +87,7 @@ function Workers:wait()
   assert(#self.running > 0, "stages wait for each other")
   repeat
     for i, one in ipairs(self.running) do
-      local status = Workers.read(one.base .. ".status")
+      local status = input.read(one.base .. ".status")
       if status then
         table.remove(self.running, i)
         return collect(self, one, status)

@@ -5,6 +5,7 @@
 
 local core = require "raft.core"
 local files = require "raft.machine.files"
+local input = require "raft.support.input"
 
 local FROZEN = {
   ["kv"] = "bfc840178a0b52bd",
@@ -26,7 +27,7 @@ describe("the frozen files", function ()
   end)
 
   it("are those that the architecture lists #once", function ()
-    local page = assert(files.read "docs/architecture.md")
+    local page = assert(input.read "docs/architecture.md")
     local listed = {}
     for row in page:match "\n## Frozen files(.-)\n## ":gmatch "\n|([^|]+)" do
       for name in row:gmatch "`(%S+)%.lua`" do

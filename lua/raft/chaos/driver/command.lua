@@ -21,6 +21,7 @@
 -- driver's functions of these names, and exit with 0 for yes.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 local options = require "raft.support.options"
 local shell = require "raft.support.shell"
 local values = require "raft.chaos.driver.values"
@@ -81,11 +82,7 @@ function Request:receive()
   if not how then
     return ""
   end
-  local file = io.open(self.path, "rb")
-  local text = file and file:read("*a") or ""
-  if file then
-    file:close()
-  end
+  local text = input.read(self.path) or ""
   self:close()
   return ("%d\n%s"):format(how == "exit" and code or 255, text)
 end

@@ -12,6 +12,7 @@
 -- no member. The sweeper still ends it with the run.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local family = {}
@@ -20,12 +21,7 @@ local ENDING_US = 5 * 1000 * 1000 -- longest wait for killed processes to exit
 local POLL_US = 1000
 
 local function read(pid, name)
-  local file = io.open(("/proc/%s/%s"):format(pid, name), "rb")
-  local text = file and file:read "*a"
-  if file then
-    file:close()
-  end
-  return text or ""
+  return input.read(("/proc/%s/%s"):format(pid, name)) or ""
 end
 
 -- Returns the parent and the group of a process, or nil if it has ended.

@@ -5,6 +5,7 @@
 
 local connection = require "raft.chaos.driver.connection"
 local fields = require "raft.chaos.driver.fields"
+local input = require "raft.support.input"
 local messages = require "raft.support.messages"
 local ordered = require "raft.ordered"
 local output = require "raft.support.output"
@@ -178,20 +179,11 @@ function Places:log_of(id)
   return self:dir_of(id) .. ".log"
 end
 
-local function read(path)
-  local file = io.open(path, "rb")
-  local text = file and file:read "*a"
-  if file then
-    file:close()
-  end
-  return text
-end
-
 --- Returns the end of what a member has printed, on one line.
 ---@param id integer
 ---@return string
 function Places:last_words(id)
-  return (shorten.keep_last(read(self:log_of(id)) or "", 300)
+  return (shorten.keep_last(input.read(self:log_of(id)) or "", 300)
     :gsub("%s+", " "):gsub(" $", ""))
 end
 
@@ -203,7 +195,7 @@ local function write_file(self, place, name, given)
     or fields.text(given)
     or refuse(self, "files: " .. name, "a text or a list of lines", given)
   local path = place.dir .. "/" .. name
-  if read(path) ~= text then
+  if input.read(path) ~= text then
     shell.run("mkdir -p -- %s", path:match "^(.*)/")
     os.remove(path) -- it may have become a link
     assert(output.write(path, "own", { text }))

@@ -7,6 +7,7 @@
 -- is wrong, the supervisor ends such waits itself.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 
 local supervisor = core.supervisor
 
@@ -87,11 +88,7 @@ function clock.futex(self, call)
 end
 
 local function tracer_of(thread)
-  local file = io.open(("/proc/%s/status"):format(thread), "rb")
-  local text = file and file:read "*a" or ""
-  if file then
-    file:close()
-  end
+  local text = input.read(("/proc/%s/status"):format(thread)) or ""
   return text:match "\nTracerPid:%s*(%d+)", text:match "\nPid:%s*(%d+)"
 end
 

@@ -6,6 +6,7 @@
 -- A function of 'disk' has the name of a system call. It returns nothing to let
 -- the kernel execute the call, or the call's result (see main.lua).
 
+local input = require "raft.support.input"
 local supervisor = require("raft.core").supervisor
 
 local disk = {}
@@ -193,11 +194,7 @@ end
 -- Returns the followed files that a thread has mapped between two addresses.
 -- Returns nil if one of them cannot be found by its name.
 local function mapped_files(self, thread, from, to)
-  local maps, files = io.open(("/proc/%d/maps"):format(thread), "rb"), {}
-  local text = maps and maps:read "*a"
-  if maps then
-    maps:close()
-  end
+  local text, files = input.read(("/proc/%d/maps"):format(thread)), {}
   for first, last, inode, name in (text or ""):gmatch
       "(%x+)%-(%x+) ...s %x+ %S+ (%d+) +([^\n]*)" do
     if tonumber("0x" .. first) < to and tonumber("0x" .. last) > from then

@@ -6,6 +6,7 @@
 
 local core = require "raft.core"
 local image = require "raft.chaos.supervisor.image"
+local input = require "raft.support.input"
 local output = require "raft.support.output"
 local process = require "raft.chaos.process"
 local shell = require "raft.support.shell"
@@ -26,20 +27,11 @@ local ENDING_US = 5 * 1000 * 1000 -- longest wait for killed processes to exit
 local FLUSH_US = 60 * 1000 * 1000 -- longest wait for a flush
 local POLL_US = 5 * 1000
 
-local function read(path)
-  local file = io.open(path, "rb")
-  local text = file and file:read "*a"
-  if file then
-    file:close()
-  end
-  return text or ""
-end
-
 --- Says what this host lacks to supervise programs.
 ---@return string? need nil: nothing
 function handle.obstacle()
-  local scope = tonumber(read "/proc/sys/kernel/yama/ptrace_scope") or 0
-  local status = read "/proc/self/status"
+  local scope = tonumber(input.read "/proc/sys/kernel/yama/ptrace_scope" or "0")
+  local status = input.read "/proc/self/status" or ""
   local ok, message = core.supervisor.probe()
   if not ok then
     return ("Linux 5.19 on x86-64 or arm64, and permission to call seccomp"
@@ -124,7 +116,7 @@ end
 ---@param kind "pid"|"disk"|"clock"|"flush"
 ---@return string?
 function Handle:report(kind)
-  return ("\n" .. read(self.shared .. "/reports"))
+  return ("\n" .. (input.read(self.shared .. "/reports") or ""))
     :match(".*\n" .. kind .. " ([^\n]*)\n")
 end
 

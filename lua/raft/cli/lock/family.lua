@@ -9,6 +9,7 @@
 -- family is that group.
 
 local core = require "raft.core"
+local input = require "raft.support.input"
 
 local posix = core.posix
 
@@ -45,13 +46,7 @@ Family.__index = Family
 ---@param name string
 ---@return string
 function family.read(pid, name)
-  local file = io.open(("/proc/%s/%s"):format(pid, name), "rb")
-  if not file then
-    return ""
-  end
-  local text = file:read "*a"
-  file:close()
-  return text or ""
+  return input.read(("/proc/%s/%s"):format(pid, name)) or ""
 end
 
 ---@return raft.cli.lock.Process?
