@@ -85,11 +85,10 @@ struct check;
 RAFT_HIDDEN_BEGIN
 
 /* Creates a search that has no operations yet. All memory in 'arena' counts
-** towards the search's limit, so the arena must not be used for anything else
-** until check_free. Returns RAFT_OK or RAFT_ENOMEM. */
+** towards the search's limit, so the arena must not be used for anything else.
+** Freeing the arena frees the search. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_new (struct raft_arena *arena, const struct check_limits *limits,
                struct check **out);
-void check_free (struct check *check); /* NULL is ignored */
 
 /* Interns a byte string, and sets *number to the number that identifies it.
 ** Equal strings have equal numbers. Returns RAFT_OK or RAFT_ENOMEM. */
@@ -148,7 +147,7 @@ void check_get_counts (const struct check *check,
 ** Returns RAFT_OK or RAFT_ENOMEM. */
 int check_furthest (struct check *check, uint32_t *order, uint32_t *states,
                     uint32_t *count, uint32_t *blocked);
-/* Returns the bytes of a state. They are valid until check_free. */
+/* Returns the bytes of a state. They are valid as long as the search. */
 const uint8_t *check_state (const struct check *check, uint32_t state,
                             size_t *size);
 

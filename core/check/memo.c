@@ -32,17 +32,6 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
   memo->words = words;
 }
 
-void memo_free (struct memo *memo) {
-  while (memo->blocks != NULL) {
-    struct memo_block *block = memo->blocks;
-    memo->blocks = block->next;
-    raft_release (memo->memory, block, block->size);
-  }
-  raft_release (memo->memory, memo->places,
-                memo->place_count * sizeof *memo->places);
-  memset (memo, 0, sizeof *memo);
-}
-
 static int grow_places (struct memo *memo) {
   size_t count = memo->place_count == 0 ? PLACES_FIRST
                                         : memo->place_count * 2;

@@ -50,7 +50,6 @@ RAFT_HIDDEN_BEGIN
 
 void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
-void memo_free (struct memo *memo);
 
 /* Records the configuration 'words' as visited, and sets *entry to the stored
 ** copy. The search reached it by applying 'operation' to 'parent'. If every

@@ -22,18 +22,6 @@ void plan_init (struct plan *plan, struct raft_memory *memory) {
   plan->memory = memory;
 }
 
-void plan_free (struct plan *plan) {
-  raft_release (plan->memory, plan->operations,
-                plan->capacity * sizeof *plan->operations);
-  raft_release (plan->memory, plan->events,
-                plan->event_capacity * sizeof *plan->events);
-  raft_release (plan->memory, plan->components,
-                plan->component_count * sizeof *plan->components);
-  raft_release (plan->memory, plan->lists,
-                plan->list_size * sizeof *plan->lists);
-  plan_init (plan, plan->memory);
-}
-
 /* ---- adding operations and events -------------------------------------- */
 
 int plan_add (struct plan *plan, const struct check_operation *operation) {

@@ -83,7 +83,6 @@ struct plan {
 RAFT_HIDDEN_BEGIN
 
 void plan_init (struct plan *plan, struct raft_memory *memory);
-void plan_free (struct plan *plan);
 
 /* These functions implement check_add, check_call and check_return. */
 int plan_add (struct plan *plan, const struct check_operation *operation);

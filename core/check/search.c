@@ -80,24 +80,6 @@ int check_new (struct raft_arena *arena, const struct check_limits *limits,
   return RAFT_OK;
 }
 
-void check_free (struct check *check) {
-  struct raft_memory *memory;
-  if (check == NULL) {
-    return;
-  }
-  memory = &check->arena->memory;
-  raft_release (memory, check->stack,
-                check->capacity * sizeof *check->stack);
-  if (check->now.words != NULL) {
-    raft_release (memory, check->now.words,
-                  configuration_words (&check->now) * sizeof (uint64_t));
-    memo_free (&check->memo);
-  }
-  states_free (&check->states);
-  plan_free (&check->plan);
-  raft_release (memory, check, sizeof *check);
-}
-
 int check_bytes (struct check *check, const void *data, size_t size,
                  uint32_t *number) {
   return states_number (&check->states, data, size, number);

@@ -25,13 +25,6 @@ void states_init (struct states *states, struct raft_memory *memory) {
   raft_pool_init (&states->pool, memory);
 }
 
-void states_free (struct states *states) {
-  raft_pool_free (&states->pool);
-  raft_release (states->memory, states->steps,
-                states->step_places * sizeof *states->steps);
-  states_init (states, states->memory);
-}
-
 int states_number (struct states *states, const void *data, size_t size,
                    uint32_t *number) {
   int status = raft_pool_add (&states->pool, data, size, number);

@@ -39,7 +39,6 @@ struct states {
 RAFT_HIDDEN_BEGIN
 
 void states_init (struct states *states, struct raft_memory *memory);
-void states_free (struct states *states);
 
 /* Interns a state, and sets *number to the number that identifies it. Returns
 ** RAFT_OK or RAFT_ENOMEM. */

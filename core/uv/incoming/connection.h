@@ -54,8 +54,6 @@ RAFT_HIDDEN_BEGIN
 const struct raft_client *real_connection_client (
   const struct real_connection *connection);
 bool real_connection_has_tls (const struct real_connection *connection);
-/* Returns the remote address, such as "127.0.0.1:45012". */
-const char *real_connection_address (const struct real_connection *connection);
 enum real_entrance real_connection_entrance (
   const struct real_connection *connection);
 /* Returns the socket of an unencrypted connection, or -1 with TLS. The handler

@@ -41,10 +41,6 @@ bool real_connection_has_tls (const struct real_connection *connection) {
   return connection->stream.tls != NULL;
 }
 
-const char *real_connection_address (const struct real_connection *connection) {
-  return connection->address;
-}
-
 enum real_entrance real_connection_entrance (
   const struct real_connection *connection) {
   return connection->entrance;
