@@ -15,18 +15,17 @@
 
 return require "raft".scenario {
   name = "Figure 13: a snapshot for a follower that lags",
+  seed = 3, -- member 1 leads first, and is called S1
   members = 3, sim_options = { limits = { retained_entries = 1 } },
   run = function(cluster)
     local s1 = cluster:await_leader()
     cluster:client():propose { "set", "x", 0 }
-    cluster:note(("S1 (member %d) is cut off; it writes x = 99 alone"):format(
-      s1))
+    cluster:note(("S%d is cut off; it writes x = 99 alone"):format(s1))
     cluster:partition({ s1 }, cluster:others(s1))
     local alone = cluster:client(s1, { only = true, session = false })
     local call = alone:start("propose", { "set", "x", 99 })
     local _, leader = cluster:await "to=leader"
-    cluster:note(("S2 (member %d) leads, and commits thirty writes"):format(
-      leader))
+    cluster:note(("S%d leads, and commits thirty writes"):format(leader))
     local client = cluster:client()
     for i = 1, 30 do
       client:propose { "set", "x", i }
@@ -37,13 +36,15 @@ return require "raft".scenario {
     assert(cluster:wait_until(function()
       return (cluster:status(leader).log_base or 0) > 20
     end, "2s"), "the entries are still there")
-    cluster:note("S2 and S3 took snapshots and deleted the entries; S3 leads")
+    cluster:note(("the others took snapshots and deleted the entries; S%d"
+      .. " leads"):format(cluster:others(s1, leader)[1]))
     cluster:transfer()
     cluster:await "to=leader"
-    cluster:note("S1 is connected again and needs a deleted entry")
+    cluster:note(("S%d is connected again and needs a deleted entry")
+      :format(s1))
     cluster:heal()
     cluster:await("raft.install", s1, "10s")
-    cluster:note("S1 has restored the snapshot; x = 99 is gone")
+    cluster:note(("S%d has restored the snapshot; x = 99 is gone"):format(s1))
     assert(not call:try())
     client:propose { "set", "x", 31 }
     cluster:settle()

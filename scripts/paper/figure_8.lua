@@ -13,6 +13,7 @@
 
 return require "raft".scenario {
   name = "Figure 8: an old entry on a majority is not committed yet",
+  seed = 127, -- member 1 plays the paper's S1, member 2 plays S2, and so on
   members = 5, sim_options = { -- slow messages, and long terms
     delay_min_us = 20000, delay_max_us = 20000, check_quorum_us = 1000000,
     election_us = 500000, election_spread_us = 900000, checks = 2,
@@ -23,8 +24,8 @@ return require "raft".scenario {
     local s2 = cluster:others(s1)[1]
     cluster:client():propose { "set", "x", 0 }
     cluster:sleep "100ms"
-    cluster:note(("(a) S1 (member %d) writes x = 1, which reaches only S2"
-      .. " (member %d)"):format(s1, s2))
+    cluster:note(("(a) S%d writes x = 1, which reaches only S%d")
+      :format(s1, s2))
     cluster:partition({ s1, s2 }, cluster:others(s1, s2))
     local client = cluster:client(s1, { only = true, session = false })
     local call = client:start("propose", { "set", "x", 1 })
@@ -32,28 +33,31 @@ return require "raft".scenario {
     cluster:crash(s1)
     local _, s5 = cluster:await "to=leader"
     local rest = cluster:others(s1, s2, s5)
-    cluster:note(("(b) S1 loses power; S3 and S4 elect S5 (member %d), which"
-      .. " loses power before it has sent its first entry"):format(s5))
-    cluster:partition({ s5 }, rest)
+    local s3, s4 = rest[1], rest[2]
+    cluster:note(("(b) S%d loses power; S%d and S%d elect S%d, which loses"
+      .. " power before it has sent its first entry"):format(s1, s3, s4, s5))
+    cluster:partition({ s5 }, { s3, s4 })
     cluster:sleep "30ms" -- S5 syncs its entry, which reaches no follower
     cluster:crash(s5)
-    cluster:note("(c) S1 restarts; S1 or S2 is elected with the vote of S3")
+    cluster:note(("(c) S%d restarts; S%d or S%d is elected with the vote of"
+      .. " S%d"):format(s1, s1, s2, s3))
     cluster:heal()
-    cluster:partition({ rest[2] }, { s1, s2, rest[1] })
+    cluster:partition({ s4 }, { s1, s2, s3 })
     cluster:restart(s1)
     local _, leader = cluster:await "to=leader"
-    cluster:await("raft.append", rest[1])
-    cluster:note(("x = 1 is on S1, S2 and S3 (member %d): a majority, but not"
-      .. " committed"):format(rest[1]))
+    cluster:await("raft.append", s3)
+    cluster:note(("x = 1 is on S%d, S%d and S%d: a majority, but not"
+      .. " committed"):format(s1, s2, s3))
     cluster:sleep "30ms" -- the leader knows that S3 has stored x = 1
     cluster:crash(leader)
-    cluster:note("(d) S5 restarts; S3 and S4 vote for it: its log is newer")
+    cluster:note(("(d) S%d restarts; S%d and S%d vote for it: its log is"
+      .. " newer"):format(s5, s3, s4))
     cluster:heal()
     cluster:partition({ s1, s2 }, cluster:others(s1, s2))
     cluster:restart(s5)
     cluster:await("to=leader", s5)
-    cluster:await("raft.truncate", rest[1])
-    cluster:note("S3 deletes x = 1, which was never acknowledged")
+    cluster:await("raft.truncate", s3)
+    cluster:note(("S%d deletes x = 1, which was never acknowledged"):format(s3))
     assert(not call:try())
     assert(cluster:client():query { "get", "x" } == 0)
   end,

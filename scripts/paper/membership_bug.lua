@@ -14,6 +14,7 @@
 
 return require "raft".scenario {
   name = "Membership: two leaders begin two changes",
+  seed = 14, -- member 1 plays S1, member 2 plays S2, and so on
   members = 4, sim_options = { -- slow messages, and long terms
     spares = 1, delay_min_us = 10000, delay_max_us = 10000,
     election_us = 400000, election_spread_us = 300000,
@@ -22,11 +23,11 @@ return require "raft".scenario {
   run = function(cluster)
     local s1, s5 = cluster:await_leader(), 5
     cluster:client():propose { "set", "x", 0 }
-    cluster:note(("S1 (member %d) adds S5 as a learner, without a vote"):format(
-      s1))
+    cluster:note(("S%d adds S5 as a learner, without a vote"):format(s1))
     cluster:set_members({ 1, 2, 3, 4 }, { s5 })
     cluster:sleep "300ms"
-    cluster:note("S1 gives S5 a vote; only S5 receives that entry")
+    cluster:note(("S%d gives S5 a vote; only S5 receives that entry")
+      :format(s1))
     local rest = cluster:others(s1, s5)
     cluster:partition({ s1, s5 }, rest)
     cluster:set_members { 1, 2, 3, 4, s5 }
@@ -36,19 +37,20 @@ return require "raft".scenario {
     local _, s2 = cluster:await "to=leader"
     local others = cluster:others(s1, s2, s5)
     local s3, s4 = others[1], others[2]
-    cluster:note(("the others elect S2 (member %d); it is asked to remove S1,"
-      .. " and reaches only S3 (member %d)"):format(s2, s3))
+    cluster:note(("the others elect S%d; it is asked to remove S%d, and"
+      .. " reaches only S%d"):format(s2, s1, s3))
     cluster:partition({ s4 }, { s2, s3 })
     cluster:set_members { s2, s3, s4 }
     cluster:sleep "100ms"
-    cluster:note("S1 is connected again; with S4 and S5 it has three of five:"
-      .. " S1 or S5, which both have the change, leads")
+    cluster:note(("S%d is connected again; with S%d and S5 it has three of"
+      .. " five: S%d or S5, which both have the change, leads")
+      :format(s1, s4, s1))
     cluster:partition({ s2 }, { s3 })
     cluster:join({ s1, s5 }, { s4 })
     local _, again = cluster:await "to=leader"
     assert(again == s1 or again == s5)
     cluster:await("raft.commit", again)
-    cluster:note("S5 has its vote; S2 never began its change")
+    cluster:note(("S5 has its vote; S%d never began its change"):format(s2))
     cluster:heal()
     cluster:settle()
     assert(#cluster:events "raft.configure.*voters=3" == 0)

@@ -9,7 +9,7 @@ local helper = require "spec.support.helper"
 local ordered = require "raft.ordered"
 local scenario_file = require "raft.scenario.file"
 
-local FOLDER, LINES = "scripts/paper/", 60
+local FOLDER, LINES = "scripts/paper/", 65
 local SEEDS = helper.full and 20 or 8 -- seeds tried to find a failure
 local GOOD_SEEDS = helper.full and 20 or 3 -- seeds that must pass
 local BUG_SEEDS = 100 -- stale_ack shows in only one seed of ten
@@ -154,6 +154,22 @@ describe("the paper's stories #long", function()
       for _, count in ipairs(wanted[2]) do
         assert(tails[count], "no log has a tail of " .. count)
       end
+    end)
+  end
+
+  -- Headers and docs/learning.md say S1 for member 1. If a change of the
+  -- simulator gives the roles to others, find another seed for the story.
+  for name, notes in ordered.pairs {
+    figure_8 = "^%(a%) S1 writes .* S2\n%(b%) S1 .* S3 and S4 elect S5,",
+    figure_13 = "^S1 is cut off.*\nS2 leads",
+    membership_bug = "^S1 adds S5 .* elect S2; .* only S3\n",
+  } do
+    it(name .. " has a seed that numbers members as the paper does", function()
+      local texts = {}
+      for i, note in ipairs(load_story(name):run().notes) do
+        texts[i] = note.text
+      end
+      assert.matches(notes, table.concat(texts, "\n"))
     end)
   end
 
