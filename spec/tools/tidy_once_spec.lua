@@ -64,6 +64,22 @@ describe("tidy: files", function ()
   end)
 end)
 
+describe("tidy: whole files", function ()
+  it("are read by the input module alone", function ()
+    local text = "2: a whole file is read by hand: use raft.support.input"
+    for _, bad in ipairs { 'file:read "*a"', "f:read('a')",
+      'io.open(path):read("*all")' } do
+      assert.equal(text, said("reading", "lua/raft/x.lua", "\n" .. bad), bad)
+      assert.equal(text, said("reading", "scripts/x.lua", "\n" .. bad), bad)
+      assert.equal("", said("reading", "lua/raft/support/input.lua", bad))
+      assert.equal("", said("reading", "docs/examples/x.lua", bad))
+    end
+    for _, good in ipairs { 'job.pipe:read "*a"', 'file:read "*l"' } do
+      assert.equal("", said("reading", "lua/raft/x.lua", good), good)
+    end
+  end)
+end)
+
 describe("tidy: lists", function ()
   it("are read by the list module alone", function ()
     local text = "2: a list is read by hand: use raft.support.list"

@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- once.lua - checks that only one module performs each risky operation, since a
--- mistake there could destroy a user's files or cluster members.
+-- once.lua - checks that only one module performs each of some operations. A
+-- mistake in a copy could destroy a user's files or cluster members.
 --
 -- Each rule is a function that takes a table with a file's 'path' and 'text',
 -- and returns a list of complaints. The rules apply to Lua files:
 --   commands  only raft.support.shell runs shell commands, and their format
 --             strings are fixed in the source
+--   reading   only raft.support.input reads whole files
 --   writing   only raft.support.output opens files for writing
 --   lists     only raft.support.list parses lists that users write
 
@@ -28,6 +29,15 @@ local WRITERS = {
   ["lua/raft/chaos/service/output.lua"] = true,
   ["lua/raft/chaos/supervisor/handle.lua"] = true,
   ["lua/raft/chaos/supervisor/main.lua"] = true,
+}
+
+-- Files that may read a file to its end without raft.support.input.
+local READERS = {
+  ["lua/raft/support/input.lua"] = true,
+  ["scripts/tidy"] = true,
+  -- These begin in the middle of a member's log.
+  ["lua/raft/chaos/process.lua"] = true,
+  ["lua/raft/chaos/records.lua"] = true,
 }
 
 local function is_ours(file, folder)
@@ -95,6 +105,25 @@ function once.commands(file)
   return found
 end
 
+-- ---- reading ---------------------------------------------------------------
+
+--- Reports code that reads a whole file without raft.support.input. The output
+--- of a command is no file: its variable is called "pipe".
+function once.reading(file)
+  local found = {}
+  if READERS[file.path]
+     or not (is_ours(file, "lua/") or is_ours(file, "scripts/")) then
+    return found
+  end
+  for at in file.text:gmatch "():read%s*%(?%s*[\"']%*?al?l?[\"']" do
+    if file.text:sub(at - 4, at - 1) ~= "pipe" then
+      found[#found + 1] = { line = line_at(file.text, at),
+        text = "a whole file is read by hand: use raft.support.input" }
+    end
+  end
+  return found
+end
+
 -- ---- writing ---------------------------------------------------------------
 
 --- Reports code that opens a file for writing without raft.support.output.
@@ -129,6 +158,6 @@ function once.lists(file)
   return found
 end
 
-once.rules = { "commands", "writing", "lists" }
+once.rules = { "commands", "reading", "writing", "lists" }
 
 return once
