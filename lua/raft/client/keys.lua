@@ -17,6 +17,17 @@ local keys = {}
 -- since a key with a wait has at most 240.
 local LATER, OLDER = "\0try", "#"
 
+--- Returns what is wrong with the length of a caller's key, if anything.
+---@param key string
+---@param wait any the option wait, whose attempts add their number to the key
+---@return string? message
+function keys.problem(key, wait)
+  local most = wait and 240 or 255
+  if key == "" or #key > most then
+    return ("option key: expected 1 to %d bytes, got %d"):format(most, #key)
+  end
+end
+
 --- Returns a function that makes an attempt under its key.
 ---@param key string? the caller's
 ---@param send fun(command: table, key: string?, ...): any, any, any, any

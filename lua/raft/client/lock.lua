@@ -4,19 +4,20 @@
 --
 -- The cluster keeps a lease for its ttl after the command was sent. So the
 -- holder counts from the time of sending, on its own monotonic clock.
+--
+-- Scenarios run this code too, so it gets time and requests only from tasks.
 
-local calls = require("raft.client.calls")
-local core = require("raft.core")
 local line = require("raft.client.line")
 local messages = require("raft.support.messages")
 local options = require("raft.support.options")
+local real_tasks = require("raft.client.task")
 local steps = require("raft.client.steps")
-local tasks = require("raft.client.task")
 
 ---@class raft.Lock
 ---@field name string
 ---@field token integer the fencing token
 ---@field client raft.Client
+---@field tasks raft.client.Tasks
 ---@field verbs table<string, string> the names of the service's handlers
 ---@field ttl integer microseconds
 ---@field ends number monotonic time up to which the lock is surely held
@@ -59,13 +60,13 @@ local LOCK = {
 --- Returns how long the lock is still surely held, in seconds.
 ---@return number
 function Lock:left()
-  return math.max(0, self.ends - core.now()) / 1e6
+  return math.max(0, self.ends - self.tasks.now(self.client)) / 1e6
 end
 
 --- Returns whether the lock is surely held. Once false, it stays false.
 ---@return boolean
 function Lock:held()
-  return core.now() < self.ends
+  return self.tasks.now(self.client) < self.ends
 end
 
 --- Stops renewing the lock, and gives it back.
@@ -75,12 +76,10 @@ end
 function Lock:release()
   self.ends = 0
   self.renewal:cancel()
-  local handle = self.client.handle
-  if handle:is_closed() then
-    return nil, "the client was closed", "closed"
-  end
-  return calls.await(self.client, handle:propose(
-    { self.verbs.release, self.name, self.token }, nil, nil, "urgent"))
+  return self.tasks.run(self.client, function(task)
+    return task:send("propose", { self.verbs.release, self.name, self.token },
+      nil, nil, "urgent")
+  end)
 end
 
 Lock.__close = Lock.release
@@ -88,7 +87,7 @@ Lock.__close = Lock.release
 -- Waits for 'idle' microseconds, or until someone has released the lock by its
 -- token. Returns nil if a request has failed, and else whether it is held.
 local function rest(self, task, idle)
-  local client = self.client
+  local client = task.client
   if client.watched_locks >= WATCHED_MAX then
     task:sleep(idle)
     return true
@@ -103,7 +102,7 @@ end
 -- Asks for a new lease. Returns true and its end, or true and false if the
 -- token has lost the lock, or the results of a failure.
 local function renew(self, task, timeout)
-  local sent = core.now()
+  local sent = task:now()
   local ok, answer, code, detail = task:send("propose", { self.verbs.renew,
     self.name, self.token, self.ttl }, timeout, nil, "urgent")
   if ok then
@@ -116,7 +115,7 @@ end
 local function keep(self, task)
   local third = math.ceil(self.ttl / 3)
   while self:held() and not task:is_over() do
-    local idle = self.ends - 2 * third - core.now()
+    local idle = self.ends - 2 * third - task:now()
     local ok, ends
     if idle >= 1 then
       ok = rest(self, task, idle)
@@ -140,7 +139,7 @@ end
 -- before the program sees it. If it has expired, the call waits again.
 local function obtain(self, task, o)
   local command = { self.verbs.acquire, self.name, o.owner, o.ttl }
-  local ends, late = core.now() + o.wait, 0
+  local ends, late = task:now() + o.wait, 0
   local lease_end
   while late < LATE_MAX do
     local ok, answer, more, detail
@@ -148,7 +147,7 @@ local function obtain(self, task, o)
       ok, answer, more, detail = renew(self, task, o.timeout)
       if ok then
         lease_end = answer
-      elseif core.now() >= ends or not line.may_try_again(more, detail, true)
+      elseif task:now() >= ends or not line.may_try_again(more, detail, true)
       then
         return nil, answer, more, detail
       else
@@ -156,15 +155,15 @@ local function obtain(self, task, o)
       end
     else
       ok, answer, more, detail = steps.propose(task, command, { is_lock = true,
-        wait = math.max(0, ends - core.now()), timeout = o.timeout })
+        wait = math.max(0, ends - task:now()), timeout = o.timeout })
       if not ok then
         return nil, answer, more, detail
       end
       self.token = answer
-      lease_end = core.now() - more.age_us + self.ttl * TRUSTED
+      lease_end = task:now() - more.age_us + self.ttl * TRUSTED
     end
     if ok and lease_end then
-      if lease_end - core.now() >= self.ttl / 3 then
+      if lease_end - task:now() >= self.ttl / 3 then
         self.ends = lease_end
         return true
       end
@@ -181,10 +180,15 @@ end
 ---@param name string
 ---@param given raft.client.LockOptions?
 ---@param on_held fun(lock: raft.Lock)
+---@param tasks raft.client.Tasks? default: those of raft.client
 ---@return raft.Call
-function lock.start(client, name, given, on_held)
+function lock.start(client, name, given, on_held, tasks)
+  tasks = tasks or real_tasks
+  if type(name) ~= "string" then
+    error("client:lock: " .. select(2, messages.expected("a name", name)), 3)
+  end
   local o = options.check("client:lock", given, LOCK, 2)
-  local self = setmetatable({ client = client, name = name,
+  local self = setmetatable({ client = client, tasks = tasks, name = name,
     verbs = VERBS[o.election], ttl = o.ttl, ends = 0 }, Lock)
   return tasks.start(client, function(ok)
     if ok then
@@ -210,10 +214,7 @@ end
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
 function lock.acquire(client, name, given)
-  tasks.check_client(client, "lock")
-  if type(name) ~= "string" then
-    error("client:lock: " .. select(2, messages.expected("a name", name)), 2)
-  end
+  real_tasks.check_client(client, "lock")
   local held
   local ok, message, code = lock.start(client, name, given, function(made)
     held = made

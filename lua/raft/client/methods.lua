@@ -3,6 +3,7 @@
 -- methods.lua - checks the arguments that a program gives to a client.
 
 local address = require("raft.support.address")
+local keys = require("raft.client.keys")
 local messages = require("raft.support.messages")
 local options = require("raft.support.options")
 
@@ -132,10 +133,9 @@ function methods.check_options(method, given)
   end
   local checked = options.check(method.where, given, method.schema, 3)
   local bound = checked.max_age and "max_age" or checked.index and "index"
-  local key_max = checked.wait and 240 or 255 -- attempts add their number
-  if checked.key and (checked.key == "" or #checked.key > key_max) then
-    error(("%s: option key: expected 1 to %d bytes, got %d"):format(
-      method.where, key_max, #checked.key), 4)
+  local problem = checked.key and keys.problem(checked.key, checked.wait)
+  if problem then
+    error(method.where .. ": " .. problem, 4)
   elseif bound and checked.read and checked.read ~= "stale" then
     error(('%s: option %s: expected read = "stale" beside it, got "%s"')
       :format(method.where, bound, checked.read), 4)

@@ -17,6 +17,11 @@ local waits = require("raft.client.waits")
 local Task = {}
 Task.__index = Task
 
+--- What a lock needs to run its tasks. Scenarios have their own.
+---@class raft.client.Tasks
+---@field now fun(client: any): number monotonic time, in microseconds
+---@field start fun(client: any, callback: function?, body: function): any
+---@field run fun(client: any, body: function): ...
 local task = {}
 
 --- Sends a request with a method of the C client, and waits for its results.
@@ -131,5 +136,15 @@ function task.start(client, callback, body)
   end))
   return call
 end
+
+--- Runs body(task), and waits for its results.
+---@param client raft.Client
+---@param body fun(task: raft.client.Task): ...
+---@return any ...
+function task.run(client, body)
+  return task.start(client, nil, body):wait()
+end
+
+task.now = Task.now
 
 return task
