@@ -28,7 +28,8 @@
 **   i     a command, whose encoding is in the row's field "bytes"
 ** A capital letter stands for an argument that is given by name, as a field of
 ** the row. F (file) and A (max_age) are stored in 'value'; P (place) and D
-** (deadline) are stored in 'more'. A also stands for the field 'wait'.
+** (deadline) are stored in 'more'. A also stands for the fields 'wait' and
+** 'index', and 'i' for those of action_read_sending.
 ** The first 'least' arguments are required. A missing 'h' defaults to the first
 ** of 'words'. A missing number defaults to 1 for "fail" and "fail_memory", and
 ** to 0 otherwise. */
@@ -45,6 +46,7 @@ static const char *const ROTS[] = { "flip", "short", "gone", NULL };
 static const char *const PARTS[] = { "disk", "machine", NULL };
 static const char *const SWITCH[] = { "off", "on", NULL };
 static const char *const WAYS[] = { "beside", "close_first", NULL };
+static const char *const LANES[] = { "plain", "paced", "urgent", NULL };
 static const char *const SHORTAGES[] = { "off", "copy", "any", NULL };
 
 static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
@@ -81,6 +83,7 @@ static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_DROP_MESSAGE] = { "drop_message", "v", NULL, 1 },
   [SIM_ACTION_DELAY_MESSAGE] = { "delay_message", "vw", NULL, 2 },
   [SIM_ACTION_STALL] = { "stall", "mh", SWITCH, 1 },
+  [SIM_ACTION_CANCEL] = { "cancel", "mv", NULL, 2 },
 };
 
 /* ---- reading actions --------------------------------------------------- */
@@ -165,6 +168,20 @@ static void read_bytes (lua_State *L, int row, struct sim_action *action) {
   lua_pop (L, 1);
 }
 
+struct sim_sending action_read_sending (lua_State *L, int row) {
+  struct sim_sending sending = { .patience_us
+                                 = action_read_field (L, row, "patience") };
+  lua_getfield (L, row, "lane");
+  sending.lane = (enum client_lane)luaL_checkoption (L, -1, LANES[0], LANES);
+  lua_getfield (L, row, "key");
+  if (lua_type (L, -1) == LUA_TSTRING) {
+    sending.key.data
+      = (const uint8_t *)lua_tolstring (L, -1, &sending.key.size);
+  }
+  lua_pop (L, 2);
+  return sending;
+}
+
 static void read_letter (lua_State *L, char letter, int index, int row,
                          const struct signature *signature,
                          struct sim_action *action) {
@@ -212,6 +229,7 @@ static void read_letter (lua_State *L, char letter, int index, int row,
       break;
     case 'i':
       read_bytes (L, row, action);
+      action->sending = action_read_sending (L, row);
       break;
     case 'F':
       action->value = action_read_field (L, row, "file");
@@ -312,8 +330,9 @@ static int method_act (lua_State *L) {
 
 void binding_sim_open_actions (lua_State *L) {
   for (int kind = 1; kind < SIM_ACTION_KINDS; kind++) {
-    if (kind == SIM_ACTION_INVOKE || kind == SIM_ACTION_SETTLE) {
-      continue; /* sim.c defines these two, because they return results */
+    if (kind == SIM_ACTION_INVOKE || kind == SIM_ACTION_SETTLE
+        || kind == SIM_ACTION_CANCEL) {
+      continue; /* sim.c defines these, with other arguments or results */
     }
     lua_pushinteger (L, kind);
     lua_pushcclosure (L, method_act, 1);
@@ -372,6 +391,20 @@ static bool push_letter (lua_State *L, char letter,
   }
 }
 
+static void set_sending (lua_State *L, const struct sim_sending *sending) {
+  if (sending->key.size > 0) {
+    lua_pushlstring (L, (const char *)sending->key.data, sending->key.size);
+    lua_setfield (L, -2, "key");
+  }
+  if (sending->lane != CLIENT_LANE_PLAIN) {
+    lua_pushstring (L, LANES[sending->lane]);
+    lua_setfield (L, -2, "lane");
+  }
+  if (sending->patience_us > 0) {
+    field_set_number (L, "patience", sending->patience_us);
+  }
+}
+
 void action_push (lua_State *L, const struct sim_action *action) {
   const struct signature *signature = &SIGNATURES[action->kind];
   lua_createtable (L, 4, 2);
@@ -394,6 +427,7 @@ void action_push (lua_State *L, const struct sim_action *action) {
   } else if (action->kind == SIM_ACTION_INVOKE) {
     lua_pushlstring (L, (const char *)action->bytes, action->size);
     lua_setfield (L, -2, "bytes");
+    set_sending (L, &action->sending);
     if (action->more > 0) {
       field_set_number (L, "deadline", action->more);
     }

@@ -15,6 +15,7 @@
 #include "sim/member/member.h"
 #include "sim/net/net.h"
 #include "sim/run.h"
+#include "sim/schedule/action.h"
 #include "sim/trace/trace.h"
 
 #define SIMULATION "raft.simulation"
@@ -245,9 +246,10 @@ static void call_invoke (struct simulation *sim, void *argument) {
                                    box->terms, &box->status);
 }
 
-/* invoke (client, kind, bytes [, deadline [, max_age [, wait]]]) starts an
-** operation of a kind such as "write" or "read". 'bytes' is the encoded command
-** or query. Returns the operation's number, or nil, message, code. */
+/* invoke (client, kind, bytes [, deadline, max_age, wait, index, sending])
+** starts an operation of a kind such as "write" or "read". 'bytes' is the
+** encoded command or query; for 'sending' see action_read_sending. Returns the
+** operation's number, or nil, message, code. */
 static int method_invoke (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   struct client_call_box box = { 0 };
@@ -261,6 +263,9 @@ static int method_invoke (lua_State *L) {
   box.terms.max_age_us = lua_isnoneornil (L, 6) ? 0 : check_time (L, 6);
   box.terms.wait_us = lua_isnoneornil (L, 7) ? 0 : check_time (L, 7);
   box.terms.index = lua_isnoneornil (L, 8) ? 0 : check_time (L, 8);
+  if (lua_istable (L, 9)) {
+    box.terms.sending = action_read_sending (L, 9);
+  }
   box.status = RAFT_ECLOSED;
   if (!simulation_has_ended (sim)) {
     sim_guarded (sim, call_invoke, &box);
@@ -273,6 +278,20 @@ static int method_invoke (lua_State *L) {
   }
   lua_pushinteger (L, (lua_Integer)box.number);
   return 1;
+}
+
+static void call_act (struct simulation *sim, void *argument) {
+  sim_act (sim, argument);
+}
+
+/* cancel (client, number) completes a pending operation at once. */
+static int method_cancel (lua_State *L) {
+  struct sim_client *client = check_client (L, 2);
+  struct sim_action action = { .kind = SIM_ACTION_CANCEL,
+                               .target = client->number };
+  action.value = sim_client_latest (client, check_time (L, 3));
+  sim_guarded (client->sim, call_act, &action);
+  return 0;
 }
 
 /* take (client) -> the oldest completed operation, or nil */
@@ -383,6 +402,7 @@ static int sim_options_list (lua_State *L) {
 static const luaL_Reg METHODS[] = {
   { "advance", method_advance },
   { "begin", method_begin },
+  { "cancel", method_cancel },
   { "client", method_client },
   { "close", method_close },
   { "invoke", method_invoke },

@@ -147,6 +147,9 @@ unsigned action_find (const char *word);
 ** argument. */
 void action_read (lua_State *L, enum sim_action_kind kind,
                   int index, int row, struct sim_action *action);
+/* Reads the fields 'key', 'lane' and 'patience' of the table at stack index
+** 'row'. The key is valid only as long as that table. */
+struct sim_sending action_read_sending (lua_State *L, int row);
 /* Pushes an action as a Lua table, in the form that fault schedules use. */
 void action_push (lua_State *L, const struct sim_action *action);
 /* Returns the integer at 'index', which must be between 0 and 'most'. 'what'

@@ -115,7 +115,8 @@ static void check_written (struct simulation *sim,
     sim_violate (sim, "acknowledged",
                  "write %llu was acknowledged as entry %llu, which is "
                  "another one", (number)operation->number, (number)version);
-  } else if (version <= operation->known_version) {
+  } else if (version <= operation->known_version && !operation->call.has_key) {
+    /* A write that is repeated with its key gets the first write's version. */
     sim_violate (sim, "linearizable",
                  "write %llu got version %llu, but version %llu was known "
                  "before it began",

@@ -13,6 +13,7 @@
 #include "sim/schedule/action.h"
 #include "sim/trace/steps.h"
 #include "sim/trace/trace.h"
+#include "wire/value.h"
 
 /* ---- clock and connections --------------------------------------------- */
 
@@ -321,8 +322,31 @@ static void set_deadline (struct sim_client *client) {
 const char *const sim_operation_words[]
   = { "write", "read", "stale", "lease", "follower", "bounded", NULL };
 
+static int propose (struct sim_client *client, struct client_call *call,
+                    struct wire_view command, struct sim_sending sending) {
+  struct raft_buffer bytes;
+  int status;
+  call->has_key = sending.key.size > 0;
+  call->lane = sending.lane;
+  call->patience_us = sending.patience_us;
+  if (!call->has_key) {
+    return client_propose (client->client, call, command);
+  }
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  status = raft_buffer_append (&bytes, command.data, command.size);
+  status |= wire_value_map (&bytes, 1);
+  status |= wire_value_string (&bytes, "key", 3);
+  status |= wire_value_string (&bytes, (const char *)sending.key.data,
+                               sending.key.size);
+  raft_assert (status == RAFT_OK);
+  status = client_propose (client->client, call,
+                           (struct wire_view){ bytes.data, bytes.size });
+  raft_buffer_free (&bytes);
+  return status;
+}
+
 static int start (struct sim_client *client, struct sim_operation *operation,
-                  struct wire_view bytes) {
+                  struct wire_view bytes, struct sim_sending sending) {
   static const enum wire_read reads[]
     = { [SIM_READ] = WIRE_READ_LINEAR, [SIM_STALE_READ] = WIRE_READ_STALE,
         [SIM_LEASE_READ] = WIRE_READ_LEASE,
@@ -330,7 +354,7 @@ static int start (struct sim_client *client, struct sim_operation *operation,
         [SIM_BOUNDED_READ] = WIRE_READ_STALE };
   struct wire_query query = { .question = bytes };
   if (operation->kind == SIM_WRITE) {
-    return client_propose (client->client, &operation->call, bytes);
+    return propose (client, &operation->call, bytes, sending);
   }
   query.read = reads[operation->kind];
   query.max_age_us = operation->max_age_us;
@@ -352,11 +376,12 @@ static raft_time bound_of (const struct sim_client *client,
 
 static void record (struct sim_client *client,
                     const struct sim_operation *operation,
-                    struct wire_view bytes, raft_time max_age_us) {
+                    struct wire_view bytes, struct sim_terms terms) {
   struct sim_action action = { .kind = SIM_ACTION_INVOKE,
                                .target = client->number,
                                .how = operation->kind };
-  action.value = max_age_us;
+  action.value = terms.max_age_us;
+  action.sending = terms.sending;
   action.wait_us = operation->wait_us;
   action.index = operation->index;
   action.more = operation->call.deadline_us;
@@ -383,6 +408,7 @@ uint64_t sim_client_invoke (struct sim_client *client,
   operation->call.owner = client;
   operation->call.deadline_us = terms.deadline_us;
   operation->number = number;
+  operation->nth = ++client->invoked;
   operation->kind = kind;
   operation->max_age_us = bound_of (client, kind, terms);
   operation->wait_us = kind != SIM_WRITE ? terms.wait_us : 0;
@@ -393,13 +419,13 @@ uint64_t sim_client_invoke (struct sim_client *client,
   operation->invoked = sim->now;
   operation->payload = raft_checksum (bytes.data, bytes.size, 0);
   sim_trace_invoked (sim, operation, client->number, bytes);
-  record (client, operation, bytes, terms.max_age_us);
+  record (client, operation, bytes, terms);
   if (sim->steps != NULL) {
     sim_steps_call (sim, client, operation, bytes);
   }
   sim_check_invoked (sim, client, operation, bytes);
   client->random_outstanding += is_random;
-  *status = start (client, operation, bytes);
+  *status = start (client, operation, bytes, terms.sending);
   if (*status != RAFT_OK) {
     client->random_outstanding -= is_random;
     operation->status = *status;
@@ -411,6 +437,26 @@ uint64_t sim_client_invoke (struct sim_client *client,
   }
   set_deadline (client);
   return number;
+}
+
+uint64_t sim_client_latest (const struct sim_client *client, uint64_t number) {
+  for (const struct sim_operation *operation = client->made; operation != NULL;
+       operation = operation->made) {
+    if (operation->number == number) {
+      return client->invoked - operation->nth + 1;
+    }
+  }
+  return 0;
+}
+
+void sim_client_cancel (struct sim_client *client, uint64_t latest) {
+  for (struct sim_operation *operation = client->made; operation != NULL;
+       operation = operation->made) {
+    if (operation->nth + latest == client->invoked + 1) {
+      client_cancel (client->client, &operation->call);
+    }
+  }
+  set_deadline (client);
 }
 
 /* ---- events ------------------------------------------------------------ */

@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "client/client.h"
+#include "sim/schedule/schedule.h"
 #include "sim/simulation.h"
 
 /* A bounded read may return stale data, up to a maximum age. */
@@ -23,12 +24,14 @@ struct sim_terms {
   raft_time max_age_us;  /* for a bounded read; 0: option max_age_us */
   raft_time wait_us;     /* how long a read may wait */
   raft_index index;      /* that a stale read needs applied; 0: any */
+  struct sim_sending sending; /* of a write */
 };
 
 struct sim_operation {
   /* must be the first field; call.owner is the client */
   struct client_call call;
   uint64_t number;             /* sequence number within the run, from 1 */
+  uint64_t nth;                /* the same among its client's operations */
   enum sim_operation_kind kind;
   /* the simulator started the operation itself, not a Lua scenario, so
   ** sim_client_take does not return it */
@@ -90,6 +93,7 @@ struct sim_client {
   struct sim_event work_event; /* starts the next operation of the workload */
   struct raft_buffer scratch;
   unsigned random_outstanding;
+  uint64_t invoked;               /* how many operations it has started */
   struct sim_operation *made;     /* all allocated operations, newest first */
   struct sim_operation *spare;
   /* completed operations that await sim_client_take, oldest first */
@@ -120,6 +124,12 @@ uint64_t sim_client_invoke (struct sim_client *client,
                             enum sim_operation_kind kind,
                             struct wire_view bytes, struct sim_terms terms,
                             int *status);
+/* Returns N if the operation 'number' is the client's Nth latest one. May
+** return 0 if it has completed. */
+uint64_t sim_client_latest (const struct sim_client *client, uint64_t number);
+/* Completes the client's Nth latest operation at once, if it is pending. Use
+** SIM_ACTION_CANCEL, which records this. */
+void sim_client_cancel (struct sim_client *client, uint64_t latest);
 /* Returns the oldest completed operation, or NULL. Operations that the
 ** simulator started itself (is_random) are never returned. The caller releases
 ** the operation with sim_client_give_back. */

@@ -265,6 +265,11 @@ static void perform (struct simulation *sim,
     case SIM_ACTION_SET:
       set (sim, action);
       break;
+    case SIM_ACTION_CANCEL:
+      if (action->target >= 1 && action->target <= sim->client_count) {
+        sim_client_cancel (sim->clients[action->target], action->value);
+      }
+      break;
     default:
       if (member != NULL) {
         act_on_member (member, action);
@@ -356,7 +361,7 @@ static void invoke (struct simulation *sim,
   struct sim_client *client = client_of (sim, action->target);
   struct wire_view bytes = { action->bytes, action->size };
   struct sim_terms terms = { action->more, action->value, action->wait_us,
-                             action->index };
+                             action->index, action->sending };
   int status;
   if (client == NULL) {
     sim_violate (sim, "schedule", "there is no client %u", action->target);

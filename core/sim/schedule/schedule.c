@@ -19,6 +19,7 @@ void sim_schedule_free (struct sim_schedule *schedule) {
   }
   for (size_t i = 0; i < schedule->action_count; i++) {
     free (schedule->actions[i].bytes);
+    free ((void *)(uintptr_t)schedule->actions[i].sending.key.data);
   }
   sim_map_free (&schedule->by_key);
   free (schedule->actions);
@@ -37,6 +38,16 @@ static void *grow (void *items, size_t count, size_t *capacity,
   return items;
 }
 
+static uint8_t *copy_bytes (const uint8_t *bytes, size_t size) {
+  uint8_t *copy = NULL;
+  if (size > 0) {
+    copy = malloc (size);
+    raft_assert (copy != NULL);
+    memcpy (copy, bytes, size);
+  }
+  return copy;
+}
+
 void sim_schedule_add_action (struct sim_schedule *schedule,
                               const struct sim_action *action) {
   struct sim_action *copy;
@@ -45,11 +56,9 @@ void sim_schedule_add_action (struct sim_schedule *schedule,
             &schedule->action_capacity, sizeof *schedule->actions);
   copy = &schedule->actions[schedule->action_count];
   *copy = *action;
-  if (action->size > 0) {
-    copy->bytes = malloc (action->size);
-    raft_assert (copy->bytes != NULL);
-    memcpy (copy->bytes, action->bytes, action->size);
-  }
+  copy->bytes = copy_bytes (action->bytes, action->size);
+  copy->sending.key.data
+    = copy_bytes (action->sending.key.data, action->sending.key.size);
   schedule->action_count++;
 }
 

@@ -11,6 +11,7 @@
 #ifndef RAFT_SIM_SCHEDULE_SCHEDULE_H
 #define RAFT_SIM_SCHEDULE_SCHEDULE_H
 
+#include "client/call.h"
 #include "sim/schedule/decision.h"
 
 /* X(symbol, word in schedules) */
@@ -25,7 +26,7 @@
   X(SNAPSHOT, "snapshot") X(INVOKE, "invoke") X(SET, "set")               \
   X(SETTLE, "settle") X(SET_BACK, "set_back") X(UPGRADE, "upgrade")       \
   X(SHORT_MEMORY, "short_memory") X(DROP_MESSAGE, "drop_message")         \
-  X(DELAY_MESSAGE, "delay_message") X(STALL, "stall")
+  X(DELAY_MESSAGE, "delay_message") X(STALL, "stall") X(CANCEL, "cancel")
 
 enum sim_action_kind {
   SIM_ACTION_NONE = 0,
@@ -36,6 +37,13 @@ enum sim_action_kind {
 };
 
 enum sim_rot { SIM_ROT_FLIP, SIM_ROT_SHORT, SIM_ROT_GONE };
+
+/* How a client sends a write. See struct client_call. */
+struct sim_sending {
+  struct wire_view key; /* an idempotency key, or empty */
+  enum client_lane lane;
+  raft_time patience_us;
+};
 
 struct sim_action {
   raft_time time;      /* since the start of the run */
@@ -58,10 +66,12 @@ struct sim_action {
   unsigned how;
   /* depends on 'kind'; for example a delay in microseconds (SLOW), the free
   ** bytes left (FILL), N if the Nth request from now is to fail (FAIL), the
-  ** number of a file (ROT) or of a message, or the value of an option (SET) */
+  ** number of a file (ROT) or of a message, the value of an option (SET), or N
+  ** for the client's Nth latest call (CANCEL) */
   uint64_t value;
   raft_time wait_us;   /* INVOKE: how long the read may wait */
   raft_index index;    /* INVOKE: the index that a stale read needs */
+  struct sim_sending sending; /* INVOKE; the schedule owns the key */
   /* the number of failing allocations (FAIL_MEMORY), a position in the file
   ** (ROT), the operation's deadline (INVOKE), or a delay (DELAY_MESSAGE) */
   uint64_t more;
@@ -96,7 +106,7 @@ RAFT_HIDDEN_BEGIN
 struct sim_schedule *sim_schedule_new (void);
 void sim_schedule_free (struct sim_schedule *schedule); /* NULL is ignored */
 
-/* Adds a copy of the action and of its bytes. */
+/* Adds a copy of the action, with its bytes and its key. */
 void sim_schedule_add_action (struct sim_schedule *schedule,
                               const struct sim_action *action);
 void sim_schedule_add_decision (struct sim_schedule *schedule,

@@ -84,9 +84,11 @@ local READS = { read = "linear", stale = "stale", bounded = "stale",
                 lease = "lease", follower = "follower" }
 
 local function begin(client, kind, value, deadline, ...)
-  local max_age_us, wait_us, index = ...
+  local max_age_us, wait_us, index, sending = ...
   if kind == "write" then
-    return client.handle:propose(value, deadline)
+    sending = sending or {}
+    return client.handle:propose(value, deadline, sending.key, sending.lane,
+      sending.patience)
   end
   return client.handle:query(value, READS[kind], deadline, max_age_us, index,
     wait_us)
@@ -97,8 +99,8 @@ end
 ---@param kind string "write", "read", "stale", "bounded", "lease" or "follower"
 ---@param bytes string the encoded command or query
 ---@param deadline_us integer?
----@param ... integer? of a read: the max_age_us of "bounded"; how long it may
---- wait; the index that a stale one needs applied
+---@param ... any of a read: the max_age_us of "bounded"; how long it may wait;
+--- the index that a stale one needs applied. Then, of a write: its Sending
 ---@return integer? number of the call
 ---@return string? message
 ---@return string? code
@@ -158,6 +160,19 @@ local function collect(self, client)
     any = true
   end
   return any
+end
+
+--- Ends a pending call early.
+---@param number integer number of the client
+---@param call_number integer
+function Calls:cancel(number, call_number)
+  local client = self.clients[number]
+  for call, kept in pairs(client.calls) do
+    if kept.number == call_number then
+      client.handle:cancel(call)
+    end
+  end
+  collect(self, client)
 end
 
 --- Removes the oldest finished call of a client and returns it.

@@ -9,7 +9,7 @@ local tasks = require "raft.plain.task"
 
 ---@class ChaosPlain
 ---@field client raft.plain.Client
----@field running { thread: thread, fd: integer?, due: number }[]
+---@field running table[] the number, task, thread, fd and due of each call
 ---@field done table[] the number and the results of each finished call
 ---@field last integer
 local Handle = {}
@@ -36,15 +36,17 @@ end
 local function start(self, ...)
   self.last = self.last + 1
   local number, arguments = self.last, { n = select("#", ...), ... }
-  resume(self, { thread = coroutine.create(function()
-    local ok, result, code, detail = tasks.new(self.client):send(
+  local task = tasks.new(self.client)
+  local thread = coroutine.create(function()
+    local ok, result, code, detail = task:send(
       unpack(arguments, 1, arguments.n))
     if detail and detail.refused then -- as the C client reports it
       result, code = ("refused(%s): %s"):format(code, result), "apply_failed"
     end
     self.done[#self.done + 1] = { number, ok, result, code,
       detail and detail.leader }
-  end) })
+  end)
+  resume(self, { number = number, task = task, thread = thread })
   return number
 end
 
@@ -54,6 +56,15 @@ end
 
 function Handle:query(...)
   return start(self, "query", ...)
+end
+
+-- As in raft.plain, a command that is under way still gets its answer.
+function Handle:cancel(number)
+  for _, call in ipairs(self.running) do
+    if call.number == number then
+      call.task.is_given_up = true
+    end
+  end
 end
 
 function Handle:take()
