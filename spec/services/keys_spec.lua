@@ -62,6 +62,16 @@ describe("a command with a key that waits", function()
     assert.same(second.result, (select(2, take "old")))
   end)
 
+  it("is not sent again if its service refuses it as a conflict", function()
+    local sent = 0
+    local try = require("raft.client.keys").of_attempts("k", function()
+      sent = sent + 1
+      return nil, "taken", "conflict", { refused = true }
+    end)
+    try({ "line.try", TAKE }, 1)
+    assert.equal(1, sent)
+  end)
+
   it("is a conflict with a call that does not wait", function()
     assert(propose({ "put", "other", 1 }, "k"))
     assert.equal("conflict", (select(3, take "k")))

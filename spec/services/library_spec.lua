@@ -120,3 +120,107 @@ describe("raft.service", function()
     end
   end)
 end)
+
+describe("the timers of a service", function()
+  it("ask for a tick at once if one is set after an idle time", function()
+    local rig = Rig.new(TIMERS)
+    rig:apply { elapsed = 0 }
+    rig:run("at", "1h", "a")
+    rig:run("at", "1h", "b")
+    assert.equal(0, rig.next_tick)
+    rig:apply { elapsed = 0 }
+    assert.equal(3600 * S, rig.next_tick)
+  end)
+
+  it("need no handler in the next version once they are gone", function()
+    local rig = Rig.new(TIMERS)
+    rig:run("after", "1s", "a")
+    rig:run("cancel", "a")
+    assert(Rig.new(EVENTS):restore(rig))
+  end)
+
+  it("may pass their limit in a timer, and be cancelled there", function()
+    local rig = Rig.new(TIMERS .. [[
+      function S.command:arm() self:after("1s", "split") end
+      function S.command:check() self:check_timers(1) end
+      function S.timer:split()
+        for key = 1, 16 do self:after("1s", "ring", key) end
+      end]], { timers = 15 })
+    rig:run "arm"
+    assert.same({}, { rig:pass(S) })
+    assert.is_false(rig:run("cancel", "none"))
+    assert.same({ nil, "too_many_timers" }, { rig:run "check" })
+  end)
+end)
+
+describe("the events of a service", function()
+  it("wake their topic, and leave the state when they are dropped", function()
+    local rig = Rig.new(EVENTS .. [[ function S.question:stored()
+      return #require("raft.ordered").keys(self._service.topics.events)
+    end]], { keep = { bytes = 300 } }) -- an event counts about 100 bytes
+    for value = 1, 9 do
+      rig:run("say", value)
+    end
+    assert.is_table(rig.woken)
+    assert.equal(3, rig:ask "stored")
+    assert.matches("later events were dropped", (select(2, rig.machine:query(
+      { "events", "t", "0-0" }, { index = rig.index, time = rig.time }))))
+  end)
+
+  it("come in answers of a limited size, also if they are skipped", function()
+    local rig = Rig.new(EVENTS)
+    for _ = 1, 20 do
+      rig:run("say", ("x"):rep(200000))
+    end
+    local all, none = rig:ask("events", "t", "0-0"),
+      rig:ask("events", "t", "0-0", "p")
+    assert.same({ 2, true }, { #all.events, all.more })
+    assert.same({ "11", true }, { none.position:match "%d+", none.more })
+  end)
+
+  it("match no prefix without a key that is a text", function()
+    local rig = Rig.new(EVENTS)
+    rig:run("say", 1)
+    rig:run("say", { key = 1 })
+    assert.same({}, rig:ask("events", "t", "0-0", "1").events)
+  end)
+end)
+
+describe("the methods of a service", function()
+  local METHODS = [[
+    function S.timer:ring() end
+    function S.command:call(method, ...) return self[method](self, ...) end
+    S.question.call = S.command.call]]
+
+  it("refuse what they cannot use", function()
+    local rig = Rig.new(METHODS)
+    for _, call in ipairs { { "after", 0, "ring", {} }, { "at", 0.5, "ring" },
+      { "token", 1 }, { "wake", 1 }, { "publish", 1 }, { "position", 1 } } do
+      assert.same({ nil, "invalid" },
+        { rig:run("call", call[1], call[2], call[3], call[4]) })
+    end
+    assert.matches("a kind of timer that has a handler",
+      (select(2, rig:run("call", "after", 0, "other"))))
+    assert.matches("expected a code",
+      (select(2, rig:run("call", "refuse", "Sold out"))))
+    assert.equal("refused(no): no", (select(2, rig.machine:query(
+      { "call", "refuse", "no" }, { index = rig.index, time = rig.time }))))
+  end)
+
+  it("do not write in a question", function()
+    local rig = Rig.new(METHODS)
+    for _, method in ipairs { "token", "publish", "wake" } do
+      assert.matches("^" .. method .. ": expected a command",
+        (select(2, rig:ask("call", method, "t"))))
+    end
+  end)
+
+  it("keep counters apart, and need no key for a timer", function()
+    local rig = Rig.new(METHODS)
+    local token = rig:run("call", "token", "a")
+    assert.same({ token + 1, token },
+      { rig:run("call", "token", "a"), (rig:run("call", "token", "b")) })
+    rig:run("call", "after", "1s", "ring")
+    assert.is_true(rig:run("call", "cancel", "ring"))
+  end)
+end)

@@ -73,6 +73,9 @@ describe("raft.services", function()
 
   it("elects one leader, apart from the lock with that name", function()
     local token = rig:run("campaign", "x", "host:1", "1s")
+    assert.same({ nil, "invalid" }, { rig:run("campaign", 1, "b", "1s") })
+    assert.is_string((select(3, rig.machine:query({ "leader", "x", token },
+      { index = rig.index, time = rig.time })))) -- the topic of its wait
     assert.same({ nil, "not_ready" }, { rig:run("campaign", "x", "b", "1s") })
     assert.is_true(rig:run("reaffirm", "x", token, "3s"))
     rig:pass(2 * S)

@@ -70,6 +70,18 @@ describe("a state of the first library", function()
     assert.same(clients, crowd.served)
   end)
 
+  it("has its timers counted by kind, also for a second time", function()
+    local function kinds()
+      crowd:move_to(Rig.new(SOURCE
+        .. "function S.question:kinds() return self._service.timers.kinds end"))
+      return crowd.rig:ask "kinds"
+    end
+    crowd.rig:run("acquire", "x", "ann", "1h")
+    assert.same({ unlock = 1 }, kinds())
+    crowd:move_to(first_library.rig(SOURCE))
+    assert.same({ unlock = 1 }, kinds())
+  end)
+
   it("has jobs without a receipt", function()
     local id = crowd.rig:run("put", "q", "job")
     crowd:move_to(Rig.new(SOURCE))
