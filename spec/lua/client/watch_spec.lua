@@ -41,3 +41,41 @@ describe("a watch with on_contact", function()
       (select(2, watch { "unreachable" })))
   end)
 end)
+
+describe("a watch", function()
+  -- Runs a watch whose requests get 'answers'; false is a timeout. The call is
+  -- cancelled while the last one is under way.
+  local function run(answers, o)
+    local task = { client = { deadline = 5e6 }, pauses = 0 }
+    function task.sleep() task.pauses = task.pauses + 1 end
+    function task.is_over() return #task >= #answers end
+    function task.send(_, _, question)
+      task[#task + 1] = question
+      if answers[#task] then
+        return true, answers[#task]
+      end
+      return nil, "message", #task > #answers and "cancelled" or "timeout"
+    end
+    task.code = select(3, steps.of_watch("t", o, error)(task))
+    return task
+  end
+  local NONE = { events = {}, position = "1-1" }
+
+  it("goes on from the last position, after a pause if it failed", function()
+    local task = run({ NONE, false }, { prefix = "p" })
+    assert.same({ "events", "t", "1-1", "p" }, task[3])
+    assert.equal(1, task.pauses)
+  end)
+
+  it("ends at a machine that is no service", function()
+    assert.equal("unsupported", run({ { "anything" } }, {}).code)
+  end)
+
+  it("tells nothing about contact once it is cancelled", function()
+    local told = {}
+    local o = { on_contact = function(has) told[#told + 1] = has end }
+    run({ false }, o)
+    run({ false, NONE }, o)
+    assert.same({ false }, told)
+  end)
+end)

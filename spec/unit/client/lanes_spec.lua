@@ -71,6 +71,9 @@ describe("client: lanes", function()
     runtime.client:propose(encode "late", 1e5, "paced")
     runtime.client:advance(1e5)
     assert.equal("overloaded", runtime:completed_one().code)
+    runtime:did()
+    runtime.client:propose(encode "next", 0, "paced")
+    assert.same({}, runtime:did()) -- that has freed no place
   end)
 end)
 
@@ -88,6 +91,73 @@ describe("client: cancelled queries that wait", function()
     return ids, (select(2, runtime:did_one "send"))
   end
 
+  it("are told once, 256 at a time", function()
+    local runtime, calls = Runtime.ready(), {}
+    for i = 1, 300 do
+      calls[i] = wait(runtime)
+    end
+    runtime:did()
+    for _, call in ipairs(calls) do
+      runtime.client:cancel(call)
+    end
+    runtime.client:advance(0)
+    runtime.client:advance(0)
+    local sent = runtime:did()
+    assert.same({ 2, 256, 44 }, { #sent, #sent[1][3].params,
+      #sent[2][3].params })
+  end)
+
+  it("are told to the member that has them", function()
+    local runtime, first = Runtime.ready()
+    local stays, moves = wait(runtime), wait(runtime)
+    local id = runtime:did()[2][3].id
+    runtime:refuse(first, id, "not_leader")
+    runtime.client:advance(1e5)
+    local second = runtime:did_one "connect"
+    runtime.client:connected(second)
+    runtime.client:advance(0)
+    runtime:did_one "send"
+    runtime.client:cancel(stays)
+    runtime.client:cancel(moves)
+    runtime.client:advance(0)
+    local sent = runtime:did()
+    assert.same({ 2, first, second }, { #sent, sent[1][2], sent[2][2] })
+  end)
+
+  it("are not told if they were not sent, or did not wait", function()
+    local runtime = Runtime.new {}
+    local unsent = wait(runtime)
+    local plain = runtime.client:query(encode "q", "linear", 1e6)
+    local endpoint = runtime:did_one "connect"
+    runtime.client:cancel(unsent)
+    runtime.client:connected(endpoint)
+    runtime.client:advance(0)
+    runtime:did_one "send"
+    runtime.client:cancel(plain)
+    runtime.client:advance(0)
+    assert.same({}, runtime:did())
+  end)
+
+  it("are not told over a connection that has ended", function()
+    local runtime, endpoint = Runtime.ready()
+    local call = wait(runtime)
+    runtime:did()
+    runtime.client:cancel(call)
+    runtime.client:disconnected(endpoint)
+    runtime.client:advance(0)
+    assert.same({}, runtime:did())
+  end)
+
+  it("do not cost a connection with a request that cannot be repeated",
+    function()
+    local runtime, endpoint = Runtime.ready()
+    local _, request = cancel_two(runtime)
+    runtime.client:ask(endpoint, "transfer", encode {})
+    runtime:did_one "send"
+    runtime:refuse(endpoint, request.id, "overloaded")
+    assert.same({}, runtime:did())
+  end)
+
   it("cost their connection if an older member keeps them", function()
     local runtime, endpoint = Runtime.ready()
     local _, request = cancel_two(runtime)
@@ -102,6 +172,7 @@ describe("client: cancelled queries that wait", function()
     local ids, request = cancel_two(runtime)
     runtime:refuse(endpoint, ids[1], "cancelled")
     runtime:refuse(endpoint, ids[2], "cancelled")
+    runtime:refuse(endpoint, ids[2], "cancelled") -- as for any late answer
     runtime:refuse(endpoint, request.id, "overloaded")
     assert.same({}, runtime:did())
   end)
