@@ -72,6 +72,18 @@ describe("a command with a key that waits", function()
     assert.equal(1, sent)
   end)
 
+  it("takes its own names if the older client's key has expired", function()
+    local codes, last = { "conflict", "busy" }, nil
+    local try = require("raft.client.keys").of_attempts("k", function(_, key)
+      last = key
+      return nil, "", table.remove(codes, 1)
+    end)
+    for _, attempt in ipairs { 1, 1, 2 } do
+      try({ "line.try", TAKE }, attempt)
+    end
+    assert.equal("k\0try2", last)
+  end)
+
   it("is a conflict with a call that does not wait", function()
     assert(propose({ "put", "other", 1 }, "k"))
     assert.equal("conflict", (select(3, take "k")))

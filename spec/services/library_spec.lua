@@ -161,7 +161,7 @@ describe("the events of a service", function()
     for value = 1, 9 do
       rig:run("say", value)
     end
-    assert.is_table(rig.woken)
+    assert.is_string((next(rig.woken)))
     assert.equal(3, rig:ask "stored")
     assert.matches("later events were dropped", (select(2, rig.machine:query(
       { "events", "t", "0-0" }, { index = rig.index, time = rig.time }))))

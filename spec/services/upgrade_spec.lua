@@ -82,6 +82,16 @@ describe("a state of the first library", function()
     assert.same({ unlock = 1 }, kinds())
   end)
 
+  it("has its timer without a key found again", function()
+    local source = [[function S.timer:ring() end
+      function S.command:set() self:after("1h", "ring") end
+      function S.command:cancel() return self:cancel "ring" end]]
+    local old, new = first_library.rig(source), Rig.new(source)
+    old:run "set"
+    assert(new:restore(old))
+    assert.is_true(new:run "cancel")
+  end)
+
   it("has jobs without a receipt", function()
     local id = crowd.rig:run("put", "q", "job")
     crowd:move_to(Rig.new(SOURCE))

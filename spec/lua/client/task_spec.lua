@@ -34,7 +34,24 @@ describe("a task", function()
     assert.same({ true, "cancelled" }, results(call))
   end)
 
-  it("does the same when its client is closed", function()
+  it("tells the loop of a host that it was cancelled", function()
+    local call, has_rung = sleeper(), false
+    client.scheduler = { ring = function() has_rung = true end }
+    call:cancel()
+    client.scheduler = nil
+    assert.is_true(has_rung)
+  end)
+
+  it("does not repeat a first attempt in the child of a fork", function()
+    local forks = raft.core.forks
+    finally(function() raft.core.forks = forks end)
+    local call = client:send_propose({ "take" },
+      { wait = "3s", timeout = "1ms" })
+    raft.core.forks = function() return forks() + 1 end
+    assert.equal("the call began before fork()", (select(2, call:wait())))
+  end)
+
+  it("ends its sleep when its client is closed", function()
     local call = sleeper()
     client:close()
     assert.same({ true, "closed" }, { call:wait() })
@@ -60,7 +77,9 @@ describe("a task", function()
     for _ = 1, 16384 do
       assert(client.handle:propose("c", HOUR, nil, "paced"))
     end
-    local got = results(client:send_propose({ "take" }, { wait = "1h" }))
+    local call = client:send_propose({ "take" }, { wait = "1h" })
+    assert.is_false(call:is_done()) -- no call ends inside its own start
+    local got = results(call)
     assert.same({ "overloaded", { client_is_full = true } }, { got[3], got[4] })
   end)
 

@@ -63,6 +63,7 @@ describe("a watch", function()
 
   it("goes on from the last position, after a pause if it failed", function()
     local task = run({ NONE, false }, { prefix = "p" })
+    assert.same({ "events", "t" }, task[1])
     assert.same({ "events", "t", "1-1", "p" }, task[3])
     assert.equal(1, task.pauses)
   end)
