@@ -148,24 +148,13 @@
 ---@field close fun(self)
 
 --- A simulation; see sim/sim.c.
----@class raft.core.Sim: raft.core.SimActions
+---@class raft.core.Sim: raft.core.SimActions, Backend
 ---@field advance fun(self, time: integer, is_whole: boolean?): boolean
 ---@field add_to_step fun(self, json: string)
 ---@field counts fun(self): integer, integer
 ---@field forget_schedule fun(self)
----@field keep_steps fun(self, capacity: integer)
----@field take_steps fun(self): string[]?
 ---@field begin fun(self)
----@field client fun(self, has_session: boolean, ...): integer
----@field close fun(self)
----@field invoke fun(self, client: integer, ...): integer?, string?, string?
----@field leader fun(self): integer?
----@field logs function
----@field lose function
----@field may_lose function
----@field now fun(self): integer
----@field operations fun(self): table[]
----@field runs_program true? only on the host of a program, which wraps a Sim
+---@field observer_memory fun(self): table see raft/sim/backend.lua
 ---@field program_commit function
 ---@field program_fail function
 ---@field program_input function
@@ -181,15 +170,9 @@
 ---@field program_wake function
 ---@field recorded fun(self): table[], boolean
 ---@field records fun(self, first: number, last: number): table[]
----@field result fun(self): SimResult
 ---@field run fun(self): boolean
 ---@field run_for fun(self, us: integer): boolean
----@field settle fun(self): boolean
----@field status fun(self, id: integer): table
 ---@field step fun(self): boolean
----@field take fun(self, client: integer): table?
----@field trace fun(self, at: integer): string?, integer, integer, integer
----@field trace_span fun(self): integer, integer
 
 --- One method for each action of core/sim/schedule/action.c.
 ---@class raft.core.SimActions

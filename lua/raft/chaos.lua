@@ -12,11 +12,9 @@ local chaos_cluster = require "raft.chaos.cluster"
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
 local evidence = require "raft.chaos.directory.evidence"
-local journal = require "raft.nemesis.journal"
 local options = require "raft.support.options"
 local scenario_result = require "raft.scenario.result"
 local service_cluster = require "raft.chaos.service.cluster"
-local streams = require "raft.chaos.streams"
 
 local chaos = {}
 
@@ -247,10 +245,9 @@ end
 -- a nemesis, own.plan becomes the schedule of its faults.
 local function equip(handle, asked, given, own)
   local flat, read = given.flat, given.read
-  handle.progress, handle.streams = asked.progress, streams.new(flat.seed)
+  handle:report_progress(asked.progress)
   if read.nemesis then
-    handle.journal = journal.new(function() return handle.iteration_time end)
-    own.plan = { faults = handle.journal.faults, duration_us = read.duration,
+    own.plan = { faults = handle:keep_journal(), duration_us = read.duration,
       members = flat.members, concurrency = read.concurrency, seed = flat.seed,
       bug = asked.bug }
   end

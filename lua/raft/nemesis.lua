@@ -23,6 +23,7 @@ local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
 local kinds = require "raft.nemesis.kinds"
 local messages = require "raft.support.messages"
+local needs = require "raft.nemesis.needs"
 local options = require "raft.support.options"
 local schedule = require "raft.nemesis.schedule"
 local user_line = require "raft.support.user_line"
@@ -126,14 +127,13 @@ local function lack_of_all(list)
   end
 end
 
--- Returns the weights of a mix and their sum. A fault that an external service
--- cannot have gets the weight 0. On luaraft's members, a fault that is
--- impossible does nothing, so it may be picked.
+-- Returns the weights of a mix and their sum. If the faults are planned, an
+-- impossible one gets the weight 0.
 local function weights_in(cluster, list, given)
-  local is_service = cluster.handle and cluster.handle.lacks
+  local is_planned = needs.is_planned(cluster)
   local weights, total = {}, 0
   for i, one in ipairs(list) do
-    weights[i] = is_service and one.lack(cluster, true) and 0
+    weights[i] = is_planned and one.lack(cluster, true) and 0
       or given and given[i] or 1
     total = total + weights[i]
   end
@@ -334,8 +334,7 @@ local NOT_IN_MAELSTROM = { kill = true, crash = true, crash_all = true,
 
 local function unless_maelstrom(one)
   return new { pause = one.pause, lack = one.lack, act = function (cluster)
-    local handle = cluster.handle ---@type any
-    if not (handle and handle.runs_program and handle:expects_maelstrom()) then
+    if not cluster.handle:expects_maelstrom() then
       one:once(cluster)
     end
   end }

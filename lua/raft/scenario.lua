@@ -161,7 +161,7 @@ end
 -- ---- runs -----------------------------------------------------------------
 
 local function play(self, read, runtime, steps)
-  if steps and runtime.handle.keep_steps then
+  if steps then
     runtime.handle:keep_steps(steps)
   end
   return pcall(limits.interpreted, run.play, self, read, runtime)

@@ -107,10 +107,10 @@ local LOG_ENTRIES = 16 -- how many final entries of the longest log are shown
 --- of the 'member', its 'commit' index, and whether it is 'down'.
 --- The range of indexes is chosen from the longest log, so a member that lags
 --- far behind has last < first and no terms.
----@param handle table a raft.core.Sim, or a cluster of real processes
+---@param handle Backend
 ---@return table[]? logs nil: real processes do not report their logs
 function trace.logs(handle)
-  return handle.logs and handle:logs(LOG_ENTRIES)
+  return handle:logs(LOG_ENTRIES)
 end
 
 -- Adds the members' Raft logs to the description of a failed check. These are
@@ -139,8 +139,8 @@ function trace.of(simulation, given)
       simulation.handle),
     dropped = first - 1,
     operations = given.operations, faults = given.faults,
-    notes = given.notes, is_program = handle.runs_program,
-    steps = handle.take_steps and handle:take_steps(),
+    notes = given.notes, is_program = handle.kind == "program",
+    steps = handle:take_steps(),
   }
   if not run.operations then
     run.operations = {}

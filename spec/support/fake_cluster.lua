@@ -9,12 +9,23 @@
 
 local helper = require("spec.support.helper")
 local history = require("raft.history")
+local interface = require("raft.backend.interface")
 local quantity = require("raft.support.quantity")
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 local Fake = {}
 Fake.__index = Fake
+
+-- The back end of the mock has only defaults, and the mock's leader.
+local Backend = {}
+Backend.__index = Backend
+
+function Backend:leader()
+  return self.cluster:leader()
+end
+
+interface.implement(Backend, "processes")
 
 local fake_cluster = {}
 
@@ -228,7 +239,7 @@ end
 --   doubt     how many calls per thousand get no response
 --   verb_us   how long it takes to inject a fault
 function fake_cluster.new(given)
-  return setmetatable({
+  local cluster = setmetatable({
     nodes = given.nodes or 5, spare_count = given.spares or 0,
     leading = given.leader, time = 0,
     ends = quantity.duration(given.lasts or "10s"), log = {},
@@ -237,6 +248,9 @@ function fake_cluster.new(given)
     machine = given.machine and given.machine.new(), doubt = given.doubt or 0,
     record = history.new(), verb_us = given.verb_us or 0,
   }, Fake)
+  cluster.handle = setmetatable({ cluster = cluster }, Backend)
+  cluster.generator = cluster.handle:new_streams(1)
+  return cluster
 end
 
 --- Runs one nemesis for the duration given.lasts. @return the log

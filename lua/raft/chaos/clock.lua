@@ -3,7 +3,7 @@
 -- clock.lua - lets a scenario read the time and wait for events in a run on
 -- real processes.
 --
--- These methods mirror the simulator's interface. They are shared by
+-- These methods are part of backend/interface.lua. They are shared by
 -- chaos/cluster.lua (luaraft members) and chaos/service/cluster.lua (other
 -- services). Each of these two modules must define listen(wait_us), which waits
 -- and returns whether any call has finished, and check_members(), which detects
@@ -11,14 +11,15 @@
 -- user interrupts it.
 
 local core = require "raft.core"
+local journal = require "raft.nemesis.journal"
+local streams = require "raft.chaos.streams"
 
----@class RealClock
+---@class RealClock: RealBackend
 ---@field began integer monotonic time at the start of the run
 ---@field nodes integer
 ---@field records Records
 ---@field progress fun(result: SimResult)?
 ---@field seed integer
----@field streams Streams? the random numbers of the scenario
 ---@field calls Calls|ServiceCalls
 ---@field counts table<string, integer> how many faults of each kind occurred
 ---@field violation table? see SimResult
@@ -70,6 +71,27 @@ function RealClock:advance(time)
   return self.violation == nil
 end
 
+--- Has the event loop call 'progress', if given.
+---@param progress fun(result: SimResult)?
+function RealClock:report_progress(progress)
+  self.progress = progress
+end
+
+-- ---- repeating a run ------------------------------------------------------
+
+---@param seed integer
+---@return Streams
+function RealClock.new_streams(_, seed)
+  return streams.new(seed)
+end
+
+--- Starts a journal, and returns its list of faults, which grows in the run.
+---@return ScheduledFault[]
+function RealClock:keep_journal()
+  self.journal = journal.new(function() return self.iteration_time end)
+  return self.journal.faults
+end
+
 -- ---- records and result of the run ----------------------------------------
 
 --- Returns the sequence numbers of the oldest and the newest trace record in
@@ -87,6 +109,11 @@ function RealClock:trace(place)
   return self.records:at(place)
 end
 
+---@return table[]
+function RealClock:fault_records()
+  return self.records.notes
+end
+
 --- Returns the latest trace records of all members, sorted by time.
 function RealClock:merged()
   return self.records:merged(RECORDS_MAX)
@@ -97,6 +124,15 @@ end
 ---@param to integer microseconds
 function RealClock:around(from, to)
   return self.records:around(from, to)
+end
+
+-- The output of luaraft's members is their trace already.
+function RealClock.with_output(_, records)
+  return records
+end
+
+function RealClock.service_report()
+  return nil
 end
 
 --- Returns the fault counts and any violation, in the same format as the result

@@ -2,8 +2,8 @@
 --
 -- cluster.lua - a cluster whose members are processes of this computer.
 --
--- This cluster has the same methods as a simulated one, so the same scenarios,
--- nemeses and workloads run on both. The rest of the implementation is in
+-- This cluster is a back end (backend/interface.lua), so it runs the scenarios,
+-- nemeses and workloads of the simulator. The rest of the implementation is in
 -- chaos/process.lua (one process), calls.lua (clients), records.lua (logs),
 -- faults.lua, clock.lua, membership.lua and quiet_phase.lua. close() ends all
 -- processes, whatever the outcome of the run. The run fails if a member exits
@@ -15,6 +15,7 @@ local chaos_process = require "raft.chaos.process"
 local core = require "raft.core"
 local random = require "raft.support.random"
 local faults = require "raft.chaos.faults"
+local interface = require "raft.backend.interface"
 local membership = require "raft.chaos.membership"
 local node = require "raft.node"
 local quiet_phase = require "raft.chaos.quiet_phase"
@@ -153,6 +154,16 @@ function RealCluster:status(id)
   return shown
 end
 
+--- Says why a nemesis cannot work.
+---@param fault FaultRow
+---@return Lack?
+function RealCluster:lacks(fault)
+  if fault.needs_packets and not self.hosts then
+    return { text = fault.refusal, need = "--namespaces" }
+  end
+  return interface.lacks(self, fault)
+end
+
 --- Asks a member to upgrade the state machine, without waiting. The outcome
 --- appears later in status(id).upgrade_code.
 ---@param id integer
@@ -232,6 +243,8 @@ local function observe(self, record)
       .. " is damaged"):format(member.id))
   end
 end
+
+interface.implement(RealCluster, "processes")
 
 local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
   "jumps", "drifts", "disk_failures", "disk_fulls", "slow_disks",

@@ -100,13 +100,9 @@ function ActiveFaults:pick(cluster, target, what)
   local function is_free(id)
     return not self.lost[id] and not self:is_held(what, id)
   end
-  local handle = cluster.handle ---@type any
   -- cluster:leader() would wait for a service's election, and delay the fault.
-  local leader = (handle and handle.is_electing and handle or cluster):leader()
+  local leader = cluster.handle:knows_leader() and cluster.handle:leader()
   local count = #cluster:members()
-  if handle and handle.knows_leader and not handle:knows_leader() then
-    leader = nil
-  end
   if type(target) == "number" then
     if target > count then
       refuse("nemesis: option target", ("a member, 1 to %d"):format(count),

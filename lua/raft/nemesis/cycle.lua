@@ -98,13 +98,8 @@ function Nemesis:rounds(cluster, ends, count)
     if not cluster:is_running() or (ends and began >= ends) then
       return
     end
-    local handle = cluster.handle ---@type any
-    local streams = handle and handle.streams
-    if streams then -- what a fault draws depends on the state of real members
-      streams:apart(self.once, self, cluster)
-    else
-      self:once(cluster)
-    end
+    -- What a fault draws depends on the state of the members.
+    cluster.generator:apart(self.once, self, cluster)
     count = count and count - 1
   end
 end

@@ -79,11 +79,9 @@ end
 
 -- Real processes keep a journal of the faults (nemesis/journal.lua).
 local function inflict_recorded(cluster, kind, o)
-  local handle, record = cluster.handle --[[@as any]], { open = true }
-  if not (handle and handle.journal) then
-    return inflict(cluster, kind, o, record)
-  elseif type(o.target) == "string"
-     and (not handle.knows_leader or handle:knows_leader()) then
+  local handle, record = cluster.handle, { open = true }
+  if handle.journal:follows() and type(o.target) == "string"
+     and handle:knows_leader() then
     record.leader = cluster:leader() or 0
   end
   handle.journal:enter(record)
@@ -100,13 +98,13 @@ local function single(kind, given, level)
   return cycle.new {
     pause = cycle.read_time(where, "option every", o.every, level + 1),
     act = function (cluster)
-      if not needs.engine(kind.name, o, cluster) then
+      if not needs.lack_now(kind.name, o, cluster) then
         inflict_recorded(cluster, kind, o)
       end
     end,
     lack = function (cluster, is_mixed)
-      return needs.engine(kind.name, o, cluster)
-        or needs.lack(kind.name, o, cluster, is_mixed)
+      local lack = needs.lack(kind.name, o, cluster, is_mixed)
+      return lack and lack.text
     end,
   }
 end

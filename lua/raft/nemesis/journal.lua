@@ -36,6 +36,12 @@ function Journal:inherit(thread)
   self.of[thread] = self.of[coroutine.running()] and true
 end
 
+--- Returns whether the running coroutine is recorded.
+---@return boolean
+function Journal:follows()
+  return self.of[coroutine.running()] ~= nil
+end
+
 --- Assigns the further calls of the running coroutine to one fault, or to none.
 ---@param fault ScheduledFault?
 function Journal:enter(fault)
@@ -72,25 +78,21 @@ function Journal:note(verb, ...)
   end
 end
 
---- Wraps a method of the cluster, so that the cluster's journal, if any, gets
+--- Wraps a method of the cluster, so that the journal of its back end gets
 --- the calls that were not refused.
 ---@param name string
 ---@param method function
 ---@return function
 function journal.recorded(name, method)
   return function (self, ...)
-    local own = (self.handle --[[@as any]]).journal
-    if not own or self.is_stopping then
+    if self.is_stopping then
       return method(self, ...)
     end
     local ok, refusal = method(self, ...)
     if refusal then
-      if name == "rot" and refusal:find "no segment" then
-        own:note("crash", ...) -- it has only cut the power
-      end
       return ok, refusal
     end
-    own:note(name, ...)
+    self.handle.journal:note(name, ...)
     if ok ~= nil then
       return ok
     end

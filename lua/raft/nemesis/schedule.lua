@@ -9,7 +9,9 @@
 
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
+local fault_rows = require "raft.backend.faults"
 local messages = require "raft.support.messages"
+local needs = require "raft.nemesis.needs"
 local options = require "raft.support.options"
 local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
@@ -26,22 +28,6 @@ local warnings = require "raft.support.warnings"
 ---@field open boolean? true: the fault lasts until the workload ends
 
 local schedule = {}
-
-local ALL = math.huge
-
--- For each method: how many of its first arguments are members, and the nemesis
--- with the same needs.
-local VERBS = {
-  cut = { 2, "partition" }, mend = { 2 }, partition = { ALL, "partition" },
-  join = { ALL }, reset = { 2, "reset" }, slow_link = { 2, "slow_link" },
-  network = { 0, "network" }, heal = { 0 }, heal_all = { 0 },
-  kill = { 1 }, crash = { 1, "crash" }, lose_names = { 1, "lose_names" },
-  restart = { 1 }, start = { 1 }, pause = { 1 }, resume = { 1 },
-  clock = { 1, "clock" }, disk = { 1, "disk" }, machine = { 1 },
-  wipe = { 1, "wipe" }, rot = { 1, "wipe" }, set_back = { 1, "set_back" },
-  undo_set_back = { 1 }, transfer = { 1, "transfer" },
-  set_members = { 2, "membership" }, snapshot = { 1, "snapshot" },
-}
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
@@ -60,7 +46,7 @@ local FIELDS = { name = { "string" }, targets = { "table" },
 local function check_call(call)
   if type(call) ~= "table" or call.at == nil then
     return messages.expected('a call such as { at = "1s", "kill", 2 }', call)
-  elseif not VERBS[call[1]] then
+  elseif not (fault_rows.row(call[1]) or {}).call then
     return messages.expected('a fault method of the cluster, such as "kill"',
       call[1])
   end
@@ -153,8 +139,8 @@ end
 ---@param cluster Cluster
 ---@param verb string
 ---@param value any an argument that stands for members
-local function check_members(cluster, verb, value)
-  local takes_sides = VERBS[verb][1] > 1
+---@param takes_sides boolean it may be a list, or "clients"
+local function check_members(cluster, verb, value, takes_sides)
   local list = takes_sides and type(value) == "table" and value or { value }
   for _, id in ipairs(list) do
     local is_member = type(id) == "number" and id % 1 == 0 and id >= 1
@@ -169,16 +155,16 @@ end
 
 local function perform(cluster, call, ids)
   local arguments = { unpack(call, 2) }
-  for i = 1, math.min(#arguments, VERBS[call[1]][1]) do
+  local _, count = fault_rows.count_arguments(fault_rows.row(call[1]))
+  for i = 1, math.min(#arguments, count) do
     arguments[i] = renamed(arguments[i], ids)
-    check_members(cluster, call[1], arguments[i])
+    check_members(cluster, call[1], arguments[i], count > 1)
   end
   cluster[call[1]](cluster, unpack(arguments))
 end
 
 local function play(cluster, steps)
   local began, ids = cluster:now(), cluster:members()
-  local journal = (cluster.handle --[[@as any]]).journal
   local begun, active_count = {}, 0
   for _, step in ipairs(steps) do
     local about, call = step.about, step.call
@@ -197,9 +183,7 @@ local function play(cluster, steps)
       begun[about] = begin(cluster, about, names)
     end
     local fault = begun[about]
-    if journal then -- a replay is recorded too
-      journal:enter(fault.record)
-    end
+    cluster.handle.journal:enter(fault.record) -- a replay is recorded too
     perform(cluster, call, names)
     fault.left = fault.left - 1
     if fault.left == 0 and not about.open then
@@ -211,14 +195,17 @@ end
 
 -- Asks an external service whether it can have the faults, as other nemeses do.
 local function lack(cluster, steps)
-  local handle = cluster.handle ---@type any
-  for _, step in ipairs(handle and handle.lacks and steps or {}) do
-    local call = step.call
-    local name = call[2] ~= "clients" and call[3] ~= "clients"
-      and VERBS[call[1]][2]
-    local why = name and handle:lacks(name, {})
-    if why then
-      return why
+  if not needs.is_planned(cluster) then
+    return nil
+  end
+  for _, step in ipairs(steps) do
+    local call, row = step.call, fault_rows.row(step.call[1])
+    local fault = fault_rows.row(row.like or row.name)
+    if fault.nemesis and call[2] ~= "clients" and call[3] ~= "clients" then
+      local why = cluster.handle:lacks(fault, {})
+      if why then
+        return why.text
+      end
     end
   end
 end

@@ -239,8 +239,7 @@ function ACTIONS.command(run, request, session)
   return function()
     if not number then
       -- Without a session, the log of the engine has only the user's commands.
-      number = run.handle:client(run.handle.runs_program or false, home,
-        member > 0)
+      number = run.handle:client(run.is_program, home, member > 0)
       table.insert(session.clients,
         { number = number, member = member, home = home })
     end

@@ -23,6 +23,7 @@ local STEPS, RECORDS = 60000, 400000
 ---@class PlayReplay
 ---@field subject PlaySubject
 ---@field handle raft.core.Sim
+---@field is_program boolean
 ---@field flat table options of the simulator
 ---@field reader FilmReader
 ---@field breathe fun(done: number)
@@ -37,7 +38,7 @@ Replay.__index = Replay
 -- Returns the first rule of the course that a program has broken. The course
 -- lets a run go on, so that the harm can show; a play stops there.
 local function broken_rule(self)
-  local monitor = self.handle.turns and self.handle.turns.memory.monitor
+  local monitor = self.handle:observer_memory().monitor
   local finding = type(monitor) == "table" and monitor.broken
   return finding and { name = finding.rule.name, text = finding.text,
     time = finding.time,
@@ -102,7 +103,7 @@ function Replay:advance(time)
   while not self.ended and self:now() <= time do
     local done = (self:now() - first) / (time - first + 1)
     self.handle:run_for(math.min(time - self:now(),
-      self.handle.runs_program and PROGRAM_SLICE_US or SLICE_US))
+      self.is_program and PROGRAM_SLICE_US or SLICE_US))
     self:collect(done)
     if self:now() >= time then
       break
@@ -154,9 +155,10 @@ function replay.new(subject, breathe, rows, notes)
     :open { record = true, keep_traces = RECORDS, bug = subject.bug }
   local self = setmetatable({ subject = subject, handle = handle, flat = flat,
     breathe = breathe, is_recording = rows == nil,
+    is_program = handle.kind == "program",
     rules_from = (rows or subject.violation) and math.huge or 0 }, Replay)
   self.reader = reader.new { members = flat.members + (flat.spares or 0),
-    is_program = handle.runs_program, notes = notes or subject.notes,
+    is_program = self.is_program, notes = notes or subject.notes,
     judge = subject.challenge and subject.challenge.judge(),
     records = function(first, last)
       return handle:records(first, last)

@@ -11,6 +11,7 @@
 -- with a function 'open'. kind_of selects it.
 
 local core = require "raft.core"
+local interface = require "raft.backend.interface"
 local limits = require "raft.support.limits"
 local log = require "raft.program.log"
 local turns = require "raft.program.turns"
@@ -28,19 +29,18 @@ local user_line = require "raft.support.user_line"
 --- Prepares a program for one run. Raises an error if it cannot run.
 ---@alias ProgramKind fun(setup: ProgramSetup): ProgramStart
 
----@class ProgramHost
+---@class ProgramHost: Backend
 ---@field handle raft.core.Sim
 ---@field turns ProgramTurns
 ---@field flat table options of the simulator
 ---@field read table options of the scenario
----@field runs_program true
 ---@field has_failed boolean whether user code has raised an error
 ---@field is_endless boolean? whether that error was an exceeded limit
 ---@field traceback string?
 ---@field failure ChildFailure? if a child process has caused that error
 ---@field real_time RealTime|false holds the run to the real clock
 ---@field settled_at integer? when the cluster last settled
-local Host = {}
+local Host = { kind = "program", lacks = interface.lacks }
 
 -- ---- running user code ------------------------------------------------------
 
@@ -215,14 +215,19 @@ function Host:kill(id)
   guarded(self, drain)
 end
 
--- Faults and requests that know the engine's files or protocol.
-for method, what in pairs { may_lose = "wipe, rot and set_back",
-  transfer = "transfer", snapshot = "snapshot", set_members = "set_members",
-  upgrade = "upgrade", undo_set_back = "set_back" } do
-  Host[method] = function()
-    error({ not_applicable = ("%s%s: only for members of luaraft, not for a"
-      .. " program"):format(user_line.place() or "", what) }, 0)
-  end
+local function refuse(_, what)
+  error({ not_applicable = ("%s%s: only for members of luaraft, not for a"
+    .. " program"):format(user_line.place() or "", what) }, 0)
+end
+
+interface.add_refusals(Host, refuse)
+
+function Host:may_lose()
+  refuse(self, "wipe, rot and set_back")
+end
+
+function Host:undo_set_back()
+  refuse(self, "set_back")
 end
 
 --- Returns whether the members expect what Maelstrom promises: that no process
@@ -271,6 +276,12 @@ function Host:status(id)
     status.last = type(state.log) == "table" and log.last(state) or nil
   end
   return status
+end
+
+--- Returns what the scenario's observer has stored.
+---@return table
+function Host:observer_memory()
+  return self.turns.memory
 end
 
 --- Keeps the descriptions of steps, with the states of the program.
@@ -343,13 +354,15 @@ end
 
 local META = { __index = function(self, name)
   local method = Host[name]
-  if method == nil and self.handle[name] then
-    method = function(own, ...)
-      return own.handle[name](own.handle, ...)
-    end
-    Host[name] = method
+  if method ~= nil then
+    return method
+  elseif type(self.handle[name]) ~= "function" then
+    return self.handle[name]
   end
-  return method
+  Host[name] = function(own, ...)
+    return own.handle[name](own.handle, ...)
+  end
+  return Host[name]
 end }
 
 -- Returns the module that runs this kind of program.
@@ -378,7 +391,7 @@ function host.new(handle, flat, read, start, real_time)
   local count = (flat.members or 3) + (flat.spares or 0)
   local own = turns.new(handle, read, count, start)
   return setmetatable({ handle = handle, flat = flat, read = read, turns = own,
-    runs_program = true, has_failed = false, real_time = real_time
+    has_failed = false, real_time = real_time
       and require("raft.program.child.real_time").new(own, real_time)
       or false }, META)
 end

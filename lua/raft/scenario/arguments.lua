@@ -5,6 +5,7 @@
 -- Each function returns the validated value, or raises an error that points to
 -- the user's code. 'where' is the name of the called function, for the message.
 
+local faults = require "raft.backend.faults"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local quantity = require "raft.support.quantity"
@@ -17,14 +18,15 @@ arguments.CLIENTS = 0 -- as an endpoint of a link, 0 means all clients
 -- The maximum number of arguments of each method. Methods that take groups of
 -- members have no maximum. Methods that take a text have none either, because
 -- an argument such as text:gsub(…) expands to two values.
-arguments.MOST = {
-  await = 3, await_leader = 1, client = 2, clock = 2, crash = 1,
-  cut = 2, disk = 2, heal = 0, heal_all = 0, history = 0, is_running = 0,
-  kill = 1, leader = 0, lose_names = 1, machine = 2, members = 0, mend = 2,
-  network = 1, now = 0, pause = 1, random = 1, reset = 2, restart = 1,
-  resume = 1, rot = 1, set_members = 2, settle = 0, sleep = 1, slow_link = 3,
-  snapshot = 1, spares = 0, start = 1, status = 1, transfer = 1,
-  wait_until = 2, wipe = 1, set_back = 1, undo_set_back = 1 }
+arguments.MOST = { await = 3, await_leader = 1, client = 2, history = 0,
+  is_running = 0, leader = 0, members = 0, now = 0, random = 1, settle = 0,
+  sleep = 1, spares = 0, status = 1, wait_until = 2 }
+
+for _, fault in ipairs(faults.rows) do
+  if fault.call then
+    arguments.MOST[fault.name] = faults.count_arguments(fault)
+  end
+end
 
 --- Checks the id of a member.
 ---@param cluster Cluster

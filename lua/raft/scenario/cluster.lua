@@ -6,7 +6,7 @@
 -- create clients and coroutines, and wait. A scenario sees only what clients,
 -- status and logs show, never the internal state of a member. The members are
 -- simulated, or real processes (lua/raft/chaos/cluster.lua); in both cases the
--- object in the field 'handle' controls them, with the same methods.
+-- back end in the field 'handle' controls them (backend/interface.lua).
 --
 -- An invalid argument raises a one-line error that points to the user's code.
 
@@ -25,11 +25,11 @@ local scenario_client = require "raft.scenario.client"
 local user_line = require "raft.support.user_line"
 
 ---@class Cluster
----@field handle raft.core.Sim or a real cluster with the same methods
+---@field handle Backend
 ---@field nodes integer how many members there are, spares included
 ---@field spare_count integer
 ---@field place string "file.lua:1: ", where the scenario is defined
----@field generator raft.support.Random
+---@field generator Streams
 ---@field clients Client[]
 ---@field processes Processes
 ---@field recorded History
@@ -40,7 +40,7 @@ local user_line = require "raft.support.user_line"
 ---@field errors table why commands have failed, see scenario/evidence.lua
 ---@field has_rare_fault table<integer, boolean> members that were given clock
 --- drift or a disk that skips syncs; heal_all resets both
----@field is_stalled table<integer, boolean> members whose machine stalls
+---@field is_on table<string, boolean> the switches, by fault and member
 ---@field skews table<integer, integer> offsets of wall clocks, by member
 ---@field is_stopping boolean
 ---@field keep_traces integer
@@ -80,8 +80,9 @@ end
 --- the outcome.
 ---@return integer? id nil: there is none
 function Cluster:leader()
-  local handle, active = self.handle --[[@as any]], self.processes.active
-  if handle.is_electing and active and active.thread == coroutine.running() then
+  local handle, active = self.handle, self.processes.active
+  if handle:is_electing() and active
+     and active.thread == coroutine.running() then
     self:wait_until(function() return not handle:is_electing() end)
   end
   return handle:leader()
@@ -209,13 +210,8 @@ end
 function Cluster:spawn(fn, ...)
   processes.check_function("cluster:spawn", fn)
   local process = self.processes:spawn(user_line.place() or self.place, fn, ...)
-  local handle = self.handle ---@type any
-  if handle.streams then -- real processes, see chaos/streams.lua
-    handle.streams:split(process.thread)
-  end
-  if handle.journal then
-    handle.journal:inherit(process.thread)
-  end
+  self.generator:split(process.thread)
+  self.handle.journal:inherit(process.thread)
   return user_line.wrap("process", process)
 end
 
@@ -311,7 +307,7 @@ end }
 local scenario_cluster = {}
 
 ---@class ClusterParts
----@field handle table the members: a raft.core.Sim, or a real cluster
+---@field handle Backend
 ---@field nodes integer how many members there are, spares included
 ---@field spares integer?
 ---@field seed integer
@@ -332,10 +328,10 @@ function scenario_cluster.new(given)
   local cluster = {
     handle = given.handle, nodes = given.nodes, place = given.place,
     spare_count = given.spares or 0,
-    generator = given.handle.streams or random_numbers.new(given.seed),
+    generator = given.handle:new_streams(given.seed),
     clients = {},
     recorded = given.history, counts = {}, initial = given.options,
-    notes = {}, has_rare_fault = {}, is_stalled = {}, skews = {}, errors = {},
+    notes = {}, has_rare_fault = {}, is_on = {}, skews = {}, errors = {},
     counted = given.counts_calls and {} or false,
     is_stopping = false, is_settled = false,
     keep_traces = given.keep_traces, ties = given.ties or false,

@@ -11,6 +11,7 @@
 local arguments = require "raft.scenario.arguments"
 local messages = require "raft.support.messages"
 local quantity = require "raft.support.quantity"
+local switches = require "raft.scenario.switches"
 local user_line = require "raft.support.user_line"
 
 ---@class Cluster
@@ -56,8 +57,7 @@ end
 ---@param given ClockFaults
 function Cluster:clock(id, given)
   local where = "cluster:clock"
-  check_id(self, where, id)
-  given = arguments.check_keys(where, given, { "jump", "skew", "drift" })
+  given = switches.apply(self, "clock", id, given, { "jump", "skew", "drift" })
   if given.skew ~= nil then
     local skew = read_offset(where, "skew", given.skew)
     self.handle:jump(id, skew - (self.skews[id] or 0))
@@ -101,9 +101,8 @@ end
 ---@param given DiskFaults
 function Cluster:disk(id, given)
   local where = "cluster:disk"
-  check_id(self, where, id)
-  given = arguments.check_keys(where, given, { "slow", "full", "fail",
-                                               "lies" })
+  given = switches.apply(self, "disk", id, given,
+    { "slow", "full", "fail", "lies" })
   if given.slow ~= nil then
     local slow = given.slow == true and "100ms" or given.slow
     self.handle:slow(id, slow and arguments.read_duration(where, "slow",
@@ -139,14 +138,7 @@ end
 ---@param given MachineFaults
 function Cluster:machine(id, given)
   local where = "cluster:machine"
-  check_id(self, where, id)
-  given = arguments.check_keys(where, given, { "fail", "stalls" })
-  if given.stalls ~= nil and not self.handle.stall then
-    self:not_applicable "only the machine of a simulated member can stall"
-  elseif given.stalls ~= nil then
-    self.handle:stall(id, given.stalls and "on" or "off")
-    self.is_stalled[id] = given.stalls
-  end
+  given = switches.apply(self, "machine", id, given, { "fail" })
   if given.fail ~= nil then
     self.handle:fail(id, "machine", read_nth(where, "fail", given.fail))
   end
@@ -197,8 +189,7 @@ end
 --- always false in the simulator, which does not keep the original directory
 function Cluster:undo_set_back(id)
   check_id(self, "cluster:undo_set_back", id)
-  local handle = self.handle ---@type any
-  return type(handle) == "table" and handle:undo_set_back(id)
+  return self.handle:undo_set_back(id)
 end
 
 --- Cuts the power of a member and damages an old segment of its log. Start the
@@ -214,6 +205,7 @@ function Cluster:rot(id)
   end
   self.handle:crash(id)
   if not self.handle:rot(id) then
+    self.handle.journal:note("crash", id) -- what a replay must repeat
     return nil, "the log has no segment that is old enough"
   end
   self.handle:lose(id)

@@ -96,7 +96,7 @@ function Cluster:note(text)
   end
   self.notes[#self.notes + 1] = { time = self:now(), text = text,
     logs = trace.logs(self.handle),
-    step = self.handle.counts and self.handle:counts() or nil }
+    step = self.handle:count_steps() }
 end
 
 return Cluster

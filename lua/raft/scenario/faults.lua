@@ -21,11 +21,11 @@ local check_id, check_side = arguments.check_id, arguments.check_side
 
 -- ---- network --------------------------------------------------------------
 
-local function each_pair(self, from, to, call)
+local function each_pair(self, from, to, action, ...)
   for _, a in ipairs(from) do
     for _, b in ipairs(to) do
       if a ~= b then
-        call(self.handle, a, b)
+        self.handle[action](self.handle, a, b, ...)
       end
     end
   end
@@ -37,7 +37,7 @@ end
 ---@param to Ends
 function Cluster:cut(from, to)
   each_pair(self, check_side(self, "cluster:cut", from),
-    check_side(self, "cluster:cut", to), self.handle.cut)
+    check_side(self, "cluster:cut", to), "cut")
 end
 
 --- Undoes one call of cluster:cut.
@@ -45,10 +45,10 @@ end
 ---@param to Ends
 function Cluster:mend(from, to)
   each_pair(self, check_side(self, "cluster:mend", from),
-    check_side(self, "cluster:mend", to), self.handle.mend)
+    check_side(self, "cluster:mend", to), "mend")
 end
 
-local function between_groups(self, where, call, ...)
+local function between_groups(self, where, action, ...)
   local groups = {}
   for i = 1, select("#", ...) do
     groups[i] = check_side(self, where, (select(i, ...)))
@@ -59,8 +59,8 @@ local function between_groups(self, where, call, ...)
   end
   for i = 1, #groups do
     for j = i + 1, #groups do
-      each_pair(self, groups[i], groups[j], call)
-      each_pair(self, groups[j], groups[i], call)
+      each_pair(self, groups[i], groups[j], action)
+      each_pair(self, groups[j], groups[i], action)
     end
   end
 end
@@ -68,13 +68,13 @@ end
 --- Blocks all messages between two or more groups, in both directions.
 ---@param ... Ends one argument for each group
 function Cluster:partition(...)
-  between_groups(self, "cluster:partition", self.handle.cut, ...)
+  between_groups(self, "cluster:partition", "cut", ...)
 end
 
 --- Undoes one call of cluster:partition with these groups.
 ---@param ... Ends as given to cluster:partition
 function Cluster:join(...)
-  between_groups(self, "cluster:join", self.handle.mend, ...)
+  between_groups(self, "cluster:join", "mend", ...)
 end
 
 --- Closes the connections between members. They are opened again at once.
@@ -82,7 +82,7 @@ end
 ---@param to Ends
 function Cluster:reset(from, to)
   each_pair(self, check_side(self, "cluster:reset", from),
-    check_side(self, "cluster:reset", to), self.handle.reset)
+    check_side(self, "cluster:reset", to), "reset")
 end
 
 --- Delays all messages in one direction.
@@ -94,9 +94,7 @@ function Cluster:slow_link(from, to, by)
   local where = "cluster:slow_link"
   local us = by and arguments.read_duration(where, "by", by) or 0
   each_pair(self, check_side(self, where, from), check_side(self, where, to),
-    function (handle, a, b)
-      handle:slow_link(a, b, us)
-    end)
+    "slow_link", us)
 end
 
 local IS_SHARE = { loss = true, duplicate = true, reorder = true,
@@ -144,14 +142,14 @@ end
 
 local function set_bandwidth(self, value)
   local bytes, message = quantity.size(value or 0)
-  local lack = needs.bandwidth(self)
+  local lack = needs.lack_now("network", { kind = "bandwidth" }, self)
   if not bytes or value and bytes == 0 then
     user_line.raise("cluster:network: option bandwidth: " .. (message
       or select(2, messages.expected("at least one byte per second", value))))
   elseif not lack then
     self.handle:set("bandwidth", bytes)
   elseif value then
-    self:not_applicable(lack)
+    self:not_applicable(lack.text)
   end
 end
 

@@ -2,9 +2,9 @@
 --
 -- healing.lua - the methods of a scenario's cluster that end faults.
 
-local devices = require "raft.scenario.devices"
 local faults = require "raft.scenario.faults"
 local scenario_client = require "raft.scenario.client"
+local switches = require "raft.scenario.switches"
 
 ---@class Cluster
 local Cluster = {}
@@ -35,9 +35,7 @@ function Cluster:heal_all()
       self.handle:drift(id, 0)
       self.handle:lie(id)
     end
-    if self.is_stalled[id] then
-      devices.machine(self, id, { stalls = false })
-    end
+    switches.end_all(self, id)
     self.handle:start(id)
   end
 end

@@ -13,6 +13,7 @@ local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
 local schedule = require "raft.schedule"
 local sim = require "raft.sim"
+local sim_backend = require "raft.sim.backend"
 local verdict = require "raft.scenario.verdict"
 
 local run = {}
@@ -77,12 +78,12 @@ end
 local function open_simulation(source, read, runtime, is_watched, real_time)
   local flat = bounds.add(runtime.flat, read)
   if not read.program then
-    return sim.open(flat, runtime.machine, source.place)
+    return sim_backend.of(sim.open(flat, runtime.machine, source.place))
   end
   local start = run.program_of(source, read, flat, is_watched, real_time)
-  return require("raft.program.host").new(sim.open(flat, nil, source.place,
-    read.exactly_once and "program with sessions" or "program"), flat, read,
-    start, real_time)
+  local handle = sim_backend.of(sim.open(flat, nil, source.place,
+    read.exactly_once and "program with sessions" or "program"))
+  return require("raft.program.host").new(handle, flat, read, start, real_time)
 end
 
 --- Creates the cluster of a run, in the simulator or as real processes.
@@ -148,20 +149,15 @@ local function run_workload(cluster, read)
   if workload.setup then
     workload:setup(cluster)
   end
-  if cluster.handle.startup_timeout then
-    cluster:wait_until(function() return cluster:leader() ~= nil end,
-      cluster.handle.startup_timeout)
-  end
+  cluster:wait_until(function() return cluster.handle:leader() ~= nil end,
+    cluster.handle.startup_timeout)
   for process = 1, read.concurrency do
     clients[process] = cluster:spawn(workload.client, workload, cluster,
       process)
   end
   if nemesis then
     faults = cluster:spawn(nemesis.run, nemesis, cluster)
-  end
-  local journal = (cluster.handle --[[@as any]]).journal
-  if faults and journal then
-    journal:follow(faults.thread)
+    cluster.handle.journal:follow(faults.thread)
   end
   cluster:sleep(("%.0fus"):format(read.duration))
   cluster.is_stopping = true

@@ -97,7 +97,8 @@ end
 -- has still tested the invariants, unless the machine refused all commands.
 local function has_only_met_faults(cluster, read, result)
   local commands = result.commands or 0
-  return read.nemesis and not cluster.handle.streams
+  local kind = cluster.handle.kind
+  return read.nemesis and (kind == "simulator" or kind == "program")
     and (commands == 0 or result.commands_failed < commands)
 end
 

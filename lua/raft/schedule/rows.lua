@@ -8,6 +8,7 @@
 -- commands before it calls this module.
 
 local core = require "raft.core"
+local faults = require "raft.backend.faults"
 local quantity = require "raft.support.quantity"
 local messages = require "raft.support.messages"
 
@@ -91,7 +92,7 @@ end
 KINDS.keep = word "some nothing everything contents"
 KINDS.rot = word "flip short gone"
 KINDS.part = word "disk machine"
-KINDS.lie = word "on off"
+KINDS.switch = word "on off"
 KINDS.way = word "beside close_first"
 KINDS.shortage = word "off copy any"
 KINDS.call = word "write read stale lease follower bounded"
@@ -135,23 +136,15 @@ local function shapes(texts)
   return texts, names
 end
 
-local ACTIONS, ACTION_NAMES = shapes {
-  start = "member", kill = "member", pause = "member", resume = "member",
-  wipe = "member", set_back = "member number", snapshot = "member",
-  crash = "member ?keep",
-  upgrade = "leader code ?way ?number", short_memory = "member ?shortage",
-  cut = "side side", mend = "side side", partition = "side side",
-  join = "side side", reset = "side side", slow_link = "side side ?number",
-  heal = "", settle = "", rot = "member rot file=?number place=?number",
-  fail = "member part ?number", fail_memory = "member number ?number",
-  slow = "member ?number", fill = "member ?number", jump = "member signed",
-  drift = "member signed", set_members = "leader voters ?voters",
-  transfer = "leader ?other", lie = "member ?lie", stall = "member ?lie",
-  invoke = "client call ?command deadline=?number max_age=?number"
-    .. " wait=?number index=?number",
-  set = "option number",
-  drop_message = "number", delay_message = "number number",
-}
+local function action_texts()
+  local texts = {}
+  for _, fault in ipairs(faults.rows) do
+    texts[fault.name] = fault.action
+  end
+  return texts
+end
+
+local ACTIONS, ACTION_NAMES = shapes(action_texts())
 
 local DECISIONS, DECISION_NAMES = shapes {
   drop = "", delay = "by=number", late = "by=number", twice = "by=number",

@@ -7,17 +7,13 @@
 -- without gaps; clients keep their numbers.
 
 local cut = require "raft.shrink.cut"
+local faults = require "raft.backend.faults"
 
 local copy_of = cut.copy_of
 
 local members = {}
 
 -- ---- members --------------------------------------------------------------
-
-local PAIRS = { cut = true, mend = true, partition = true, join = true,
-                reset = true, slow_link = true }
-local NO_MEMBER = { invoke = true, set = true, heal = true, settle = true,
-                    drop_message = true, delay_message = true }
 
 local function without_member(id, gone)
   if id == gone then
@@ -38,11 +34,11 @@ local function side_without(side, gone)
 end
 
 local function action_without(row, gone)
-  local copy = copy_of(row)
-  if PAIRS[row[1]] then
+  local copy, subject = copy_of(row), faults.subject(faults.row(row[1]))
+  if subject == "link" then
     copy[2], copy[3] = side_without(row[2], gone), side_without(row[3], gone)
     return copy[2] and copy[3] and copy or nil
-  elseif NO_MEMBER[row[1]] then
+  elseif not subject then
     return copy
   end
   copy[2] = without_member(row[2], gone)

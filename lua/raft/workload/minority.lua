@@ -6,6 +6,7 @@
 -- them nor destroy the disks of the remaining majority.
 
 local active_faults = require "raft.nemesis.active"
+local faults = require "raft.backend.faults"
 
 local minority = {}
 
@@ -14,7 +15,7 @@ local RETRY = "20ms" -- while other faults occupy the members
 local is_started = setmetatable({}, { __mode = "k" }) -- by cluster
 
 local function any_kind(cluster)
-  if cluster.handle.stall then
+  if faults.row("stall").on[cluster.handle.kind] then
     return cluster:random { "full", "stall", "pause" }
   end
   return cluster:random { "full", "pause" } -- real processes

@@ -100,7 +100,10 @@ describe("the schedule of a run #once", function()
       made = journal.new(function() return simulation:now() end)
       return setmetatable({ journal = made }, { __index = function(_, name)
         local method = simulation[name]
-        return method and function(_, ...) return method(simulation, ...) end
+        if type(method) ~= "function" then
+          return method
+        end
+        return function(_, ...) return method(simulation, ...) end
       end }), initial
     end }
     assert.is_true(result.ok, result.violation and result.violation.text)

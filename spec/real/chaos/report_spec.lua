@@ -66,9 +66,9 @@ describe("the report of another service #once", function()
         function handle.merged() -- as if the first records had been dropped
           return { merged(handle)[4] }, -math.huge
         end
-        handle.output.merge = function(_, records) return records end
+        handle.with_output = function(_, records) return records end
         late = evidence.collect(handle, own, cluster, { title = "t" })
-        handle.merged, handle.output.merge = nil, nil
+        handle.merged, handle.with_output = nil, nil
       end })
   end)
 

@@ -66,7 +66,7 @@ local DOWN = { ["sim.crash"] = true, ["sim.kill"] = true, ["sim.stop"] = true,
 -- Lists the members that were down just before a time.
 local function down_before(handle, time)
   local is_up, list = {}, {}
-  for _, note in ipairs(handle.records.notes) do
+  for _, note in ipairs(handle:fault_records()) do
     if note.time < time and DOWN[note.kind] ~= nil then
       is_up[note.member] = not DOWN[note.kind]
     end
@@ -82,12 +82,10 @@ local function records_of(handle, result)
   local records, since = handle:merged()
   local window = window_of(result, since)
   records = window and handle:around(window.from, window.to) or records
-  if handle.output then
-    local _, failed = evidence.moment_of(result)
-    records = handle.output:merge(records, { now = handle:now(),
-      from = window and window.from or since,
-      to = failed and failed + AFTER_US or math.huge })
-  end
+  local _, failed = evidence.moment_of(result)
+  records = handle:with_output(records, { now = handle:now(),
+    from = window and window.from or since,
+    to = failed and failed + AFTER_US or math.huge })
   return records, window
 end
 
@@ -101,7 +99,7 @@ local function completed(run, result, cluster)
 end
 
 --- Collects the data for the report. Call it before the cluster is closed.
----@param handle RealCluster|ServiceCluster|ProgramHost
+---@param handle RealBackend|ProgramHost
 ---@param result SimResult
 ---@param cluster Cluster
 ---@param given { title: string, bands: table[]? }
@@ -109,8 +107,8 @@ end
 --- holds that time span
 function evidence.collect(handle, result, cluster, given)
   local bands = given.bands or cluster and nemesis.bands(cluster) or {}
-  if handle.runs_program then
-    local simulation = sim.of(handle --[[@as any]], result.nodes)
+  if handle.kind == "program" then
+    local simulation = sim.of(handle --[[@as raft.core.Sim]], result.nodes)
     return completed(trace.of(simulation, { title = given.title,
       notes = result.notes, faults = bands[1] and bands or nil,
       violation = result.violation }), result, cluster)
@@ -131,7 +129,7 @@ function evidence.collect(handle, result, cluster, given)
   run.window = window
   run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
-  run.service = handle.leaders and { leaders = handle.leaders }
+  run.service = handle:service_report()
   run.down = down_before(handle, records[1] and records[1].time
     or window and window.from or 0)
   return completed(run, result, cluster)
@@ -139,14 +137,14 @@ end
 
 --- Returns a function that collects the report when the cluster is closed, as
 --- long as the directory of the members exists.
----@param handle RealCluster|ServiceCluster|ProgramHost not yet closed
+---@param handle RealBackend|ProgramHost not yet closed
 ---@param result SimResult
 ---@param cluster Cluster
 ---@return fun(title: string): Run?, string?
 function evidence.collector(handle, result, cluster)
   local bands = cluster and nemesis.bands(cluster)
   return function(title)
-    if handle.runs_program then
+    if handle.kind == "program" then
       return nil, "the trace of a program ends with its run: use luaraft chaos"
         .. " --keep"
     end

@@ -3,15 +3,15 @@
 -- cluster.lua - a cluster of an external service such as Redis: processes of
 -- this computer, started by a driver (chaos/driver.lua).
 --
--- This cluster has the same methods as a simulated one. It inherits its event
+-- This cluster is a back end (backend/interface.lua). It inherits its event
 -- loop from chaos/clock.lua, and passes the rest on to its parts, which
 -- members.lua lists and which describe their methods. If a member exits on its
 -- own, the run fails, unless its disk has had a fault.
 
 local core = require "raft.core"
+local interface = require "raft.backend.interface"
 local members = require "raft.chaos.service.members"
 local needs = require "raft.chaos.service.needs"
-local not_applicable = require("raft.chaos.process").not_applicable
 local readiness = require "raft.chaos.service.readiness"
 local real_clock = require "raft.chaos.clock"
 local support = require "raft.chaos.service.support"
@@ -34,8 +34,6 @@ local support = require "raft.chaos.service.support"
 ---@field warn fun(text: string)
 ---@field needs ServiceNeeds
 ---@field parts ServiceParts
----@field output ServiceOutput for reports
----@field leaders { time: integer, member: integer }[] for reports
 ---@field is_open boolean? all members have started once
 ---@field blind_waits integer? see CountedCall
 local ServiceCluster = setmetatable({}, { __index = real_clock })
@@ -66,33 +64,18 @@ function service_cluster.new(given)
   self.check_time, self.iteration_time = 0, 0
   -- The event loop and the reports read these.
   self.began, self.records = parts.ledger.began, parts.ledger.records
-  self.counts, self.leaders = parts.ledger.counts, parts.ledger.leaders
-  self.calls, self.output = parts.calls, parts.output
+  self.counts, self.calls = parts.ledger.counts, parts.calls
   return self
 end
 
 -- ---- which faults are possible ---------------------------------------------
 
-function ServiceCluster:device_need(device)
-  return self.needs:device(device)
-end
-
-function ServiceCluster:network_need()
-  return self.needs:network()
-end
-
 function ServiceCluster:knows_leader()
-  return support.knows_leader(self)
+  return self.nodes == 1 or self.driver.has_leader == true
+    or self.driver.leads ~= nil
 end
 
--- support.lua notes on this stand-in what the faults that it is asked for need.
-local function stand_in(self)
-  return setmetatable({ lacks = support.lacks }, { __index = self })
-end
-
-function ServiceCluster:lacks(name, o, is_mixed)
-  return stand_in(self):lacks(name, o, is_mixed)
-end
+ServiceCluster.lacks = support.lacks
 
 -- ---- life cycle ------------------------------------------------------------
 
@@ -101,12 +84,18 @@ end
 ---@param nemesis table?
 ---@param missed { disks: boolean?, network: boolean? } by earlier attempts
 function ServiceCluster:open(nemesis, missed)
-  local parts, asked = self.parts, stand_in(self)
-  support.check_nemesis(asked, nemesis, self.warn)
-  if asked.breaks_disks or missed.disks then
+  local parts, plan = self.parts, support.plan(self, nemesis)
+  if plan.refusal then
+    self:close()
+    error({ not_applicable = plan.refusal }, 0)
+  elseif plan.left_out[1] then
+    self.warn(("faults that %s cannot have are left out: %s"):format(
+      self.driver.name, table.concat(plan.left_out, ", ")))
+  end
+  if plan.uses.disk or plan.uses.damage or missed.disks then
     parts.devices:expect_disk_faults()
   end
-  parts.links:open(asked.breaks_network or missed.network, function()
+  parts.links:open(plan.uses.network or missed.network, function()
     return parts.processes:pids()
   end)
 end
@@ -212,8 +201,7 @@ end
 ---@param keeps string? see chaos/faults.lua
 function ServiceCluster:crash(id, keeps)
   if keeps then
-    not_applicable("cluster:lose_names works only with members of luaraft, not"
-      .. " with " .. self.driver.name)
+    support.refuse(self, "lose_names")
   end
   self.parts.devices:check_power(id)
   local was_up = members.stop(self.parts, id, "crash")
@@ -344,11 +332,27 @@ function ServiceCluster:jump(id, us)
   self.parts.devices:jump(id, us)
 end
 
--- ---- what only members of luaraft can do -----------------------------------
+-- Switching the drift off is harmless and therefore allowed.
+function ServiceCluster:drift(_, ppm)
+  if ppm ~= 0 then
+    support.refuse(self, "clock")
+  end
+end
 
-ServiceCluster.drift = support.drift
-ServiceCluster.set_back = support.set_back
-ServiceCluster.set_members = support.set_members
-ServiceCluster.snapshot = support.snapshot
+-- ---- reports ---------------------------------------------------------------
+
+function ServiceCluster:count_blind_waits()
+  return self.blind_waits
+end
+
+function ServiceCluster:with_output(records, span)
+  return self.parts.output:merge(records, span)
+end
+
+function ServiceCluster:service_report()
+  return { leaders = self.parts.ledger.leaders }
+end
+
+interface.implement(ServiceCluster, "service", support.refuse)
 
 return service_cluster

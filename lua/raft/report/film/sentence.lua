@@ -6,6 +6,7 @@
 -- program.lua describe what a member did.
 
 local engine = require "raft.report.film.engine"
+local faults = require "raft.backend.faults"
 local message = require "raft.report.film.message"
 local program = require "raft.report.film.program"
 local words = require "raft.report.film.words"
@@ -14,47 +15,14 @@ local sentence = {}
 
 -- ---- actions ----------------------------------------------------------------
 
-local OF_MEMBER = {
-  crash = "%d loses power: only what it has synced is sure to survive",
-  kill = "The process of %d is killed; its disk loses nothing",
-  pause = "%d is paused: its messages wait, and it notices nothing",
-  resume = "%d continues where it was paused",
-  start = "%d starts and reads its disk",
-  snapshot = "%d is asked to take a snapshot",
-  wipe = "The disk of %d is erased",
-  rot = "A file of %d is damaged",
-  set_back = "The disk of %d is replaced by an older copy",
-  jump = "The wall clock of %d jumps",
-  drift = "The clock of %d changes its speed",
-  slow = "The disk of %d changes its speed",
-  fill = "The free space on the disk of %d changes",
-  stall = "The machine of %d stalls, or goes on",
-}
-
-local OF_LINKS = {
-  cut = "Messages from %s to %s are lost from now on",
-  mend = "Messages from %s reach %s again",
-  partition = "The network separates %s from %s",
-  join = "The network connects %s with %s again",
-  reset = "The connection from %s to %s is closed",
-  slow_link = "The delay of messages from %s to %s changes",
-}
-
 local function side(bits)
   local list = words.ids(bits) ---@type (string|integer)[]
   list[#list + 1] = bits % 2 == 1 and "the clients" or nil
   return words.list(list)
 end
 
+-- The actions whose sentence is not simply that of backend/faults.lua.
 local ACTIONS = {}
-
-function ACTIONS.heal()
-  return "All links work again"
-end
-
-function ACTIONS.settle()
-  return "All faults end: the links work, and all members run"
-end
 
 function ACTIONS.drop_message(event)
   return event.lost and ("The %s is dropped"):format(message.name(event.lost))
@@ -86,24 +54,29 @@ local function of_cuts(cuts)
     to = to + (cut.from == cuts[1].from and cut.to or 0)
   end
   local count = #words.ids(from) * #words.ids(to)
-  return (#cuts == count or #cuts == 2 * count) and OF_LINKS[#cuts == count
-    and "cut" or "partition"]:format(side(from), side(to)) or nil
+  if #cuts == count or #cuts == 2 * count then
+    local fault = faults.row(#cuts == count and "cut" or "partition")
+    return fault.sentence:format(side(from), side(to))
+  end
 end
 
 local function of_action(event)
   local action = event.action
-  local kind = action.kind
+  local kind, fault = action.kind, faults.row(action.kind)
+  local subject = faults.subject(fault)
   if (kind == "start" or kind == "resume") and not event.frame.set then
     return nil -- the member was running
-  elseif OF_MEMBER[kind] then
-    return OF_MEMBER[kind]:format(action.target), action.target
-  elseif OF_LINKS[kind] then
-    return event.cuts and event.cuts[2] and of_cuts(event.cuts)
-      or OF_LINKS[kind]:format(side(action.from), side(action.to))
   elseif ACTIONS[kind] then
     return ACTIONS[kind](event, action)
+  elseif not fault.sentence then
+    return ("The scenario acts: %s"):format(kind)
+  elseif subject == "member" then
+    return fault.sentence:format(action.target), action.target
+  elseif subject == "link" then
+    return event.cuts and event.cuts[2] and of_cuts(event.cuts)
+      or fault.sentence:format(side(action.from), side(action.to))
   end
-  return ("The scenario acts: %s"):format(kind)
+  return fault.sentence
 end
 
 -- ---- clients and the network ------------------------------------------------
@@ -146,7 +119,7 @@ local function describe(event, is_program)
   elseif event.action then
     return of_action(event)
   elseif start then
-    return OF_MEMBER.start:format(start.member), start.member
+    return faults.row("start").sentence:format(start.member), start.member
   elseif event.lost then
     return of_loss(event)
   end

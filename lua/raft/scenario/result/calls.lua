@@ -6,7 +6,6 @@
 local active_faults = require "raft.nemesis.active"
 local expect = require "raft.scenario.result.expect"
 local nemesis = require "raft.nemesis"
-local recorded = require "raft.sim.recorded"
 local refusal = require "raft.support.refusal"
 local statistics = require "raft.trace.statistics"
 local trace_fault = require "raft.trace.fault"
@@ -26,7 +25,7 @@ function result_calls.begin(cluster, verb, value)
   local name = type(value) == "table" and value[1]
   local call = { f = type(name) == "string" and name or verb,
     is_write = verb == "propose", from = cluster.handle:now(),
-    outcome = "unknown", waits = (cluster.handle --[[@as any]]).blind_waits }
+    outcome = "unknown", waits = cluster.handle:count_blind_waits() }
   table.insert(cluster.counted, call)
   return call
 end
@@ -69,8 +68,7 @@ local function faults_of(cluster, read)
   if are_all_named or not (read.expect and read.expect.recovery) then
     return bands
   end
-  local records = type(handle.records) == "table" and handle.records.notes
-    or handle:trace_span() <= 1 and recorded.records(handle)
+  local records = handle:fault_records()
   if not records then
     return bands[1] and bands or nil
   end

@@ -7,6 +7,7 @@
 -- line. METHODS lists three ways to replay the run, and the first that
 -- reproduces the failure is used.
 
+local faults = require "raft.backend.faults"
 local output = require "raft.support.output"
 local processes = require "raft.scenario.processes"
 local quantity = require "raft.support.quantity"
@@ -195,15 +196,11 @@ function shrink_command.smallest(subject, first, watch, events)
 end
 
 local LISTED_MAX = 40 -- faults in the comment of a file
--- Actions that are no faults, or only end one.
-local IS_HARMLESS = { invoke = true, start = true, resume = true, heal = true,
-                      mend = true, join = true, settle = true }
 
 -- Returns whether an action only restores a setting, as cluster:heal_all does.
 local function is_reset(row)
   local name, value = row[1], row[3] or 0
-  return name == "slow" and value == 0 or name == "fill" and not row[3]
-    or name == "stall" and row[3] ~= "on"
+  return faults.is_off(faults.row(name), row[3])
     or name == "set" and (value == 0 or row[2]:find "_us$" ~= nil)
 end
 
@@ -214,7 +211,7 @@ local function faults_of_code(subject, small)
   local names, counts, lines = {}, {}, {}
   for _, row in ipairs(subject.replay(small).schedule.schedule) do
     local name = row[1]
-    if row.at and not IS_HARMLESS[name]
+    if row.at and not faults.row(name).is_harmless
        and not is_reset(row) then
       names[#names + 1] = not counts[name] and name or nil
       counts[name] = (counts[name] or 0) + 1

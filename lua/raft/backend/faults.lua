@@ -1,0 +1,236 @@
+-- SPDX-License-Identifier: MIT
+--
+-- faults.lua - the table of faults: one row for each fault or request that a
+-- test can aim at a cluster.
+--
+-- A row may describe three things of the same name: an action of back ends,
+-- which is also a row of the simulator's schedules; a method of a scenario's
+-- cluster; and a nemesis. Times in actions are microseconds. A side is a member
+-- or a list of members, in which 0 means all clients.
+
+---@class FaultRow
+---@field name string
+---@field kind string? set in the rows of 'kinds'
+---@field on table<BackendKind, true> the back ends that have it; default: all
+---@field refusal string? what the others say, instead of their usual message
+---@field action string? the action's arguments, see schedule/rows.lua
+---@field call string? the arguments of the cluster's method
+---@field switch string[]? a method of the cluster, and its boolean option that
+--- calls the action with "on" or "off". cluster:heal_all switches it off
+---@field is_off (fun(value: any): boolean)? whether the action ends the fault
+---@field is_harmless true? it is no fault, or only ends one
+---@field sentence string? for reports; takes the member, or the two sides
+---@field nemesis true? raft.nemesis has a function of this name
+---@field like string? the nemesis that needs the same as the cluster's method
+---@field kinds table<string, FaultRow>? what differs for the nemesis's kinds
+---@field members integer? the smallest cluster in which the nemesis cuts off a
+--- member, and leaves a majority intact
+---@field voters integer? the same, without spares
+---@field spares integer?
+---@field needs FaultNeed|false|nil what another service needs for it
+---@field needs_packets true? members of luaraft need namespaces for it too
+
+--- "network" needs namespaces of the host; "cuts" and "resets" need those, or a
+--- proxy. "disk", "damage" and "clock" need a supervisor. "appoint" is a
+--- function of the driver. See chaos/service/support.lua.
+---@alias FaultNeed "network"|"cuts"|"resets"|"disk"|"damage"|"clock"|"appoint"
+
+local ALL = { simulator = true, program = true, processes = true,
+              service = true }
+local SIMULATED = { simulator = true, program = true }
+local SIMULATOR = { simulator = true }
+local REAL = { processes = true, service = true }
+local LUARAFT = { simulator = true, processes = true }
+local NO_PROGRAM = { simulator = true, processes = true, service = true }
+local NO_SERVICE = { simulator = true, program = true, processes = true }
+
+-- `luaraft chaos --faults` lists the nemeses in this order.
+local ROWS = {
+  -- ---- processes ------------------------------------------------------------
+  { name = "start", action = "member", call = "member", is_harmless = true,
+    sentence = "%d starts and reads its disk" },
+  { name = "restart", call = "member" },
+  { name = "kill", action = "member", call = "member", nemesis = true,
+    sentence = "The process of %d is killed; its disk loses nothing" },
+  { name = "pause", action = "member", call = "member", nemesis = true,
+    sentence = "%d is paused: its messages wait, and it notices nothing" },
+  { name = "resume", action = "member", call = "member", is_harmless = true,
+    sentence = "%d continues where it was paused" },
+
+  -- ---- network --------------------------------------------------------------
+  { name = "cut", action = "side side", call = "side side", like = "partition",
+    sentence = "Messages from %s to %s are lost from now on" },
+  { name = "mend", action = "side side", call = "side side", is_harmless = true,
+    sentence = "Messages from %s reach %s again" },
+  { name = "partition", action = "side side", call = "...", nemesis = true,
+    members = 2, needs = "cuts",
+    kinds = { majority = { members = 3 }, bridge = { members = 3 },
+              ring = { members = 4 } },
+    sentence = "The network separates %s from %s" },
+  { name = "join", action = "side side", call = "...", is_harmless = true,
+    sentence = "The network connects %s with %s again" },
+  { name = "heal", action = "", call = "", is_harmless = true,
+    sentence = "All links work again" },
+  { name = "reset", action = "side side", call = "side side", nemesis = true,
+    needs = "resets",
+    kinds = { member = { members = 2, on = NO_PROGRAM },
+              clients = { needs = false } },
+    sentence = "The connection from %s to %s is closed" },
+  -- Delays each message; 0 ends the delay.
+  { name = "slow_link", action = "side side ?number", call = "side side by",
+    nemesis = true, members = 2, needs = "network",
+    sentence = "The delay of messages from %s to %s changes" },
+  { name = "network", call = "options", nemesis = true, needs = "network",
+    kinds = { bandwidth = { on = REAL, needs_packets = true, refusal =
+      "a limit of the bandwidth needs luaraft chaos --namespaces" } } },
+  -- These lose or delay the Nth message of the run, if it is in flight.
+  { name = "drop_message", action = "number", on = SIMULATED },
+  { name = "delay_message", action = "number number", on = SIMULATED },
+
+  -- ---- disks ----------------------------------------------------------------
+  -- Cuts the power. Of the unsynced data there survives "nothing",
+  -- "everything", or "contents" (all but file names). By default, the
+  -- schedule's "keep" rows decide.
+  { name = "crash", action = "member ?keep", call = "member", nemesis = true,
+    needs = "disk",
+    sentence = "%d loses power: only what it has synced is sure to survive" },
+  { name = "crash_all", nemesis = true, needs = "disk" },
+  { name = "disk", call = "member options", nemesis = true, needs = "disk",
+    kinds = { rot = { voters = 3, needs = "damage", on = NO_PROGRAM } } },
+  -- Delays each sync.
+  { name = "slow", action = "member ?number",
+    is_off = function(us) return (us or 0) == 0 end,
+    sentence = "The disk of %d changes its speed" },
+  -- Leaves that many bytes free; without a number, removes the limit.
+  { name = "fill", action = "member ?number",
+    is_off = function(bytes) return not bytes end,
+    sentence = "The free space on the disk of %d changes" },
+  -- The Nth request to the "disk" or the "machine" fails; 0: none.
+  { name = "fail", action = "member part ?number" },
+  -- The disk acknowledges syncs without performing them.
+  { name = "lie", action = "member ?switch" },
+  { name = "wipe", action = "member", call = "member", nemesis = true,
+    voters = 3, needs = "damage", on = NO_PROGRAM,
+    sentence = "The disk of %d is erased" },
+  -- Corrupts ("flip"), truncates ("short") or removes ("gone") a file.
+  { name = "rot", action = "member rot file=?number place=?number",
+    call = "member", like = "wipe", on = NO_PROGRAM,
+    sentence = "A file of %d is damaged" },
+
+  -- ---- clocks ---------------------------------------------------------------
+  { name = "clock", call = "member options", nemesis = true, needs = "clock",
+    kinds = { drift = { on = NO_SERVICE } } },
+  { name = "jump", action = "member signed",
+    sentence = "The wall clock of %d jumps" },
+  -- Speeds up the monotonic clock by parts per million, or slows it.
+  { name = "drift", action = "member signed", on = NO_SERVICE,
+    sentence = "The clock of %d changes its speed" },
+
+  -- ---- machines and memory --------------------------------------------------
+  { name = "machine", call = "member options" },
+  -- Holds up the machine's requests.
+  { name = "stall", action = "member ?switch", switch = { "machine", "stalls" },
+    on = SIMULATOR,
+    refusal = "only the machine of a simulated member can stall",
+    sentence = "The machine of %d stalls, or goes on" },
+  -- The Nth allocation fails, or that many from the Nth on.
+  { name = "fail_memory", action = "member number ?number", on = SIMULATOR },
+  -- Which state conversions of an upgrade run out of memory: "off", "any", or
+  -- "copy": those that keep the old state too.
+  { name = "short_memory", action = "member ?shortage", on = SIMULATOR },
+
+  -- ---- what knows the requests or files of luaraft --------------------------
+  { name = "transfer", action = "leader ?other", call = "member",
+    nemesis = true, members = 2, needs = "appoint", on = NO_PROGRAM },
+  { name = "lose_names", call = "member", nemesis = true, on = NO_SERVICE },
+  -- The disk becomes its Nth older copy; needs the simulator's option set_back.
+  { name = "set_back", action = "member number", call = "member",
+    nemesis = true, voters = 3, on = LUARAFT,
+    sentence = "The disk of %d is replaced by an older copy" },
+  { name = "undo_set_back", call = "member" },
+  { name = "membership", nemesis = true, on = LUARAFT,
+    kinds = { vote = { voters = 3 }, replace = { spares = 1 } } },
+  -- Takes the voters and the learners.
+  { name = "set_members", action = "leader voters ?voters", call = "side side",
+    like = "membership", on = LUARAFT },
+  { name = "snapshot", action = "member", call = "member", nemesis = true,
+    on = LUARAFT, sentence = "%d is asked to take a snapshot" },
+  -- Takes the code, "beside" or "close_first", and a timeout.
+  { name = "upgrade", action = "leader code ?way ?number", on = LUARAFT },
+
+  -- ---- the run --------------------------------------------------------------
+  -- A client's "write", "read", "stale", "lease", "follower" or "bounded" (a
+  -- stale read limited by max_age). Reads take 'wait', stale ones 'index'.
+  { name = "invoke", is_harmless = true,
+    action = "client call ?command deadline=?number max_age=?number"
+      .. " wait=?number index=?number" },
+  -- Changes an option of the simulator.
+  { name = "set", action = "option number" },
+  { name = "heal_all", call = "" },
+  { name = "settle", action = "", is_harmless = true,
+    sentence = "All faults end: the links work, and all members run" },
+}
+
+local faults = { rows = ROWS --[=[@as FaultRow[]]=] }
+
+local by_name = {} ---@type table<string, FaultRow>
+
+for _, row in ipairs(faults.rows) do
+  by_name[row.name], row.on = row, row.on or ALL
+  for kind, variant in pairs(row.kinds or {}) do
+    variant.kind = kind
+    setmetatable(variant, { __index = row })
+  end
+end
+
+--- Returns the row of a fault, with what differs for one of its kinds.
+---@param name any
+---@param kind string? the option 'kind' of a nemesis
+---@return FaultRow row nil if there is no such fault
+function faults.row(name, kind)
+  local row = by_name[name]
+  return row and row.kinds and row.kinds[kind] or row
+end
+
+--- Returns what an action is aimed at.
+---@param row FaultRow
+---@return "member"|"link"|nil subject "member": its first argument is a member;
+--- "link": its first two are sides
+function faults.subject(row)
+  local first = row.action:match "^%a*"
+  if first == "member" or first == "leader" then
+    return "member"
+  end
+  return first == "side" and "link" or nil
+end
+
+--- Counts the arguments of a method of the cluster.
+---@param row FaultRow
+---@return number all math.huge: any number of sides
+---@return number ids how many of them, at the front, are members or sides
+function faults.count_arguments(row)
+  if row.call == "..." then
+    return math.huge, math.huge
+  end
+  local all, ids = 0, 0
+  for word in row.call:gmatch "%a+" do
+    all = all + 1
+    if word == "member" or word == "side" then
+      ids = ids + 1
+    end
+  end
+  return all, ids
+end
+
+--- Returns whether an action only ends its fault, as cluster:heal_all does.
+---@param row FaultRow
+---@param value any the argument after the member
+---@return boolean
+function faults.is_off(row, value)
+  if row.switch then
+    return value ~= "on"
+  end
+  return row.is_off ~= nil and row.is_off(value)
+end
+
+return faults

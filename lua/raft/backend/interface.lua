@@ -1,0 +1,213 @@
+-- SPDX-License-Identifier: MIT
+--
+-- interface.lua - what a scenario may ask of its back end, cluster.handle.
+--
+--   kind        its members                          defined in
+--   simulator   luaraft, simulated                   sim/backend.lua, core.Sim
+--   program     a user's program, in the simulator   program/host.lua
+--   processes   luaraft, as real processes           chaos/cluster.lua
+--   service     another service, such as Redis       chaos/service/cluster.lua
+--
+-- Every back end has everything that this file declares, so callers never test
+-- for a field. What it has no use for has a neutral default. A fault that it
+-- cannot have (faults.lua) ends the run as not applicable. Times are
+-- microseconds. As an end of a link, 0 means all clients.
+
+local faults = require "raft.backend.faults"
+local random = require "raft.support.random"
+
+---@alias BackendKind "simulator"|"program"|"processes"|"service"
+
+---@class Backend: BackendRun, BackendMembers, BackendClients, BackendFaults
+---@class BackendFaults: BackendNetwork, BackendDevices, BackendNemesis
+
+---@class BackendRun: BackendRecords
+---@field kind BackendKind
+---@field now fun(self): integer
+---@field advance fun(self, time: integer): boolean runs until then, or until a
+--- call ends; false: the run has failed
+---@field settle fun(self): boolean ends all faults, and waits for recovery
+---@field result fun(self): SimResult
+---@field conclude fun(self): table? a violation found after all other checks
+---@field close fun(self)
+
+---@class BackendMembers: BackendAdmin
+---@field start fun(self, id: integer)
+---@field kill fun(self, id: integer)
+---@field pause fun(self, id: integer)
+---@field resume fun(self, id: integer)
+---@field status fun(self, id: integer): table
+---@field leader fun(self): integer?
+---@field knows_leader fun(self): boolean false: 'leader' names any member
+---@field is_electing fun(self): boolean whether a leader is worth waiting for
+---@field startup_timeout string how long a workload waits for the first leader
+
+---@class BackendClients
+---@field client fun(self, has_session: boolean, ...): integer
+---@field invoke fun(self, client: integer, ...): integer?, string?, string?
+---@field take fun(self, client: integer): table? its oldest finished call
+---@field operations fun(self): table[]
+---@field count_blind_waits fun(self): integer? see CountedCall
+
+---@class BackendNetwork
+---@field cut fun(self, from: integer, to: integer) cuts are counted
+---@field mend fun(self, from: integer, to: integer)
+---@field reset fun(self, from: integer, to: integer)
+---@field slow_link fun(self, from: integer, to: integer, us: integer?)
+---@field heal fun(self) ends all cuts and delays of links
+---@field set fun(self, name: string, value: any) a rate or delay of all links
+
+--- Also the actions that faults.lua marks as a 'switch'.
+---@class BackendDevices
+---@field crash fun(self, id: integer, keeps: string?)
+---@field slow fun(self, id: integer, us: integer?)
+---@field fill fun(self, id: integer, bytes: integer?)
+---@field fail fun(self, id: integer, part: string, nth: integer?)
+---@field lie fun(self, id: integer, state: string?)
+---@field may_lose fun(self, id: integer): boolean a quorum would recover
+---@field lose fun(self, id: integer) counts a loss, for may_lose
+---@field wipe fun(self, id: integer)
+---@field rot fun(self, id: integer): boolean
+---@field set_back fun(self, id: integer, copy: integer)
+---@field undo_set_back fun(self, id: integer): boolean
+---@field jump fun(self, id: integer, us: integer)
+---@field drift fun(self, id: integer, ppm: integer)
+
+--- Requests that are sent to the member 'id'. Nothing waits for the outcome.
+---@class BackendAdmin
+---@field transfer fun(self, id: integer, to: integer?)
+---@field set_members fun(self, id: integer, voters: table, learners: table?)
+---@field snapshot fun(self, id: integer)
+---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
+
+---@class BackendRecords
+---@field trace_span fun(self): integer, integer the first and last kept record
+---@field trace fun(self, at: integer): string?, integer, integer, integer
+---@field fault_records fun(self): table[]? a list with the records of all
+--- faults; nil: the first ones are lost
+---@field logs fun(self, most: integer): table[]? see trace.logs
+---@field keep_steps fun(self, capacity: integer) for the film of a report
+---@field take_steps fun(self): string[]?
+---@field count_steps fun(self): integer?
+
+---@class BackendNemesis
+---@field lacks fun(self, fault: FaultRow, o: table, is_mixed: boolean?): Lack?
+--- why a nemesis with the options 'o' cannot work. Asking changes nothing
+---@field expects_maelstrom fun(self): boolean its members assume that no
+--- process is killed, and no message duplicated
+---@field new_streams fun(self, seed: integer): Streams
+---@field journal Journal records the faults of the nemesis, for a replay
+
+--- What luaraft chaos also asks of "processes" and of a "service".
+---@class RealBackend: Backend
+---@field nodes integer
+---@field report_progress fun(self, progress: function?)
+---@field keep_journal fun(self): ScheduledFault[]
+---@field merged fun(self): table[], integer the latest records, and since when
+---@field around fun(self, from: number, to: number): table[]
+---@field with_output fun(self, records: table[], span: table): table[] adds the
+--- lines that the members have printed
+---@field service_report fun(self): table? the field 'service' of a Run
+
+---@class Lack
+---@field text string the whole message
+---@field need string what is missing, such as "members of luaraft"
+---@field fault string? the nemesis, with the option that is in the way
+
+local interface = {}
+
+-- ---- defaults --------------------------------------------------------------
+
+local function nothing() end
+
+local function constant(value)
+  return function()
+    return value
+  end
+end
+
+local DEFAULTS = {
+  conclude = constant(nil),
+  knows_leader = constant(true),
+  is_electing = constant(false),
+  startup_timeout = "0s",
+  count_blind_waits = constant(nil),
+  undo_set_back = constant(false),
+  logs = constant(nil),
+  keep_steps = nothing,
+  take_steps = constant(nil),
+  count_steps = constant(nil),
+  expects_maelstrom = constant(false),
+  journal = { follow = nothing, inherit = nothing, enter = nothing,
+              note = nothing, follows = constant(false) },
+}
+
+-- Without real timing, coroutines run in the same order each time, and can
+-- share one stream of random numbers.
+function DEFAULTS.new_streams(_, seed)
+  local generator = random.new(seed)
+  return { split = nothing,
+    number = function(_, bound)
+      return generator:number(bound)
+    end,
+    apart = function(_, fn, ...)
+      fn(...)
+    end }
+end
+
+local MEMBERS = { simulator = "simulated members", program = "a program",
+  processes = "real processes", service = "another service" }
+
+--- Says why a back end cannot have a fault according to its row alone.
+---@param backend { kind: BackendKind }
+---@param fault FaultRow
+---@return Lack?
+function interface.lacks(backend, fault)
+  local on = fault.on
+  if on[backend.kind] then
+    return nil
+  end
+  local need = "members of luaraft"
+  if not (on.simulator and on.processes) then
+    need = on.simulator and MEMBERS.simulator or MEMBERS.processes
+  end
+  return { need = need, text = fault.refusal
+    or ("the fault %s needs %s, got %s"):format(fault.kind
+      and fault.name .. " " .. fault.kind or fault.name, need,
+      MEMBERS[backend.kind]) }
+end
+
+DEFAULTS.lacks = interface.lacks
+
+--- Gives a back end a method for each action that it cannot have, unless it has
+--- written one.
+---@param class { kind: BackendKind }
+---@param refuse fun(self: any, name: string) raises "not applicable"
+function interface.add_refusals(class, refuse)
+  for _, fault in ipairs(faults.rows) do
+    if fault.action and not (fault.on[class.kind] or class[fault.name]) then
+      class[fault.name] = function(self)
+        refuse(self, fault.name)
+      end
+    end
+  end
+end
+
+local function refuse_by_row(self, name)
+  error({ not_applicable = interface.lacks(self, faults.row(name)).text }, 0)
+end
+
+--- Makes a class a back end: adds the defaults that it does not replace, and
+--- the refusals.
+---@param class table
+---@param kind BackendKind
+---@param refuse fun(self: any, name: string)? default: with interface.lacks
+function interface.implement(class, kind, refuse)
+  class.kind = kind
+  for name, default in pairs(DEFAULTS) do
+    class[name] = class[name] or default
+  end
+  interface.add_refusals(class, refuse or refuse_by_row)
+end
+
+return interface

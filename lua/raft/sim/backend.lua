@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- backend.lua - makes raft.core.Sim a back end (backend/interface.lua). Most of
+-- its methods are in C; this file adds the others.
+
+local interface = require "raft.backend.interface"
+local recorded = require "raft.sim.recorded"
+
+local Sim = {}
+
+-- Only a program has an observer.
+function Sim.observer_memory()
+  return {}
+end
+
+function Sim:count_steps()
+  return (self:counts())
+end
+
+function Sim:fault_records()
+  return self:trace_span() <= 1 and recorded.records(self) or nil
+end
+
+local sim_backend = {}
+
+--- Completes the methods that all simulations share, unless that is done.
+---@param handle raft.core.Sim from core.sim_new
+---@return raft.core.Sim handle
+function sim_backend.of(handle)
+  local methods = getmetatable(handle).__index
+  if not methods.kind then
+    for name, method in pairs(Sim) do
+      methods[name] = method
+    end
+    interface.implement(methods, "simulator")
+  end
+  return handle
+end
+
+return sim_backend
