@@ -78,7 +78,7 @@ local function steps_of(faults, level)
     local fault = faults[i]
     local is_list = type(fault) == "table" and type(fault[1]) == "table"
       and fault.at == nil
-    local calls = is_list and fault or { fault or false }
+    local calls = is_list and fault or { fault or false } ---@type any[]
     for key, value in pairs(calls) do
       named[key] = type(key) ~= "number" and value or nil
     end

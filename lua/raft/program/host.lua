@@ -359,10 +359,12 @@ local META = { __index = function(self, name)
   elseif type(self.handle[name]) ~= "function" then
     return self.handle[name]
   end
-  Host[name] = function(own, ...)
+  ---@param own ProgramHost
+  local function passed_on(own, ...)
     return own.handle[name](own.handle, ...)
   end
-  return Host[name]
+  Host[name] = passed_on
+  return passed_on
 end }
 
 -- Returns the module that runs this kind of program.
