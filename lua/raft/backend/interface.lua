@@ -45,6 +45,7 @@ local random = require "raft.support.random"
 ---@class BackendClients
 ---@field client fun(self, has_session: boolean, ...): integer
 ---@field invoke fun(self, client: integer, ...): integer?, string?, string?
+---@field cancel fun(self, client: integer, call: integer) makes it end soon
 ---@field take fun(self, client: integer): table? its oldest finished call
 ---@field operations fun(self): table[]
 ---@field count_blind_waits fun(self): integer? see CountedCall

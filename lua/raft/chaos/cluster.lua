@@ -208,6 +208,11 @@ function RealCluster:start(id)
   end
 end
 
+--- Ends a client's pending call early; see chaos/calls.lua.
+function RealCluster:cancel(number, call_number)
+  self.calls:cancel(number, call_number)
+end
+
 --- Ends all processes. Further calls do nothing.
 function RealCluster:close()
   for _, member in ipairs(self.members) do

@@ -12,17 +12,18 @@
 -- A call suspends the calling coroutine while simulated time advances. If the
 -- call fails, propose, query and wait raise an error at the user's line,
 -- whereas try returns nil and the error.
+--
+-- Keys, waits, locks and watches run the code of raft.client: see
+-- client/tasks.lua.
 
 local arguments = require "raft.scenario.arguments"
-local core = require "raft.core"
-local evidence = require "raft.scenario.evidence"
-local line = require "raft.client.line"
+local calls = require "raft.scenario.client.calls"
+local keys = require "raft.client.keys"
+local lock = require "raft.client.lock"
 local messages = require "raft.support.messages"
-local refusal = require "raft.support.refusal"
-local result_calls = require "raft.scenario.result.calls"
+local steps = require "raft.client.steps"
+local tasks = require "raft.scenario.client.tasks"
 local user_line = require "raft.support.user_line"
-
-local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 ---@class ClientOptions
 ---@field session boolean? true (the default): the client has a session, so its
@@ -39,13 +40,10 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field index integer? a stale read needs this log index applied
 ---@field wait string? how long the query may wait; the timeout counts on top
 
----@class Call a call that was started and may have ended
----@field client Client
----@field verb string the method that started it
----@field waiting Process[]
----@field results table? the return values, as from table.pack; nil until the
---- call ends
-local Call = { __metatable = "call" }
+---@class ProposeOptions
+---@field timeout string? timeout of each request
+---@field wait string? how long a command of a service may wait to be ready
+---@field key string? an idempotency key
 
 ---@class Client
 ---@field handle raft.core.Sim see ClusterParts
@@ -54,105 +52,21 @@ local Call = { __metatable = "call" }
 ---@field processes Processes
 ---@field calls table<integer, Call> calls that have not ended, by number
 ---@field errors table why commands have failed, see scenario/evidence.lua
+---@field deadline integer|false the default timeout; false: the back end's
+---@field shared table what the tasks of raft.client keep for each client
 local Client = {}
 
-local scenario_client = { Client = Client, Call = Call }
+local scenario_client = { Client = Client, Call = calls.Call }
+
+local DEADLINE_US = 3 * 1000 * 1000 -- the default of the back ends
 
 -- ---- options ---------------------------------------------------------------
 
 local VERBS = {
-  propose = { "timeout" },
+  propose = { "key", "timeout", "wait" },
   query = { "index", "max_age", "read", "timeout", "wait" },
 }
 local ALIASES = { deadline = { alias = "timeout" } }
-local READS = { linear = "read", stale = "stale", lease = "lease",
-                follower = "follower" }
-
--- ---- calls -----------------------------------------------------------------
-
--- Converts raft.core's record of a finished call to the list of values that
--- Call:try returns: true and the result, or else nil, message, code and detail.
-local function results_of(done)
-  if done.ok then
-    local result
-    if #done.bytes > 0 then
-      result = select(2, core.decode(done.bytes))
-    end
-    return { true, result, n = 2 }
-  end
-  local message = done.message
-  if done.code == "apply_failed" and #done.bytes > 0 then
-    message = tostring(select(2, core.decode(done.bytes)))
-  elseif message == "" then
-    message = core.errors[done.code] and core.errors[done.code].text
-      or done.code
-  end
-  local text, own = refusal.of_service(message, done.code)
-  if own then
-    return { nil, text, own, { refused = true }, n = 4 }
-  end
-  return { nil, message, done.code, { leader = done.leader }, n = 4 }
-end
-
-local function finish(call, results)
-  call.results = results
-  if call.counted then
-    result_calls.finish(call.counted, call.client.handle:now(), results)
-  end
-  if not results[1] and call.verb == "propose" then
-    evidence.count_error(call.client.errors, results[2], results[3])
-  end
-  for _, process in ipairs(call.waiting) do
-    call.client.processes:wake(process)
-  end
-  call.waiting = {}
-end
-
---- Returns whether the call has ended.
----@return boolean
-function Call:is_done()
-  return self.results ~= nil
-end
-
---- Waits until the call has ended.
----@return true? ok
----@return any result or, if ok is nil, the message
----@return string? code
----@return table? detail has the leader's id in 'leader', if it is known
-function Call:try()
-  local processes = self.client.processes
-  if not self.results then
-    local process = processes:current("call:try")
-    self.waiting[#self.waiting + 1] = process
-    processes:wait("call:try")
-  end
-  return unpack(self.results, 1, self.results.n)
-end
-
---- Waits until the call has ended. Raises an error if it failed.
----@return any result
-function Call:wait()
-  local ok, result, code = self:try()
-  if not ok then
-    user_line.raise(("client:%s: %s (%s)"):format(self.verb, tostring(result),
-      tostring(code)))
-  end
-  return result
-end
-
-local CALL = { is_done = Call.is_done, try = Call.try, wait = Call.wait }
-user_line.check_calls("call", CALL)
-
-local strict_call = user_line.strict("a call", CALL)
-
-function Call.__index(_, key)
-  if CALL[key] or key == "results" then
-    return CALL[key]
-  end
-  return strict_call(nil, key)
-end
-
--- ---- clients ---------------------------------------------------------------
 
 -- Returns raft.core's name for this kind of call, and the maximum age of the
 -- data that a stale read may see.
@@ -160,7 +74,7 @@ local function kind_of(where, verb, given)
   if verb ~= "query" then
     return "write"
   end
-  local kind = READS[given.read or "linear"]
+  local kind = calls.READS[given.read or "linear"]
   local age = arguments.read_duration(where, "max_age", given.max_age)
   if not kind then
     user_line.raise(where .. ": option read: " .. select(2,
@@ -177,30 +91,30 @@ local function kind_of(where, verb, given)
   return age and "bounded" or kind, age
 end
 
-local function start(self, where, verb, value, given)
-  given = arguments.check_keys(where, given, VERBS[verb], ALIASES)
-  self.processes:check_stop(where)
-  local kind, age = kind_of(where, verb, given)
-  local ok, bytes = core.encode(value)
-  if not ok then
-    user_line.raise(("%s: the command cannot be sent: %s"):format(where,
-      tostring(bytes)))
+-- Other services and programs have neither keys nor luaraft's services.
+local function need_luaraft(self, where)
+  local kind = self.handle.kind
+  if kind == "program" or kind == "service" then
+    self.cluster:not_applicable(where .. " needs members of luaraft")
   end
-  local call = setmetatable({ client = self, verb = verb, waiting = {},
-    counted = result_calls.begin(self.cluster, verb, value) or false }, Call)
-  local number, message, code = self.handle:invoke(self.number, kind, bytes,
-    arguments.read_duration(where, "timeout", given.timeout)
-      or self.deadline or nil, age,
-    arguments.read_duration(where, "wait", given.wait), given.index)
-  if number then
-    self.calls[number] = call
-  else
-    finish(call, { nil, message, code, {}, n = 4 })
+end
+
+-- Keys need stored format 2. As for an upgrade, the simulator repeats the run
+-- in that format, unless the scenario has chosen another.
+local function check_key(self, where, key, wait)
+  if type(key) ~= "string" then
+    user_line.raise(where .. ": option key: "
+      .. select(2, messages.expected("a string", key)))
   end
-  if self.ties then
-    self.ties:made(self.number, call)
+  local problem, versions = keys.problem(key, wait), self.cluster.versions
+  if problem then
+    user_line.raise(where .. ": " .. problem)
   end
-  return call
+  need_luaraft(self, where .. ": the option key")
+  if not versions.is_supported then
+    versions.is_needed = true
+    self.cluster:not_applicable("a log in format 1 has no idempotency keys")
+  end
 end
 
 local function check_verb(where, verb)
@@ -211,63 +125,86 @@ local function check_verb(where, verb)
     messages.expected('"propose" or "query"', verb)))
 end
 
--- Proposes a command that may wait until it is ready. That takes several calls.
-local function propose_waiting(self, where, command, given)
-  given = arguments.check_keys(where, given, { "timeout", "wait" }, ALIASES)
-  local function try(verb, value, wait_us)
-    return start(self, where, verb, value, { timeout = given.timeout,
-      wait = wait_us and ("%.0fus"):format(wait_us) }):try()
+---@return Request
+local function request_of(self, where, verb, value, given)
+  given = arguments.check_keys(where, given, VERBS[check_verb(where, verb)],
+    ALIASES)
+  self.processes:check_stop(where)
+  local kind, age = kind_of(where, verb, given)
+  if given.key ~= nil then
+    check_key(self, where, given.key, given.wait)
   end
-  return line.propose({
-    now = function() return self.handle:now() end,
-    propose = function(value) return try("propose", value) end,
-    query = function(value, wait_us) return try("query", value, wait_us) end,
-    sleep = function(us) self.cluster:sleep(("%.0fus"):format(us)) end,
-  }, command, arguments.read_duration(where, "wait", given.wait) or 0)
+  return { verb = verb, kind = kind, value = value, max_age = age,
+    timeout = arguments.read_duration(where, "timeout", given.timeout),
+    wait = arguments.read_duration(where, "wait", given.wait),
+    index = given.index, sending = given.key and { key = given.key } }
+end
+
+-- ---- clients ---------------------------------------------------------------
+
+-- Returns the steps of a command that may wait, which takes several requests.
+-- Returns nil for any other request.
+local function steps_of(request)
+  if request.verb == "propose" and request.wait then
+    local command = tasks.copy(request.value)
+    return function(task)
+      return steps.propose(task, command, { wait = request.wait,
+        timeout = request.timeout,
+        key = request.sending and request.sending.key })
+    end
+  end
+end
+
+local function try(self, where, verb, value, given)
+  local request = request_of(self, where, verb, value, given)
+  local body = steps_of(request)
+  if body then
+    return tasks.run(self, body, where)
+  end
+  return calls.start(self, where, request):try()
+end
+
+local function result_of(where, ok, result, code)
+  if not ok then
+    user_line.raise(("%s: %s (%s)"):format(where, tostring(result),
+      tostring(code)))
+  end
+  return result
 end
 
 --- Starts a call without waiting for it.
 ---@param verb "propose"|"query"
 ---@param value any the command or query
----@param given QueryOptions?
----@return Call call has the methods wait(), try() and is_done()
+---@param given QueryOptions|ProposeOptions|nil
+---@return Call call has the methods wait(), try(), is_done() and cancel()
 function Client:start(verb, value, given)
-  return user_line.wrap("call", start(self, "client:start",
-    check_verb("client:start", verb), value, given))
+  local request = request_of(self, "client:start", verb, value, given)
+  local body = steps_of(request)
+  local call = body and tasks.start(self, nil, body)
+    or calls.start(self, "client:start", request)
+  call.verb = verb
+  return user_line.wrap("call", call)
 end
 
 --- Makes a call and waits until it has ended.
 ---@param verb "propose"|"query"
 ---@param value any the command or query
----@param given QueryOptions?
+---@param given QueryOptions|ProposeOptions|nil
 ---@return true? ok
 ---@return any result or, if ok is nil, the message
 ---@return string? code
 ---@return table? detail has the leader's id in 'leader', if it is known
 function Client:try(verb, value, given)
-  if verb == "propose" and type(given) == "table" and given.wait then
-    return propose_waiting(self, "client:try", value, given)
-  end
-  local call = start(self, "client:try", check_verb("client:try", verb),
-    value, given)
-  return call:try()
+  return try(self, "client:try", verb, value, given)
 end
 
 --- Proposes a command and waits until it is applied.
 ---@param value any the command
----@param given { timeout: string?, wait: string? }?
+---@param given ProposeOptions?
 ---@return any result what the machine returned; raises if the call fails
 function Client:propose(value, given)
-  if type(given) == "table" and given.wait then
-    local ok, result, code = propose_waiting(self, "client:propose", value,
-      given)
-    if not ok then
-      user_line.raise(("client:propose: %s (%s)"):format(result, code))
-    end
-    return result
-  end
-  local call = start(self, "client:propose", "propose", value, given)
-  return (call:wait())
+  local where = "client:propose"
+  return (result_of(where, try(self, where, "propose", value, given)))
 end
 
 --- Sends a query and waits for the answer.
@@ -275,12 +212,47 @@ end
 ---@param given QueryOptions?
 ---@return any result what the machine returned; raises if the call fails
 function Client:query(value, given)
-  local call = start(self, "client:query", "query", value, given)
-  return (call:wait())
+  local where = "client:query"
+  return (result_of(where, try(self, where, "query", value, given)))
 end
 
-local METHODS = { start = Client.start, try = Client.try,
-                  propose = Client.propose, query = Client.query }
+--- Waits for a lock of raft.services. It renews itself until it is released, or
+--- until the process that asked for it is stopped.
+---@param name string
+---@param given raft.client.LockOptions?
+---@return raft.Lock?
+---@return string? message
+---@return string? code "not_ready": the wait has ended
+function Client:lock(name, given)
+  self.processes:check_stop("client:lock")
+  need_luaraft(self, "client:lock")
+  local held
+  local call = lock.start(self, name, given, function(made)
+    held = made
+  end, tasks) --[[@as Call]]
+  local ok, message, code = call:try()
+  if not ok then
+    return nil, message, code
+  end
+  return held
+end
+
+--- Calls fn(event) for each event of a service's topic, once and in order,
+--- until the call is cancelled or the process that made it is stopped.
+---@param topic string
+---@param given raft.client.WatchOptions|function|nil
+---@param fn fun(event: { position: string, index: integer, value: any })?
+---@return Call
+function Client:watch(topic, given, fn)
+  self.processes:check_stop("client:watch")
+  need_luaraft(self, "client:watch")
+  local call = tasks.start(self, nil, steps.of_watch(topic, given, fn))
+  call.verb = "watch"
+  return user_line.wrap("call", call)
+end
+
+local METHODS = { start = Client.start, try = Client.try, lock = Client.lock,
+  propose = Client.propose, query = Client.query, watch = Client.watch }
 user_line.check_calls("client", METHODS)
 local strict = user_line.strict("a client", METHODS)
 
@@ -291,22 +263,10 @@ end
 --- Collects the finished calls of all clients and wakes the scenario coroutines
 --- that wait for them.
 ---@param clients Client[]
----@return boolean any whether a call had finished
 function scenario_client.collect(clients)
-  local any = false
   for _, client in ipairs(clients) do
-    local done = client.handle:take(client.number)
-    while done do
-      local call = client.calls[done.number]
-      client.calls[done.number] = nil
-      if call then
-        finish(call, results_of(done))
-      end
-      any = true
-      done = client.handle:take(client.number)
-    end
+    calls.collect(client)
   end
-  return any
 end
 
 --- Creates a client.
@@ -334,7 +294,8 @@ function scenario_client.new(cluster, home, given)
   end
   local client = setmetatable({
     handle = cluster.handle, processes = cluster.processes, calls = {},
-    deadline = deadline or false, -- false: the default of the simulator
+    deadline = deadline or false,
+    shared = { deadline = deadline or DEADLINE_US, watched_locks = 0 },
     ties = cluster.ties, errors = cluster.errors, cluster = cluster,
     number = cluster.handle:client(given.session ~= false, home,
       given.only or false),

@@ -38,6 +38,9 @@ Processes.__index = Processes
 ---@field order integer? orders processes that wake at the same time
 ---@field is_over boolean?
 ---@field thread thread
+---@field parent Process? set in a background process: whom it works for
+---@field on_stop function? of a background process
+---@field background Process[]? those that work for this one
 local Process = { __metatable = "process" }
 Process.__index = Process
 
@@ -62,6 +65,15 @@ function processes.new(driver, given)
     ready = {}, first = 1, sleepers = {}, alive = {}, running_count = 0,
     sleep_count = 0, resumed = 0,
   }, Processes)
+end
+
+local function remove(list, process)
+  for i, other in ipairs(list) do
+    if other == process then
+      table.remove(list, i)
+      return
+    end
+  end
 end
 
 -- ---- inside a process ------------------------------------------------------
@@ -121,20 +133,52 @@ function Processes:check_stop(where)
   return process
 end
 
+--- Ends the sleep of a coroutine early, if it is sleeping.
+---@param process Process
+function Processes:interrupt(process)
+  if process.wake then
+    remove(self.sleepers, process)
+    process.wake = nil
+    self:wake(process)
+  end
+end
+
 -- ---- processes -------------------------------------------------------------
+
+local function new_process(self, place, fn, ...)
+  local process = setmetatable({
+    owner = self, thread = coroutine.create(fn), place = place,
+    arguments = { n = select("#", ...), ... }, waiting = {},
+  }, Process)
+  self:wake(process)
+  return process
+end
 
 --- Starts fn(...) as a coroutine, which first runs when the current one waits.
 ---@param place string "file.lua:12: ", where it was started, for messages
 ---@param fn function
 ---@return Process
 function Processes:spawn(place, fn, ...)
-  local process = setmetatable({
-    owner = self, thread = coroutine.create(fn), place = place,
-    arguments = { n = select("#", ...), ... }, waiting = {},
-  }, Process)
+  local process = new_process(self, place, fn, ...)
   self.running_count = self.running_count + 1
   self.alive[#self.alive + 1] = process
-  self:wake(process)
+  return process
+end
+
+--- Starts fn() in the background of the current process, as for the renewals of
+--- a lock. The run does not wait for it to end.
+---@param fn function
+---@param on_stop function makes fn end, when the current process is stopped
+---@return Process
+function Processes:spawn_background(fn, on_stop)
+  local parent = self.active.parent or self.active --[[@as Process]]
+  local process = new_process(self, user_line.place() or parent.place, fn)
+  process.parent, process.on_stop = parent, on_stop
+  parent.background = parent.background or {}
+  table.insert(parent.background, process)
+  if parent.is_stopping then
+    on_stop()
+  end
   return process
 end
 
@@ -155,31 +199,29 @@ function Process:wait()
 end
 
 --- Ends the coroutine at once if it is sleeping, and otherwise when it next
---- sleeps or starts a client call. A call in progress still completes.
+--- sleeps or starts a client call. A call in progress still completes. Its
+--- watches end, and its locks are no longer renewed.
 function Process:stop()
   self.is_stopping = true
   if self.wake then
-    self.owner:end_sleeper(self)
+    remove(self.owner.sleepers, self)
+    self.wake = nil
+    self.owner:finish(self)
+  end
+  for _, process in ipairs(self.background or {}) do
+    process.on_stop()
   end
 end
 
 user_line.check_calls("process", Process)
 
--- Ends a sleeping coroutine without resuming it.
-function Processes:end_sleeper(process)
-  for i, sleeper in ipairs(self.sleepers) do
-    if sleeper == process then
-      table.remove(self.sleepers, i)
-      process.wake = nil
-      self:finish(process)
-      return
-    end
-  end
-end
-
 function Processes:finish(process)
   process.is_over = true
-  self.running_count = self.running_count - 1
+  if process.parent then
+    remove(process.parent.background, process)
+  else
+    self.running_count = self.running_count - 1
+  end
   for _, waiting in ipairs(process.waiting) do
     self:wake(waiting)
   end

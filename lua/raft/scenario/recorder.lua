@@ -45,14 +45,15 @@ end
 --- Records a client call, and links it to the history's newest operation,
 --- unless that operation has ended or already has a call.
 ---@param client integer number of the client
----@param call Call
+---@param call Call? nil: it is made in the background, for no operation
 function Ties:made(client, call)
   local list = self.calls[client] or {}
   self.calls[client] = list
   local operations = self.history.operations
   local operation = operations[#operations]
   local tie = false ---@type table|false
-  if operation and not operation.outcome and operation.number > self.last then
+  if call and operation and not operation.outcome
+     and operation.number > self.last then
     self.last = operation.number
     tie = { operation = operation, call = call }
   end

@@ -73,6 +73,9 @@ local KINDS = {
   code = { function(value)
     return type(value) == "string"
   end, "encoded code, or the name of an edition" },
+  key = { function(value)
+    return type(value) == "string" and #value >= 1 and #value <= 255
+  end, "a text of 1 to 255 bytes" },
   command = { function()
     return true -- schedule.lua encodes it
   end, "a command" },
@@ -95,6 +98,7 @@ KINDS.part = word "disk machine"
 KINDS.switch = word "on off"
 KINDS.way = word "beside close_first"
 KINDS.shortage = word "off copy any"
+KINDS.lane = word "plain paced urgent"
 KINDS.call = word "write read stale lease follower bounded"
 
 local function option_names()

@@ -120,7 +120,7 @@ local function give_client(schedule, from, to)
   return cut.map_rows(schedule, function (row)
     if row.client == from then
       return nil
-    elseif row[1] == "invoke" and row[2] == from then
+    elseif (row[1] == "invoke" or row[1] == "cancel") and row[2] == from then
       local copy = copy_of(row)
       copy[2] = to
       return to and copy or nil
