@@ -49,7 +49,8 @@ return search "raft.machine" (...)
 --- Calls fn(). Files of one name and size must not differ meanwhile.
 function compiled.run(fn)
   local dir, before = os.tmpname(), package.path
-  if rawget(package, "searchpath") then
+  -- Under Lua 5.1, busted adds a searchpath that the states of machines lack.
+  if _VERSION ~= "Lua 5.1" or rawget(_G, "jit") then
     require "raft.machine" -- this state needs the real one
     package.path = dir .. "/?.lua;" .. before
   end
