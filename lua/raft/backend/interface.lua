@@ -182,7 +182,7 @@ DEFAULTS.lacks = interface.lacks
 
 --- Gives a back end a method for each action that it cannot have, unless it has
 --- written one.
----@param class { kind: BackendKind }
+---@param class table has its 'kind'
 ---@param refuse fun(self: any, name: string) raises "not applicable"
 function interface.add_refusals(class, refuse)
   for _, fault in ipairs(faults.rows) do
