@@ -14,6 +14,7 @@ local core = require "raft.core"
 local interface = require "raft.backend.interface"
 local limits = require "raft.support.limits"
 local log = require "raft.program.log"
+local recorded = require "raft.sim.recorded"
 local turns = require "raft.program.turns"
 local user_line = require "raft.support.user_line"
 
@@ -297,20 +298,6 @@ function Host:logs(most)
   return log.terms(self.turns.last_states, self.turns.running, most)
 end
 
--- Returns whether a client began a command before its previous one had ended.
-local function has_overlap(handle)
-  local ends = {}
-  for _, call in ipairs(handle:operations()) do
-    if call.kind == "write" then
-      if call.from < (ends[call.client] or 0) then
-        return true
-      end
-      ends[call.client] = call.to or math.huge
-    end
-  end
-  return false
-end
-
 -- Starting a child process takes about as long as this many events.
 local START_EVENTS = 500
 
@@ -325,7 +312,7 @@ function Host:result()
   result.calls = self.real_time and self.real_time.calls or nil
   result.has_run_on = self.settled_at and result.now > self.settled_at or nil
   result.has_overlap = self.read.exactly_once and self.flat.record == 1
-    and has_overlap(self.handle) or nil
+    and recorded.has_overlap(self.handle) or nil
   if result.violation then
     result.violation.is_endless = self.is_endless
       or result.violation.name == "storm" or nil

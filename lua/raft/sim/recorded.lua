@@ -55,4 +55,20 @@ function recorded.lines(handle, pattern)
   end
 end
 
+--- Returns whether a client began a command before its previous one had ended.
+---@param handle raft.core.Sim
+---@return boolean
+function recorded.has_overlap(handle)
+  local ends = {}
+  for _, call in ipairs(handle:operations()) do
+    if call.kind == "write" then
+      if call.from < (ends[call.client] or 0) then
+        return true
+      end
+      ends[call.client] = call.to or math.huge
+    end
+  end
+  return false
+end
+
 return recorded
