@@ -58,10 +58,6 @@ int sim_options_set (struct sim_options *options, const char *name,
   return RAFT_ENOT_FOUND;
 }
 
-const char *sim_option_name (size_t at) {
-  return at < OPTION_COUNT ? OPTIONS[at].name : NULL;
-}
-
 const char *sim_counter_name (size_t at) {
   return at < COUNTER_COUNT ? COUNTERS[at] : NULL;
 }

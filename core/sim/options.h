@@ -233,9 +233,8 @@ void sim_options_default (struct sim_options *options);
 /* Sets the option of that name. Returns RAFT_OK or RAFT_ENOT_FOUND. */
 int sim_options_set (struct sim_options *options, const char *name,
                      uint64_t value);
-/* Return the name of option or counter number 'at', counted from 0 in
-** SIM_OPTIONS or SIM_COUNTERS. Return NULL if 'at' is past the end. */
-const char *sim_option_name (size_t at);
+/* Returns the name of counter number 'at', counted from 0 in SIM_COUNTERS, or
+** NULL if 'at' is past the end. */
 const char *sim_counter_name (size_t at);
 uint64_t sim_counter_value (const struct sim_counters *counters, size_t at);
 

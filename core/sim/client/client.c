@@ -138,11 +138,6 @@ static void own_event (struct sim_client *client, struct sim_event *event,
   event->position = SIM_NOT_QUEUED;
 }
 
-struct sim_client *sim_client_new (struct simulation *sim,
-                                   bool has_session) {
-  return sim_client_new_at (sim, has_session, RAFT_ID_NONE, false);
-}
-
 struct sim_client *sim_client_new_at (struct simulation *sim,
                                       bool has_session, raft_id home,
                                       bool is_pinned) {

@@ -107,12 +107,9 @@ RAFT_HIDDEN_BEGIN
 ** NULL. */
 extern const char *const sim_operation_words[];
 
-/* Makes a client with the addresses of all members. Returns NULL when there
-** are too many clients or no memory is left. */
-struct sim_client *sim_client_new (struct simulation *sim,
-                                   bool has_session);
-/* Like sim_client_new, but the client contacts 'home' first (0: any member). If
-** 'is_pinned', it connects to no other member. */
+/* Makes a client with the addresses of all members. It contacts 'home' first
+** (0: any member), and no other if 'is_pinned'. Returns NULL when there are too
+** many clients or no memory is left. */
 struct sim_client *sim_client_new_at (struct simulation *sim,
                                       bool has_session, raft_id home,
                                       bool is_pinned);

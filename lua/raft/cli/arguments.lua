@@ -321,9 +321,10 @@ local function add_commands(parser, wanted)
     local first = #parser._commands + 1
     for _, add in ipairs(use.adds) do
       if type(add) == "string" then
-        add = require("raft.cli." .. add).add
+        require("raft.cli." .. add).add(parser, READ)
+      else
+        add(parser)
       end
-      add(parser, READ)
     end
     parser:group(use.title, unpack(parser._commands, first))
     if has_command(parser, wanted) then

@@ -53,6 +53,7 @@ local user_line = require "raft.support.user_line"
 ---@field calls table<integer, Call> calls that have not ended, by number
 ---@field errors table why commands have failed, see scenario/evidence.lua
 ---@field deadline integer|false the default timeout; false: the back end's
+---@field ties Ties? see scenario/recorder.lua
 ---@field shared table what the tasks of raft.client keep for each client
 local Client = {}
 
@@ -227,7 +228,8 @@ function Client:lock(name, given)
   self.processes:check_stop("client:lock")
   need_luaraft(self, "client:lock")
   local held
-  local call = lock.start(self, name, given, function(made)
+  local client = self --[[@as raft.Client]] -- it has what a lock uses
+  local call = lock.start(client, name, given, function(made)
     held = made
   end, tasks) --[[@as Call]]
   local ok, message, code = call:try()

@@ -38,6 +38,7 @@ Processes.__index = Processes
 ---@field order integer? orders processes that wake at the same time
 ---@field is_over boolean?
 ---@field thread thread
+---@field place string? the line of the scenario that started it
 ---@field parent Process? set in a background process: whom it works for
 ---@field on_stop function? of a background process
 ---@field background Process[]? those that work for this one

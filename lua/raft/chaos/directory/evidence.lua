@@ -43,7 +43,8 @@ end
 -- Otherwise, or if there is no failure, returns nil.
 local function window_of(result, since)
   local first, last = evidence.moment_of(result)
-  local from = last and math.max(first, last - LONGEST_US) - evidence.BEFORE_US
+  local from = last and math.max(first or last, last - LONGEST_US)
+    - evidence.BEFORE_US
   if from and from < since then
     return { from = from, to = last + AFTER_US }
   end
