@@ -102,9 +102,9 @@ static void read_warnings (lua_State *L, int answer,
 static void body_report (lua_State *L, struct machine_job *job) {
   struct machine_report *report = ((struct report_job *)job)->report;
   int answer;
-  report->is_service
-    = push_library_function (L, machine_method_name (METHOD_APPLY));
   if (!push_library_function (L, "service.report")) {
+    report->has_accounts
+      = push_library_function (L, machine_method_name (METHOD_APPLY));
     return;
   }
   lua_pushvalue (L, MACHINE_SLOT_BEGIN);
@@ -116,6 +116,9 @@ static void body_report (lua_State *L, struct machine_job *job) {
   MACHINE_USAGES (X)
 #undef X
   read_warnings (L, answer, report);
+  lua_pushvalue (L, answer);
+  to_field (L, "has_accounts");
+  report->has_accounts = lua_toboolean (L, -1);
   report->has_usage = true;
 }
 

@@ -34,8 +34,10 @@ struct machine_report {
   /* The machine is collecting garbage to learn 'bytes_needed', and continues
   ** with the next report, which should follow soon. */
   bool is_collecting;
-  bool is_service; /* the machine is made with raft.service */
-  bool has_usage;  /* its library has told the usage */
+  /* The machine is a service whose option 'bytes' bounds what it stores; or one
+  ** whose library is too old to tell. */
+  bool has_accounts;
+  bool has_usage; /* the library of a service has told the usage */
 #define X(name) struct machine_usage name;
   struct { MACHINE_USAGES (X) } usage;
 #undef X

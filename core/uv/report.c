@@ -24,14 +24,14 @@ static unsigned long long in_mib (uint64_t bytes) {
 static bool advise (const struct machine_report *report,
                     struct raft_detail *advice) {
   const struct machine_usage *bytes = &report->usage.bytes;
-  if (!report->is_service) {
+  if (!report->has_accounts) {
     return false;
   } else if (!bytes->has_limit) {
     (void)raft_fail (advice, RAFT_OK, "the service's state comes from an older "
                      "library and has no limit, so it can grow until all "
-                     "members stop with no_memory; add bytes to its options: "
+                     "members stop with no_memory; add to its options: "
                      "luaraft upgrade MACHINE --machine-options "
-                     "'{\"bytes\":\"%lluMiB\"}'",
+                     "'{\"service.bytes\":\"%lluMiB\"}'",
                      in_mib (report->bytes_limit) / 2);
   } else if (bytes->limit > report->bytes_limit / 2) {
     (void)raft_fail (advice, RAFT_OK, "the service's option bytes (%llu MiB) "

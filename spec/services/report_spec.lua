@@ -107,6 +107,17 @@ describe("a member of a service", function ()
     end)
   end
 
+  it("does not judge bytes if the service has no account", function ()
+    serve { machine = "docs/examples/locks.lua", memory = "64MiB" }
+    for count = 1, 2 do -- the second report is surely of the present state
+      assert(client:propose { "acquire", "lock " .. count, "ann", "1h" })
+      await(function (status) return status.service_timers == count end)
+    end
+    assert(client:propose { "acquire", "last", "ann", 30 })
+    await(function () return warnings[#warnings] == SECONDS end)
+    assert.same({ SECONDS }, warnings)
+  end)
+
   it("judges no limit before it knows the cluster's options", function ()
     local at = Cluster.host()
     assert(raft.init { id = 1, dir = dir .. "/1",
@@ -120,8 +131,10 @@ describe("a member of a service", function ()
     Cluster.sh("tar -xzf spec/fixture/services/c24d013f.tar.gz -C " .. dir)
     local data = dir .. "/services/data"
     serve { dir = data }
-    local options = await(function () return warnings[1] end)
-      and warnings[1]:match "no limit.*%-%-machine%-options ('.*')$"
+    await(function () return warnings[1] end)
+    -- The name "bytes" would go to the init of a user's service.
+    local options = warnings[1]:match
+      [[no limit.*%-%-machine%-options ('{"service%.bytes":.*')$]]
     assert.same({ 0 }, { (Cluster.sh(("%s upgrade raft.services --dir %s"
       .. " --machine-options %s"):format(Cluster.COMMAND, data, options))) })
     stop()

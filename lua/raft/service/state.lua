@@ -162,11 +162,13 @@ end
 function state.report(self)
   local own = self._service
   local bytes, limit = room.usage(own)
-  return { warnings = running.warnings, usage = {
+  local usage = {
     bytes = { used = bytes, limit = limit },
     timers = { used = own.timers.count, limit = own.limits.timers },
     waiters = { used = own.lines.count, limit = own.limits.waiters },
-  } }
+  }
+  return { warnings = running.warnings, usage = usage,
+    has_accounts = own.limits.accounts ~= "" }
 end
 
 return state
