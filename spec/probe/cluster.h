@@ -65,6 +65,10 @@ struct cluster_member {
   bool machine_held;
   bool machine_keeps;     /* the machine's state survives a restart */
   bool machine_bare;      /* the machine cannot take snapshots */
+  bool has_ticks;         /* the machine wants a tick every 10 ms */
+  bool lacks_file;        /* the machine opens only with a version's code */
+  /* The latest requests that the machine has performed, by name. */
+  char performed[256];
   uint64_t blocks;           /* number of snapshot blocks sent */
   size_t pull_fails_in;   /* the Nth MACHINE_PULL fails; 0: none */
   struct raft_buffer image; /* a snapshot that is read or written in pieces */

@@ -265,9 +265,29 @@ static void report_source (const struct cluster_member *member,
   (void)wire_value_string (&request->bytes, member->source, size);
 }
 
+/* Adds a request to 'performed', unless it repeats the previous one. */
+static void note_request (struct cluster_member *member,
+                          enum machine_operation operation) {
+  static const char *const names[] = {
+    " open", " apply", " query", " digest", " snapshot", " pull", " drop",
+    " restore", " push", " restored", " prepare", " switch", " discard",
+    " close", " preflight"
+  };
+  char *all = member->performed;
+  const char *last = strrchr (all, ' ');
+  size_t size = strlen (all);
+  if (last == NULL || strcmp (last, names[operation]) != 0) {
+    (void)snprintf (all + size, sizeof member->performed - size, "%s",
+                    names[operation]);
+  }
+}
+
 void cluster_machine_perform (struct cluster_member *member,
                               struct machine_request *request) {
+  note_request (member, request->operation);
   request->status = RAFT_OK;
+  request->signals.has_ticks = member->has_ticks;
+  request->signals.next_tick_us = 10 * RAFT_MILLISECOND;
   switch (request->operation) {
     case MACHINE_OPEN:
       member->is_restoring = false;
@@ -277,7 +297,9 @@ void cluster_machine_perform (struct cluster_member *member,
           = member->applied[member->applied_count - 1].index;
       }
       request->hash = 7;
-      if (member->source[0] != '\0') {
+      if (member->lacks_file && request->version.number == 0) {
+        request->status = RAFT_ENOT_FOUND;
+      } else if (member->source[0] != '\0') {
         report_source (member, request);
       }
       memcpy (request->vm, member->vm, sizeof request->vm);
@@ -354,6 +376,35 @@ static int cluster_l_keep_machine (lua_State *L) {
   return 0;
 }
 
+static int cluster_l_set_ticks (lua_State *L) {
+  cluster_member_at (L, 2)->has_ticks = lua_toboolean (L, 3);
+  return 0;
+}
+
+static int cluster_l_lose_file (lua_State *L) {
+  cluster_member_at (L, 2)->lacks_file = true;
+  return 0;
+}
+
+/* cluster:performed (id) returns what the machine has done since the last call,
+** such as "restore push restored". */
+static int cluster_l_performed (lua_State *L) {
+  char *all = cluster_member_at (L, 2)->performed;
+  lua_pushstring (L, all[0] != '\0' ? all + 1 : "");
+  all[0] = '\0';
+  return 1;
+}
+
+/* cluster:flush_late (id, us): the member ends a turn of its loop that has
+** taken so long. No timer fires. */
+static int cluster_l_flush_late (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  struct raft_guard guard;
+  member->cluster->now += (raft_time)luaL_checknumber (L, 3);
+  CLUSTER_CALL (member->cluster, guard, replica_flush (member->replica));
+  return 0;
+}
+
 static int cluster_l_skew (lua_State *L) {
   cluster_member_at (L, 2)->skew_from = (raft_index)luaL_checknumber (L, 3);
   return 0;
@@ -427,6 +478,10 @@ void cluster_machine_add_methods (lua_State *L) {
     { "bare_machine", cluster_l_bare_machine },
     { "fail_pull", cluster_l_fail_pull },
     { "keep_machine", cluster_l_keep_machine },
+    { "set_ticks", cluster_l_set_ticks },
+    { "lose_file", cluster_l_lose_file },
+    { "performed", cluster_l_performed },
+    { "flush_late", cluster_l_flush_late },
     { "skew", cluster_l_skew },
     { "set_image_hash", cluster_l_set_image_hash },
     { "set_copy_us", cluster_l_set_copy_us },

@@ -80,6 +80,25 @@ describe("replica: a waiting query", function ()
     assert.is_true(status(leader).query_total_us < 10 * MS)
   end)
 
+  it("needs no further event if its wait ends in a long turn", function ()
+    made = harness.new { members = 1 }
+    send(1, "wait2", "linear", { wait_us = 20 * MS })
+    made:flush_late(1, 20 * MS)
+    made:step_machine(1)
+    assert.same({ 0 }, ended())
+  end)
+
+  it("at a leader ends when that hears of its successor", function ()
+    send(leader, "wait2", "linear")
+    made:cut(follower, leader, true, true) -- so it misses the election
+    harness.client(made, leader, 2):order("transfer", { follower })
+    assert.equal("leader", made:status(leader).role)
+    made:cut(follower, leader, false)
+    harness.client(made, follower, 1):propose "command"
+    made:run(200 * MS)
+    assert.same({ "not_leader" }, ended())
+  end)
+
   it("ends with a new read index", function ()
     send(follower, "wait2", "follower", { wait_us = 50 * MS })
     harness.cut_off(made, follower, true)
@@ -114,6 +133,21 @@ describe("replica: a waiting query", function ()
     propose "done2"
     assert.same({ 0, 1, 1, 1, 1 }, ended())
     assert.equal(3, runs() - before)
+  end)
+
+  -- Such an entry does not reach the machine, but it advances the time, by
+  -- which a key may have expired.
+  it("shares no run that has missed an entry before it", function ()
+    made:set_query_us(leader, SECOND)
+    send(leader, "first", "linear")
+    made:hold_machine(leader, true)
+    send(leader, "q", "linear")
+    harness.client(made, leader, 2):open_session()
+    send(leader, "q", "linear")
+    local before = runs()
+    made:hold_machine(leader, false)
+    made:settle()
+    assert.equal(2, runs() - before)
   end)
 
   describe("for an index", function ()

@@ -1,0 +1,179 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What waits for what while a member's code changes (common/activity.c).
+
+local core = require "raft.core"
+local harness = require "spec.support.harness"
+local probe = require "raft.probe"
+
+local MS, SECOND = 1e3, 1e6
+local SOURCES = { "one", "two", "three" }
+
+local made, leader, follower
+
+local function start(id, source)
+  made:set_source(id, source)
+  made:start(id)
+end
+
+-- Starts as many of three members as there are sources. With ticks, a majority
+-- decides on version 1.
+local function open(sources, has_ticks)
+  made = probe.cluster { members = 3, limits = { retained_entries = 2,
+    segment_bytes = 4096, batch_bytes = 1024 } }
+  assert(made:init())
+  for id = 1, 3 do
+    made:set_version(id, 1, 1, harness.FORMAT_2)
+    made:set_ticks(id, has_ticks)
+  end
+  for id, source in ipairs(sources) do
+    start(id, source)
+  end
+  made:run(3 * SECOND)
+  leader = harness.leader(made, #sources)
+  follower = leader % #sources + 1
+  for id = 1, 3 do
+    made:performed(id)
+  end
+end
+
+local function status(id)
+  return harness.client(made, id, 9):ask("status", {}).result
+end
+
+local function upgrade(request)
+  request = request or {}
+  request.code = select(2, assert(core.encode { name = "next" }))
+  harness.client(made, leader, 2):administer("upgrade", { request })
+  made:settle()
+end
+
+-- Makes the leader remove the entries that a cut-off follower lacks.
+local function compact()
+  for _ = 1, 2 do
+    harness.fill(made, leader, 20)
+    for id = 1, 3 do
+      made:snapshot(id)
+    end
+    made:run(SECOND)
+  end
+end
+
+local function release(id)
+  made:hold_machine(id, false)
+  made:run(3 * SECOND)
+  return made:performed(id)
+end
+
+describe("replica: the code of version 1", function ()
+  it("is loaded after a snapshot that is being written", function ()
+    open({ "one", "two" }, true)
+    made:hold_machine(follower, true)
+    made:snapshot(follower)
+    start(3, SOURCES[leader])
+    made:run(SECOND)
+    assert.equal("snapshot pull open restore restored apply", release(follower))
+  end)
+
+  it("is loaded once", function ()
+    open({ "one", "two" }, true)
+    made:hold_machine(follower, true)
+    start(3, SOURCES[leader])
+    made:run(SECOND)
+    assert.equal("open apply", release(follower))
+  end)
+
+  it("comes with the snapshot that a member installs", function ()
+    open(SOURCES, true)
+    local third = 6 - leader - follower
+    harness.cut_off(made, third, true)
+    start(follower, SOURCES[leader])
+    made:run(2 * SECOND)
+    compact()
+    made:performed(third)
+    harness.cut_off(made, third, false)
+    made:run(3 * SECOND)
+    assert.equal("open restore push restored apply", made:performed(third))
+    assert.equal(1, status(third).machine_version)
+  end)
+
+  it("is not declared missing by a leader that awaits a snapshot", function ()
+    open { "one", "one", "one" }
+    compact()
+    harness.cut_off(made, leader, true)
+    harness.fill(made, leader, 1) -- so only this member can be elected
+    made:kill(follower)
+    made:replace_state(leader, true)
+    made:lose_file(leader)
+    start(leader, "")
+    harness.cut_off(made, leader, false)
+    made:run(10 * SECOND)
+    assert.equal("up", (made:state(leader)))
+    assert.equal(1, status(leader).machine_version)
+  end)
+
+  it("may be truncated, and then no query finds the machine empty", function ()
+    open(SOURCES, true)
+    local third = 6 - leader - follower
+    start(follower, SOURCES[leader])
+    made:settle()
+    made:hold_disk(leader, true)
+    made:hold_disk(follower, true)
+    made:run(200 * MS) -- only the third member stores version 1
+    harness.cut_off(made, third, true)
+    made:crash(leader, 0)
+    made:crash(follower, 0)
+    for _, id in ipairs { leader, follower } do
+      made:hold_disk(id, false)
+      start(id, "other " .. id)
+    end
+    made:lose_file(third)
+    start(third, "")
+    made:run(3 * SECOND)
+    made:hold_machine(third, true)
+    made:performed(third)
+    harness.cut_off(made, third, false)
+    made:run(SECOND)
+    harness.client(made, third, 7):query("q", "stale")
+    assert.equal("open", release(third))
+  end)
+end)
+
+describe("replica: a conversion", function ()
+  it("is not finished in the middle of a restore", function ()
+    open { "one", "one", "one" }
+    made:hold_machine(follower, true)
+    upgrade()
+    made:run(7 * SECOND)
+    harness.cut_off(made, follower, true)
+    compact()
+    harness.cut_off(made, follower, false)
+    made:run(SECOND)
+    assert.equal("prepare open restore push restored", release(follower))
+  end)
+
+  it("that is refused lasts until the old state is back", function ()
+    open { "one", "one", "one" }
+    made:hold_machine(leader, true)
+    upgrade { close_first = true, timeout_us = SECOND }
+    made:run(500 * MS)
+    assert.equal("snapshot pull prepare", made:performed(follower))
+    made:hold_machine(follower, true)
+    made:run(2 * SECOND)
+    assert.is_not_nil(status(follower).upgrade)
+    assert.equal("open restore restored", release(follower))
+    assert.is_nil(status(follower).upgrade)
+  end)
+
+  it("is followed by no tick before the new code runs", function ()
+    open({ "one", "one", "one" }, true)
+    local switch = made:status(leader).last + 2
+    made:hold_machine(leader, true)
+    upgrade()
+    made:step_machine(leader)
+    assert.equal("prepare", made:performed(leader))
+    made:run(200 * MS)
+    assert.equal(switch, made:status(leader).last)
+    assert.matches("^switch", release(leader))
+  end)
+end)
