@@ -74,25 +74,57 @@ function family.has_proc()
     and not family.read("self", "status"):find "\nNSpid:%s+%d+%s+%d"
 end
 
--- Lists this process and then its descendants, parents before their children.
----@return raft.cli.lock.Process[]
-local function descendants()
+-- Returns the set of a process's children.
+---@return table<string, boolean> pids
+local function listed_children(parent)
+  local pids = {}
+  local threads = core.file_list(("/proc/%d/task"):format(parent)) or {}
+  for _, thread in ipairs(threads) do
+    local list = family.read(parent, ("task/%s/children"):format(thread))
+    for pid in list:gmatch "%d+" do
+      pids[pid] = true
+    end
+  end
+  return pids
+end
+
+-- Returns a function like listed_children. Not every kernel has those lists,
+-- and then every process of the host must be read.
+local function child_finder()
+  local own = posix.getpid()
+  if core.file_look(("/proc/%d/task/%d/children"):format(own, own)) then
+    return listed_children
+  end
   local children = {}
   for _, name in ipairs(core.file_list "/proc" or {}) do
     local process = name:find "^%d+$" and look_up(name)
     if process then
       children[process.parent] = children[process.parent] or {}
-      table.insert(children[process.parent], process)
+      children[process.parent][name] = true
     end
   end
-  local found = { look_up(posix.getpid()) }
-  for _, parent in ipairs(found) do
-    for _, child in ipairs(children[parent.pid] or {}) do
-      if child.began >= parent.began then -- else its parent's pid was reused
-        found[#found + 1] = child
+  return function(parent)
+    return children[parent] or {}
+  end
+end
+
+-- Lists this process and then its descendants, parents before their children.
+-- A walk misses a process if its parent or a sibling ends meanwhile (proc(5)),
+-- so there are two.
+---@return raft.cli.lock.Process[]
+local function descendants()
+  local children_of, own = child_finder(), posix.getpid()
+  local found, is_found = { look_up(own) }, { [own] = true }
+  for _ = 1, 2 do
+    for _, parent in ipairs(found) do
+      for pid in pairs(children_of(parent.pid)) do
+        local child = not is_found[tonumber(pid)] and look_up(pid)
+        -- Either pid may have been given to another process since.
+        if child and is_found[child.parent] and child.began >= parent.began then
+          found[#found + 1], is_found[child.pid] = child, true
+        end
       end
     end
-    children[parent.pid] = nil
   end
   return found
 end

@@ -1,0 +1,48 @@
+-- SPDX-License-Identifier: MIT
+--
+-- How luaraft lock finds the descendants of its command.
+
+local core = require "raft.core"
+local family = require "raft.cli.lock.family"
+
+describe("the search for descendants", function ()
+  local read, file_look = family.read, core.file_look
+  local child
+
+  before_each(function ()
+    child = assert(core.process_start { "sh", "-c", "sleep 99 & wait" })
+  end)
+  after_each(function ()
+    family.read, core.file_look = read, file_look
+    child:close()
+  end)
+
+  -- Returns whether it finds the grandchild, and whether it reads process 1.
+  local function search()
+    local is_found, has_read_first = false, false
+    family.read = function (pid, name)
+      has_read_first = has_read_first or tonumber(pid) == 1
+      return read(pid, name)
+    end
+    local ends = core.now() + 30e6
+    while not is_found and core.now() < ends do
+      core.poll({}, {}, 10e3)
+      for _, process in ipairs(family.new(child:pid(), true):list "all") do
+        is_found = is_found or process.parent == child:pid()
+      end
+    end
+    return { is_found, has_read_first }
+  end
+
+  it("does not read the other processes of the host", function ()
+    if not file_look "/proc/thread-self/children" then
+      return pending "needs a kernel that lists children"
+    end
+    assert.same({ true, false }, search())
+  end)
+
+  it("reads them all if the kernel lists no children", function ()
+    core.file_look = function () end
+    assert.same({ true, true }, search())
+  end)
+end)
