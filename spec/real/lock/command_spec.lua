@@ -92,6 +92,35 @@ describe("luaraft lock", function ()
     assert.same({ true, true, false }, ended())
   end)
 
+  it("lets the command of an inner lock clean up after one TERM", function ()
+    rig:write("job", [[trap 'echo TERM >> got.is' TERM
+      sleep 99 & echo > ready.is; wait
+      for i in 1 2 3 4 5; do sleep 0.1 || echo cut >> got.is; done]])
+    local child = rig:spawn [[exec luaraft lock n --ttl 1h -- \
+      sh -c 'luaraft lock o -- sh job; true']]
+    rig:line "ready"
+    shell.run("kill %d", child:pid())
+    assert.same({ "exit 143", "TERM\n" },
+      { rig:status(child), rig:read "got.is" })
+  end)
+
+  for name, case in pairs {
+    ["whose script has ended"] = { ttl = "1h", trap = "-" },
+    ["for which a script still waits"] = { ttl = "4s", trap = ":" },
+  } do
+    it("sends TERM to a job " .. name, function ()
+      rig:write("job", [[trap 'echo > term.is; exit' TERM
+        sleep 99 & echo > ready.is; wait]])
+      rig:write("script", "trap $1 TERM; timeout 99 sh job; true")
+      local child = rig:spawn(("exec luaraft lock p --ttl %s -- sh -c"
+        .. " 'sh script %s; true'"):format(case.ttl, case.trap))
+      rig:line "ready"
+      shell.run("kill %d", child:pid())
+      assert.same({ "exit 143", "\n" },
+        { rig:status(child), rig:read "term.is" })
+    end)
+  end
+
   it("stops waiting for the group at a second INT", function ()
     local child, ended = start_family "luaraft lock d --ttl 1h"
     rig:wait("the end", function ()

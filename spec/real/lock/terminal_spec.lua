@@ -61,6 +61,17 @@ describe("luaraft lock on a terminal", function ()
     assert.same({ "130", "" }, { rig:line "code", rig:read "went_on.is" })
   end)
 
+  it("lets the command of an inner lock clean up after Ctrl-C", function ()
+    rig:write("job", [[trap 'sleep 0.5 && echo > clean.is; exit' INT
+      echo > ready.is; while :; do sleep 0.05; done]])
+    local keys = rig:type
+      "echo job | luaraft lock m --ttl 1h -- xargs luaraft lock n -- sh"
+    rig:line "ready"
+    keys:write "\3"
+    rig:wait("the release", function () return rig:holder "m".token == 0 end)
+    assert.equal("\n", rig:read "clean.is")
+  end)
+
   it("passes on no signal that the whole job has received", function ()
     rig:write("count", [[trap 'echo TERM >> got.is' TERM
       trap 'echo USR2 >> got.is; exit' USR2

@@ -27,6 +27,7 @@ local SHUT_OUT = { posix.TSTP, posix.TTIN, posix.TTOU, posix.PIPE }
 ---@field family raft.cli.lock.Family
 ---@field scope raft.cli.lock.Scope which processes must end before the release
 ---@field ends number? when the wait for them ends; nil: the command still runs
+---@field jobs table<integer, boolean> the groups that have yet to get TERM
 ---@field is_lost boolean? whether they got TERM because renewals fail
 ---@field is_interrupted boolean? whether INT has arrived
 ---@field resumes number? until when stopped processes are continued
@@ -163,10 +164,29 @@ local function on_command_ended(run)
   run.ends = core.now() + run.lock.ttl
   if members.is_signalled and not run.is_lost then
     run.scope = "session"
-    members:signal("session", posix.TERM, function(group)
-      return group == members.pid or group == members.shared
-    end)
+    for _, process in ipairs(members:list "session") do
+      run.jobs[process.group] = true
+    end
+    run.jobs[members.pid], run.jobs[members.shared or members.pid] = nil, nil
   end
+end
+
+-- Sends TERM to each such job once its parent has ended, or half of the time is
+-- over. A parent such as an inner luaraft lock passes the signal on itself, and
+-- a second one would interrupt the cleanup after the first.
+---@param run raft.cli.lock.Run
+local function end_jobs(run)
+  local is_late = core.now() >= run.ends - run.lock.ttl / 2
+  local due = {}
+  for _, process in ipairs(run.family:list "session") do
+    if run.jobs[process.group]
+       and (is_late or process.parent == posix.getpid()) then
+      due[process.group], run.jobs[process.group] = true, nil
+    end
+  end
+  run.family:signal("session", posix.TERM, function(group)
+    return not due[group]
+  end)
 end
 
 -- Returns why the supervision has ended: "done", "late", "lost" or "orphaned".
@@ -186,6 +206,9 @@ local function supervise(run, client)
     end
     if core.now() >= next_look then
       next_look = core.now() + LOOK_US
+      if next(run.jobs) then
+        end_jobs(run)
+      end
       if run.family:has_ended(run.scope) and run.ends then
         return run.is_lost and "lost" or "done"
       elseif run.ends and core.now() >= run.ends then
@@ -219,7 +242,8 @@ function command.run(console, job, link, lock, words)
     say "the lock was lost before the command could start"
     return LOST, true
   end
-  local run = { job = job, link = link, lock = lock, scope = "group" }
+  local run = { job = job, link = link, lock = lock, scope = "group",
+    jobs = {} }
   local pid, message = start(run, console, words)
   if not pid then
     say(("cannot start %s: %s"):format(words[1], message))
