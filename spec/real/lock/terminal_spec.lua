@@ -72,6 +72,17 @@ describe("luaraft lock on a terminal", function ()
     assert.equal("\n", rig:read "clean.is")
   end)
 
+  it("leaves no process for process 1 to reap", function ()
+    if not Rig.as_first() then
+      return pending "needs the right to make a PID namespace"
+    end
+    rig:write("first", [[import os
+os.waitpid(os.spawnlp(os.P_NOWAIT, *"luaraft luaraft lock o true".split()), 0)
+print("left:", sum(name.isdigit() for name in os.listdir("/proc")) - 1)]])
+    rig:type(("%s %s first"):format(Rig.as_first(), user.PYTHON))
+    assert.equal("0", rig:sees "left: (%d+)")
+  end)
+
   it("passes on no signal that the whole job has received", function ()
     rig:write("count", [[trap 'echo TERM >> got.is' TERM
       trap 'echo USR2 >> got.is; exit' USR2

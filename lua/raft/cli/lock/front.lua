@@ -13,7 +13,7 @@ local posix = core.posix
 local front = {}
 
 local PAUSE_US = 100 * 1000 -- a signal or a message ends the pause early
-local EXIT_US = 1000 -- the pause while the holder exits
+local EXIT_US = 1000 -- the pause while a process exits
 
 ---@class raft.cli.lock.Front
 ---@field job raft.cli.lock.Job
@@ -81,6 +81,20 @@ local function reap(self, holder)
   end
 end
 
+-- Process 1 of a container may not reap what this process leaves behind.
+---@param idle raft.cli.lock.Witness
+local function end_witness(idle)
+  local pid = idle.pid
+  idle:close()
+  while pid do
+    local reaped = posix.reap()
+    if not reaped or reaped == pid then
+      return
+    end
+    core.poll({}, {}, EXIT_US)
+  end
+end
+
 --- Waits for the holder. If that dies, kills the command in its place.
 ---@param job raft.cli.lock.Job
 ---@param link raft.cli.lock.Link
@@ -108,7 +122,7 @@ function front.run(job, link, holder)
     pass_signals(self)
   until code
   if self.witness then
-    self.witness:close()
+    end_witness(self.witness)
   end
   if self.command and not self.has_ended then
     local left = family.new(self.command, job.is_listed and job.is_alone)
