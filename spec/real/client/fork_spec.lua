@@ -116,7 +116,13 @@ for _, tls in ipairs { false, true } do
       local named = assert(raft.client { ("127.%d.%d:7101"):format(a,
         b * 256 + c), tls = cluster.member.tls, timeout = "60s" })
       finally(function () named:close() end)
+      local threads = #core.file_list "/proc/self/task"
       local call = named:send_status(1)
+      -- The answer then waits in its pipe. A thread that still ran could hold a
+      -- lock of AddressSanitizer's malloc, which the child would never get.
+      cluster:wait("the resolver", function ()
+        return #core.file_list "/proc/self/task" <= threads
+      end)
       assert.equal(0, fork(function () assert(named:status(1)) end))
       assert(call:wait())
     end)
