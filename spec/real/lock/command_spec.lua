@@ -161,6 +161,15 @@ describe("luaraft lock", function ()
     assert.same({ true, true, true }, ended())
   end)
 
+  it("takes the command along if both of its processes die", function ()
+    local child = rig:spawn [[exec luaraft lock q -- sh -c \
+      'echo $PPID > holder.is; echo $$ > command.is; exec sleep 99']]
+    local command = rig:line "command"
+    shell.run("kill -STOP %d; kill -9 %s %d", child:pid(), rig:line "holder",
+      child:pid())
+    rig:await_end(command)
+  end)
+
   it("spares the children that it has inherited", function ()
     local child = rig:spawn [[sleep 99 & echo $! > older.is
       exec luaraft lock i -- sh -c 'sleep 99 & echo $! > near.is

@@ -80,6 +80,20 @@ describe("a subcommand that waits", function ()
     assert.matches('"value":"job".*had already been applied', rig:read "out")
   end)
 
+  it("releases a lock that arrives after the signal", function ()
+    await_waiting(0)
+    signal_member "STOP"
+    local child = rig:spawn
+      "exec luaraft lock late --ttl 1h --timeout 1min -- touch ran.is"
+    rig:wait("the fork", function ()
+      return process.read(child:pid(), "status"):find "SigCgt:%s+%x+4a07\n"
+    end)
+    shell.run("kill %d; sleep 0.3", child:pid())
+    signal_member "CONT"
+    assert.equal("exit 143", rig:status(child))
+    assert.equal(0, rig:holder "late".token)
+  end)
+
   it("ends although no member answers", function ()
     local child = waiter(take "silent" .. " --timeout 1h")
     signal_member "STOP"

@@ -133,6 +133,42 @@ describe("a member whose connections are taken", function ()
     assert.equal(3, status().connections_displaced)
   end)
 
+  it("closes no connection within a second, nor that of a backup", function ()
+    start(2)
+    local backup = open(POOLED .. request("backup", {}))
+    assert.not_matches("busy connections", probe.socket_receive(backup, 60000))
+    Cluster.sh "sleep 0.1"
+    local began = core.now()
+    local idle = ask_status(POOLED)
+    park(1)
+    assert.is_true(core.now() - began > 0.9e6)
+    assert.is_false(is_closed(backup))
+    assert.equal("", probe.socket_receive(idle, 60000))
+  end)
+
+  it("gets back the descriptors of connections that have ended", function ()
+    start(100000) -- so that the descriptors set the limit
+    local function limit_with(count)
+      local socket = ask_status ""
+      return cluster:wait(count .. " connections", function ()
+        assert(probe.socket_send(socket, request("status", {})))
+        local now = response(socket)[4]
+        return now.busy_connections == count and now.busy_connections_limit
+      end)
+    end
+    for _ = 1, 3 do
+      ask_status ""
+    end
+    local before = limit_with(4)
+    for _ = 1, 10 do
+      status()
+    end
+    for _ = 1, 3 do
+      ask_status ""
+    end
+    assert.equal(before, limit_with(8))
+  end)
+
   it("lets a client that gave way return, but not to wait", function ()
     start(32)
     local client = cluster:client({ session = false }, "raft.plain")
