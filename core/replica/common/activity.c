@@ -35,9 +35,9 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
                       | A (INSTALL) | A (CONVERTED),
   /* RESTORE has no row. install.c waits until the machine has done all that
   ** changes its state, and earlier queries simply run first. */
-  /* Only first.c asks, which has already waited for the row FIRST. */
-  [ACTIVITY_RELOAD] = A (SAVE),
-  [ACTIVITY_CONVERT] = A (SAVE) | A (INSTALL) | CHANGING_CODE,
+  [ACTIVITY_RELOAD]
+    = A (APPLY) | A (SAVE) | A (AWAIT) | A (INSTALL) | A (RELOAD),
+  [ACTIVITY_CONVERT] = A (APPLY) | A (SAVE) | A (INSTALL) | CHANGING_CODE,
   /* The old state stays, so a snapshot of it that is being written goes on. */
   [ACTIVITY_DISCARD] = A (APPLY) | A (FREEZE) | A (INSTALL) | CHANGING_CODE,
   [ACTIVITY_FIRST] = A (AWAIT) | A (INSTALL) | A (RELOAD),
@@ -45,8 +45,8 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
   ** theirs, and could not convert their states. */
   [ACTIVITY_UPGRADE] = A (SAVE) | A (PREFLIGHT),
   /* A closing member has ended its work on snapshots before it asks. */
-  [ACTIVITY_CLOSE] = A (OPEN) | A (APPLY) | A (CONVERT) | A (PREFLIGHT)
-                     | A (CLOSE),
+  [ACTIVITY_CLOSE] = A (OPEN) | A (APPLY) | A (QUERY) | A (CONVERT)
+                     | A (PREFLIGHT) | A (CLOSE),
 };
 
 bool replica_may (const struct replica *replica,

@@ -26,7 +26,7 @@ enum replica_activity {
   ACTIVITY_TIMED,     /* the machine's code has ticks */
   /* requests/ */
   ACTIVITY_WAIT,      /* queries may be waiting for a topic or an index */
-  ACTIVITY_QUERY,     /* the machine gets a query; never claimed */
+  ACTIVITY_QUERY,     /* the machine has queries, or computes its digest */
   ACTIVITY_TICK,      /* the leader counts time; never claimed */
   /* snapshot/ */
   ACTIVITY_FREEZE,    /* a snapshot of the applied index is about to begin */

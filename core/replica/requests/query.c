@@ -304,6 +304,7 @@ static void on_answered (struct machine_request *request) {
     reads->cost_us = request->took_us;
   }
   reads->progress_at = replica->now;
+  replica_claim_if (replica, ACTIVITY_QUERY, reads->asked_count > 0);
   if (may_share (replica_reads_at (reads, slot))) {
     share_answer (replica, replica_reads_at (reads, slot), request);
   }
@@ -360,6 +361,7 @@ static void ask (struct replica *replica, uint32_t slot) {
   }
   reads->asked[i] = slot;
   reads->asked_count++;
+  replica_claim (replica, ACTIVITY_QUERY);
   replica_reads_move (reads, slot, READ_ASKED);
   request = &reads->requests[i];
   request->operation = read->is_digest ? MACHINE_DIGEST : MACHINE_QUERY;

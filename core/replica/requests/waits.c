@@ -23,8 +23,9 @@
 ** These are the bounds of the time between two sweeps. */
 #define SWEEP_MIN_US (10 * RAFT_MILLISECOND)
 #define SWEEP_MAX_US (100 * RAFT_MILLISECOND)
-/* The first pause before a follower asks what is committed. */
+/* The first and the last pause before a follower asks what is committed. */
 #define ASK_MIN_US RAFT_MILLISECOND
+#define ASK_MAX_US (32 * RAFT_MILLISECOND)
 
 static bool has_waits (const struct replica_reads *reads) {
   return (reads->lists[READ_PARKED].count | reads->lists[READ_BEHIND].count)
@@ -134,7 +135,8 @@ static bool maybe_ask_for_commit (struct replica *replica) {
     return false;
   }
   waits->ask_pause_us *= 2;
-  waits->ask_at = replica->now + waits->ask_pause_us;
+  waits->ask_at = waits->ask_pause_us <= ASK_MAX_US
+                    ? replica->now + waits->ask_pause_us : RAFT_TIME_MAX;
   replica_ask_for_commit (replica);
   return true;
 }
