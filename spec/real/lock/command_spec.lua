@@ -130,7 +130,8 @@ describe("luaraft lock", function ()
     assert.same({ "signal 2", true }, { rig:status(child), ended()[1] })
   end)
 
-  it("kills all descendants when the lock is lost, as any user", function ()
+  -- Only its owner may run the interpreter that has a sanitizer.
+  it("kills all descendants of a lost lock, as any user #once", function ()
     local child, ended = start_family(user.prefix() .. " ./luaraft lock e")
     rig:rob "e"
     assert.equal("exit 75", rig:status(child))
@@ -180,7 +181,8 @@ describe("luaraft lock", function ()
     child:close()
   end)
 
-  it("reaches the command's group without /proc", function ()
+  -- A sanitizer cannot start without /proc.
+  it("reaches the command's group without /proc #once", function ()
     if not Rig.as_first() then
       return pending "needs the right to mount"
     end

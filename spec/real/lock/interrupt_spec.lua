@@ -72,7 +72,8 @@ describe("a subcommand that waits", function ()
     local child = rig:spawn("exec " .. take "late" .. " --timeout 1min")
     rig:wait("the handler of TERM", function ()
       local status = process.read(child:pid(), "status")
-      return status:find "^Name:%s+lua" and status:find "SigCgt:%s+%x+4003\n"
+      return status:find "^Name:%s+lua" -- ASan also catches BUS, FPE and SEGV
+        and status:find "SigCgt:%s+%x+4[04][0c]3\n"
     end)
     shell.run("kill %d; sleep 0.2", child:pid())
     signal_member "CONT"
@@ -86,7 +87,8 @@ describe("a subcommand that waits", function ()
     local child = rig:spawn
       "exec luaraft lock late --ttl 1h --timeout 1min -- touch ran.is"
     rig:wait("the fork", function ()
-      return process.read(child:pid(), "status"):find "SigCgt:%s+%x+4a07\n"
+      return process.read(child:pid(), "status")
+        :find "SigCgt:%s+%x+4[ae][0c]7\n"
     end)
     shell.run("kill %d; sleep 0.3", child:pid())
     signal_member "CONT"

@@ -268,7 +268,8 @@ end)
 describe("10,000 commands that wait #once", function ()
   it("write nothing, and the next ones are refused", function ()
     local cluster = Cluster.new { count = 1, member = {
-      machine = "raft.services.queue", machine_options = { waiters = 10000 },
+      machine = "raft.services.queue", -- no roll call begins within the spec
+      machine_options = { waiters = 10000, claim = "1h" },
       limits = { waits = 10000, wait = "1h" } } }
     local clients, calls, take = {}, {}, { "take", "q", "1h" }
     finally(function ()
