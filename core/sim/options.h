@@ -201,6 +201,8 @@
   X(starts, 1, "yes or no", "whether all members start at the beginning")      \
   X(keep_traces, 0, "records",                                                 \
     "number of trace records to keep; 0: only their hash")                     \
+  X(settings, 1, "1 or 2",                                                     \
+    "2: the features and defaults of a new real cluster; 1: earlier ones")     \
   X(format, 1, "1 or 2", "the newest stored format that members announce")     \
   X(features, 0, "set of bits",                                                \
     "features that members announce in addition to their own")                 \
@@ -208,6 +210,10 @@
     "bit n: member n runs an older version until its first restart")
 
 struct sim_schedule;
+
+/* Values of the option 'settings'. lua/raft/sim/settings.lua has the defaults
+** that they give to other options. */
+enum sim_settings { SIM_SETTINGS_FIRST = 1, SIM_SETTINGS_REAL };
 
 /* What the members run. */
 enum sim_code {

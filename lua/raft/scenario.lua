@@ -27,6 +27,7 @@ local run = require "raft.scenario.run"
 local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
 local scenario_result = require "raft.scenario.result"
+local settings = require "raft.sim.settings"
 local user_line = require "raft.support.user_line"
 
 ---@class Workload an object whose methods act as the clients of a cluster
@@ -70,6 +71,8 @@ Scenario.__index = Scenario
 ---@field keep_traces integer? how many trace records are kept; default: 20000
 ---@field keep_steps integer? how many steps are kept for a film; default: none
 ---@field bug string? a known bug to switch on
+---@field settings integer? overrides sim_options.settings, unless the scenario
+--- has a schedule
 ---@field watch function? lets the caller inspect the finished run, for example
 --- to read its trace. It is called as watch(handle, result, cluster) before the
 --- runtime's handle is closed.
@@ -86,6 +89,7 @@ local RUN = {
   record = { "boolean" },
   bug = { "string" },
   duration = { "duration", min = 1 },
+  settings = { "whole", min = settings.FIRST, max = settings.REAL },
 }
 
 local START_US = 1000000 -- clock value at the start of a run
@@ -191,9 +195,9 @@ local function run_once(self, given)
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
     new_runtime, watch ~= nil)
   local ran, result, cluster = play(self, read, runtime, asked.keep_steps)
-  -- Machine upgrades need stored format 2 (docs/formats.md), but simulations
-  -- default to format 1 so that existing seeds still produce the same runs. If
-  -- the scenario attempted an upgrade, it is therefore run again with format 2.
+  -- Machine upgrades need stored format 2 (docs/formats.md), but settings 1
+  -- default to format 1. If the scenario attempted an upgrade, it is therefore
+  -- run again with format 2.
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2

@@ -15,6 +15,7 @@ local bug = require "raft.support.bug"
 local core = require "raft.core"
 local messages = require "raft.support.messages"
 local schedule = require "raft.schedule"
+local settings = require "raft.sim.settings"
 local sim_options = require "raft.sim.options"
 local user_line = require "raft.support.user_line"
 
@@ -100,7 +101,7 @@ end
 function sim.open(flat, machine, place, code)
   local ok, handle = pcall(bug.set, flat.bug)
   if ok then
-    ok, handle = pcall(core.sim_new, flat, machine, code)
+    ok, handle = pcall(core.sim_new, settings.fill(flat), machine, code)
     bug.set(nil)
   end
   if not ok then

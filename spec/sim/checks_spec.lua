@@ -30,7 +30,8 @@ describe("sim: checks", function ()
 
   -- In this run, the last entry that a member acknowledges removes that member.
   it("do not blame a member that stopped before it was checked", function ()
-    local result = sim.run(sim.mix(sim.profiles.everything, { seed = 87516 }))
+    local result = sim.run(sim.mix(sim.profiles.everything,
+      { seed = 87516, settings = 1 }))
     assert(result.ok, result.violation and result.violation.text)
   end)
 

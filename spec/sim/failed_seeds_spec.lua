@@ -41,9 +41,9 @@ describe("a seed that failed once", function ()
   for _, row in ipairs(FAILED) do
     it(("%s %d: %s"):format(row[1], row[2], row[3]), function ()
       local options = sim.mix(sim.profiles[row[1]], row[4] or {})
-      -- Read-ahead is off, because it was off when these seeds failed.
+      -- These seeds failed with the first settings, and without read-ahead.
       local result = sim.run(sim.mix(options,
-        { seed = row[2], read_ahead_bytes = 0 }))
+        { seed = row[2], read_ahead_bytes = 0, settings = 1 }))
       assert(result.ok, result.violation and result.violation.text)
     end)
   end

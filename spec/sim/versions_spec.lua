@@ -56,7 +56,8 @@ describe("sim: mixed builds", function ()
     local agreements = 0
     for seed = 1, SEEDS / 2 do
       local result = sim.run(sim.mix(sim.profiles.members, { seed = seed,
-        features = RANDOM_SESSIONS, crash = 12, older = 2 ^ (seed % 3 + 1) }))
+        settings = 1, features = RANDOM_SESSIONS, crash = 12,
+        older = 2 ^ (seed % 3 + 1) }))
       assert.is_nil(result.violation, result.violation and "seed " .. seed
         .. ": " .. result.violation.name .. ": " .. result.violation.text)
       agreements = agreements + result.agreements

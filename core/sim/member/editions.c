@@ -90,9 +90,7 @@ static void pass_on (struct editions *self, struct machine_request *request) {
 
 static void perform_open (struct editions *self,
                           struct machine_request *request) {
-  struct machine_request clear = { .operation = MACHINE_RESTORE };
   raft_assert (!self->is_frozen);
-  pass_on (self, &clear);
   pass_on (self, request);
   self->running.version = self->prepared.version = 0;
   if (request->version.number != 0) {
@@ -279,7 +277,7 @@ static void release (struct machine *machine) {
 
 struct machine *sim_editions_new (raft_id member, enum sim_edition file) {
   struct editions *self = calloc (1, sizeof *self);
-  if (self == NULL || (self->registers = sim_register_new ()) == NULL) {
+  if (self == NULL || (self->registers = sim_register_new (false)) == NULL) {
     free (self);
     return NULL;
   }

@@ -82,7 +82,8 @@ int sim_machine_start (struct sim_machine *machine) {
     machine->machine = sim_editions_new (machine->member->id,
                                          sim_upgrade_file (machine->member));
   } else {
-    machine->machine = sim_register_new ();
+    machine->machine = sim_register_new (machine->member->sim->options.settings
+                                         != SIM_SETTINGS_FIRST);
   }
   return machine->machine == NULL ? RAFT_ENOMEM : RAFT_OK;
 }

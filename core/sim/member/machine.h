@@ -58,8 +58,10 @@ void sim_machine_end (struct sim_machine *machine);
 ** whether the request fails at random. */
 void sim_machine_step (struct sim_machine *machine, uint64_t number);
 
-/* Makes a register machine. Returns NULL when out of memory. */
-struct machine *sim_register_new (void);
+/* Makes a register machine. With 'has_code' it reports source code, as a Lua
+** machine does, which a cluster in format 2 logs as version 1. Returns NULL
+** when out of memory. */
+struct machine *sim_register_new (bool has_code);
 
 /* Decodes a command or query of the register machine. The views in 'command'
 ** point into 'data'. Returns RAFT_OK or RAFT_EINVALID. */

@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/checksum.h"
 #include "base/error.h"
+#include "sim/member/editions.h"
 #include "sim/member/machine.h"
 #include "wire/value.h"
 
@@ -35,6 +36,7 @@ struct registers {
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;
   uint64_t image_hash; /* the digest when the snapshot began */
+  bool has_code;
 };
 
 /* ---- the hash table ---------------------------------------------------- */
@@ -319,15 +321,26 @@ static void perform_image (struct registers *all,
   }
 }
 
+static void perform_open (struct registers *all,
+                          struct machine_request *request) {
+  static const uint8_t name[] = "register";
+  clear (all);
+  request->held_index = 0;
+  request->hash = 1;
+  (void)snprintf (request->vm, sizeof request->vm, "C");
+  if (all->has_code && request->version.number == 0) {
+    request->status = sim_edition_encode (
+      &request->bytes, (struct wire_view){ name, sizeof name - 1 });
+  }
+}
+
 static void perform (struct machine *machine,
                      struct machine_request *request) {
   struct registers *all = (struct registers *)(void *)machine;
   request->status = RAFT_OK;
   switch (request->operation) {
     case MACHINE_OPEN:
-      request->held_index = 0;
-      request->hash = 1;
-      (void)snprintf (request->vm, sizeof request->vm, "C");
+      perform_open (all, request);
       break;
     case MACHINE_APPLY:
     case MACHINE_QUERY:
@@ -350,12 +363,13 @@ static void registers_free (struct machine *machine) {
   free (all);
 }
 
-struct machine *sim_register_new (void) {
+struct machine *sim_register_new (bool has_code) {
   struct registers *all = calloc (1, sizeof *all);
   if (all == NULL) {
     return NULL;
   }
   raft_buffer_init (&all->image, &raft_memory_plain);
+  all->has_code = has_code;
   all->machine.perform = perform;
   all->machine.free = registers_free;
   return &all->machine;

@@ -6,19 +6,21 @@
 
 #include "sim/check/check.h"
 
+/* Returns the features of this build that members do not announce. Recorded
+** runs rely on the features of their settings, since a feature can add log
+** entries and messages. So a new feature needs a new value of 'settings'. */
+static uint64_t withheld (const struct sim_options *options) {
+  uint64_t features = WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY;
+  if (options->settings == SIM_SETTINGS_REAL) {
+    return 0;
+  }
+  return options->idle_after_us == 0 ? features | WIRE_FEATURE_IDLE : features;
+}
+
 struct wire_version sim_member_build (const struct sim_member *member) {
   const struct sim_options *sim = &member->sim->options;
   struct wire_version version = wire_version_of_format (sim->format);
-  /* Runs get these only through the option 'features', for the reason given
-  ** below. */
-  version.features
-    &= ~(uint64_t)(WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY);
-  if (sim->idle_after_us == 0) {
-    /* Announce WIRE_FEATURE_IDLE (fewer heartbeats in an idle cluster) only in
-    ** runs that use it. The hash of a run's trace covers the greetings, so
-    ** announcing the feature in all runs would change the recorded hashes. */
-    version.features &= ~(uint64_t)WIRE_FEATURE_IDLE;
-  }
+  version.features &= ~withheld (sim);
   if (member->process <= 1 && ((sim->older >> member->id) & 1) != 0) {
     version.features = 0;
   } else if (sim->features != 0) {

@@ -204,6 +204,9 @@ local function add_sim(parser)
   add_member_count(command)
   command:option("--bug", "Members with this known bug: see luaraft bugs.")
     :args(1):argname("NAME")
+  command:option("--settings", "2: those of a new real cluster; 1: the earlier"
+    .. " ones, for old seeds."):args(1):argname("N")
+    :convert(named("--settings", parsers.number(2)))
   command:option("--trace", "Print the trace of the run: text or json.")
     :args(1):argname("FORM"):convert(named("--trace", one_of(FORMS)))
   command:option("--view", "Write a page of HTML that shows the run:"

@@ -12,6 +12,7 @@ local result_calls = require "raft.scenario.result.calls"
 local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
 local schedule = require "raft.schedule"
+local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
 local sim_backend = require "raft.sim.backend"
 local verdict = require "raft.scenario.verdict"
@@ -31,6 +32,16 @@ local function initial_network(flat)
   return initial
 end
 
+-- Returns the option 'settings' of a run. A schedule fits only the settings
+-- with which it was recorded.
+local function settings_of(read, given)
+  local own = (read.options or {}).settings
+  if read.schedule then
+    return own
+  end
+  return given.settings or own
+end
+
 --- Builds the simulator options for a run. Invalid options raise an error that
 --- points to the scenario's definition.
 ---@param self Scenario
@@ -41,7 +52,7 @@ function run.flat_of(self, read, given)
   local mixed = sim.mix(read.options or {}, {
     members = given.nodes or read.nodes, seed = given.seed or read.seed or 1,
     keep_traces = result_calls.traces(read, given.keep_traces),
-    bug = given.bug or read.bug,
+    bug = given.bug or read.bug, settings = settings_of(read, given),
     schedule = read.schedule, starts = read.starts == false and 0 or nil,
     record = given.record and 1 or nil,
   })
@@ -101,13 +112,14 @@ function run.new_runtime(source, read, flat, make, is_watched)
     machine = scenario_machine.of(read, source.folder, source.place) }
   local machine = runtime.machine
   runtime.versions = { machine = machine, folder = source.folder, codes = {},
-    is_supported = make ~= nil or flat.format == 2 }
+    is_supported = make ~= nil or settings.fill(flat).format == 2 }
   local function simulate(real_time)
     return open_simulation(source, read, runtime, is_watched, real_time),
       initial_network(flat)
   end
   if make then
     flat.members = flat.members or 3
+    flat.settings = nil -- real members have the real ones
     runtime.handle, runtime.initial = make { flat = flat, machine = machine,
       read = read, folder = source.folder, simulate = simulate }
   else

@@ -100,7 +100,7 @@ end
 -- ---- simplifying options --------------------------------------------------
 
 local KEPT = { duration_us = true, settle_us = true, clients = true,
-               spares = true }
+               spares = true, settings = true }
 
 local function sorted_names(options)
   local names = {}

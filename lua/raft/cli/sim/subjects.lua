@@ -35,7 +35,7 @@ local TRACES, START_US = picture.TRACES, scenario_subject.START_US
 function subjects.flags(given)
   local words = {}
   for _, pair in ipairs { { "--members", given.nodes },
-    { "--bug", given.bug } } do
+    { "--bug", given.bug }, { "--settings", given.settings } } do
     if pair[2] then
       words[#words + 1] = pair[1]
       words[#words + 1] = tostring(pair[2])
@@ -49,7 +49,7 @@ local function of_options(label, words, options, given)
   local function run(seed, watch, record)
     local mixed = sim.mix(options, { seed = seed, members = given.nodes,
       keep_traces = watch and TRACES or nil, record = record and 1 or nil,
-      bug = bug })
+      bug = bug, settings = given.settings })
     if not watch then
       return sim.run(mixed)
     end

@@ -7,6 +7,7 @@ local options = require "raft.support.options"
 local output = require "raft.support.output"
 local quantity = require "raft.support.quantity"
 local scenario_result = require "raft.scenario.result"
+local settings = require "raft.sim.settings"
 local shell = require "raft.support.shell"
 local shrink = require "raft.scenario.result.shrink"
 local subjects = require "raft.scenario.result.subject"
@@ -19,6 +20,7 @@ local check = {}
 --- scenario's seed, or 1. The environment variable LUARAFT_SEEDS overrides it.
 ---@field members integer? overrides the scenario's number of members
 ---@field bug string? a known bug to switch on
+---@field settings integer? overrides the scenario's sim_options.settings
 ---@field dir string? where the files of a failure go; default: the current
 --- directory
 ---@field shrink boolean? false: a failing run is not made smaller
@@ -30,6 +32,7 @@ local CHECK = {
   members = { "whole", min = 1, max = 15 },
   replay = { "path" },
   seeds = { "any" },
+  settings = { "whole", min = settings.FIRST, max = settings.REAL },
   shrink = { "boolean", default = true },
 }
 
@@ -56,7 +59,9 @@ local function command_of(scenario, seed, given)
   if scenario.path then
     return shell.line("%s", { "luaraft", "sim", scenario.path, "--seed", seed,
       given.members and { "--members", tostring(given.members) } or {},
-      given.bug and { "--bug", given.bug } or {} }).text
+      given.bug and { "--bug", given.bug } or {},
+      given.settings and { "--settings", ("%d"):format(given.settings) } or {},
+    }).text
   end
   local arg, at = rawget(_G, "arg") or {}, 0
   while arg[at - 1] do
@@ -141,7 +146,8 @@ function check.run(scenario, given_options)
   local seeds = seeds_of(scenario, given)
   scenario:validate(given.members)
   local subject = subjects.of(scenario.path or scenario.given.name
-    or "scenario", scenario, { nodes = given.members, bug = given.bug })
+    or "scenario", scenario, { nodes = given.members, bug = given.bug,
+    settings = given.settings })
   for seed = seeds.first, seeds.last do
     local result = subject.run(seed)
     if scenario_result.failure(result) then

@@ -12,7 +12,8 @@ subject.START_US = 1000000 -- default clock value at the start of a run
 --- Makes the subject of a scenario.
 ---@param path string the scenario's file, or else its name
 ---@param loaded Scenario
----@param given { nodes: integer?, bug: string?, view: string? }
+---@param given { nodes: integer?, bug: string?, view: string?,
+--- settings: integer? }
 ---@return table subject
 function subject.of(path, loaded, given)
   local own = loaded.options
@@ -24,6 +25,7 @@ function subject.of(path, loaded, given)
     options = own.options, workload = own.workload and own,
     run = function(seed, watch, record)
       return loaded:run { seed = seed, nodes = given.nodes, bug = given.bug,
+                          settings = given.settings,
                           keep_traces = watch and picture.TRACES or nil,
                           keep_steps = watch and given.view and picture.STEPS
                             or nil,

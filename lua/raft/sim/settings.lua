@@ -1,0 +1,52 @@
+-- SPDX-License-Identifier: MIT
+--
+-- settings.lua - the defaults that the simulator's option 'settings' selects.
+--
+-- Recorded runs state this number, and those that state none mean 1. So a
+-- number never changes its meaning: when new real clusters get other defaults,
+-- add a number. core/sim/member/version.c has the features of each.
+
+local quantity = require "raft.support.quantity"
+
+local settings = {}
+
+--- Stored format 1, and no pauses between the heartbeats of an idle leader.
+settings.FIRST = 1
+--- What a new real cluster has.
+settings.REAL = 2
+
+local IDLE_AFTER_US = quantity.duration "5s"
+
+-- With any of these options, a real member does not pause its heartbeats either
+-- (node/limits.lua).
+local TIMINGS = { "heartbeat_us", "election_us", "election_spread_us",
+                  "check_quorum_us" }
+
+local function has_timings(flat)
+  for _, name in ipairs(TIMINGS) do
+    if (flat[name] or 0) > 0 then
+      return true
+    end
+  end
+  return false
+end
+
+--- Returns the options with the defaults of their settings. Options that are
+--- given keep their values.
+---@param flat table options of the simulator; not changed
+---@return table filled
+function settings.fill(flat)
+  local filled = {}
+  if flat.settings == settings.REAL then
+    filled.format = 2
+    if not has_timings(flat) then
+      filled.idle_after_us = IDLE_AFTER_US
+    end
+  end
+  for name, value in pairs(flat) do
+    filled[name] = value
+  end
+  return filled
+end
+
+return settings
