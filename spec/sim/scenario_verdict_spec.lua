@@ -11,16 +11,25 @@ local function assert_passes(result)
 end
 
 describe("a network that duplicates requests", function()
-  it("does not turn a refused command into a violation", function()
+  local function passes_and_replays(seed)
     local scenario = raft.scenario { duration = "10s",
-      sim_options = { delay_min_us = 1000, delay_max_us = 60000,
+      sim_options = { delay_min_us = 1000, delay_max_us = 60000, settings = 1,
         duplicate = 200, reorder = 300, reorder_us = 500000 },
       workload = raft.workload.register { pause = "300ms" },
       nemesis = raft.nemesis.crash { target = "leader", every = "300ms",
         lasts = "1ms" } }
-    local result = scenario:run { seed = 36, record = true }
+    local result = scenario:run { seed = seed, record = true }
     assert_passes(result)
     assert_passes(scenario:of_schedule(result.schedule):run())
+  end
+
+  it("does not turn a refused command into a violation", function()
+    passes_and_replays(36)
+  end)
+
+  it("may deliver a greeting after its sender has restarted", function()
+    passes_and_replays(17)
+    passes_and_replays(23)
   end)
 
   it("applies a command without a session once", function()

@@ -52,9 +52,8 @@ void sim_set_back_on_message (struct simulation *sim,
     sim_violate (sim, "set_back", "member %llu takes part, although others "
                  "know more of its log than it has",
                  (unsigned long long)member->id);
-  } else if (event->start != 0 && sim_member_is_up (from)
-             && known->process == from->process
-             && event->start != replica_position (from->replica).start) {
+  } else if (event->start != 0 && known->start != 0
+             && event->start != known->start) {
     sim_violate (sim, "set_back", "member %llu accepts a message of an "
                  "earlier process of member %llu",
                  (unsigned long long)member->id,
@@ -72,7 +71,7 @@ void sim_set_back_on_end (struct sim_member *member) {
       known->batch = known->durable;
     }
     known->durable = known->batch;
-    known->process = 0;
+    known->start = 0;
   }
 }
 

@@ -38,8 +38,9 @@ struct sim_known {
   /* the newest value of 'batch' that must be remembered across a restart */
   uint64_t durable;
   raft_time since;  /* when 'batch' arrived */
-  /* which process of the other member (sim_member.process) connected last */
-  uint64_t process;
+  /* the start number in the other member's last greeting, which may have
+  ** arrived after its process had ended; 0: none */
+  uint64_t start;
 };
 
 struct sim_member {

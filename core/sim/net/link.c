@@ -93,6 +93,7 @@ static void send_greeting (struct sim_net *net, struct sim_member *from,
     = encode_greeting (from, kind == SIM_EVENT_GREETED ? to : RAFT_ID_NONE);
   event->process = process;
   event->tag = epoch;
+  event->start = replica_position (from->replica).start;
   send_bytes (net, event, from, to, bytes);
 }
 
@@ -267,7 +268,7 @@ void sim_link_on_dial (struct sim_net *net, struct sim_member *member,
     }
   } else {
     member->greeted[event->source] = incarnation;
-    member->known[event->source].process = from->process;
+    member->known[event->source].start = event->start;
     send_greeting (net, member, event->source, SIM_EVENT_GREETED, from->process,
                    event->tag);
   }
