@@ -154,12 +154,12 @@ local HINTS = {
 -- code change alters the simulated runs, they are no better than other seeds.
 local FIRST_SEEDS = {
   block_out_of_order = 162, lease_of_old_round = 165,
-  believe_page_cache = 236, learner_refuses = 619, lease_forgotten = 202,
-  lease_ignores_drift = 82, position_without_start = 68, read_old_round = 438,
-  refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 434,
+  believe_page_cache = 626, learner_refuses = 619, lease_forgotten = 202,
+  lease_ignores_drift = 82, position_without_start = 207, read_old_round = 438,
+  refused_in_doubt = 211, stable_by_index = 54, transfer_refused = 434,
   snapshot_drops_joint = 11, stale_ack = 12, stale_vote = 35,
-  lease_before_noop = 33, position_not_awaited = 14,
-  position_of_earlier_start = 16,
+  lease_before_noop = 33, position_not_awaited = 1017,
+  position_of_earlier_start = 17, awaited_cuts_log = 127,
 }
 
 -- Runs one simulation of the profile 'name' with the bug. Returns a table that

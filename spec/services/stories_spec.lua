@@ -149,7 +149,7 @@ describe("a simulated service", function()
   end)
 end)
 
--- The third value of a row is the first seed of storm.lua that finds it.
+-- The third value of a row is the seed of storm.lua at which the search begins.
 describe("the workloads of services #once", function()
   for _, row in ipairs {
     { "a timer that starts at its command", "two ", 7, "service/timers.lua",

@@ -38,12 +38,16 @@ local COUNTS = {
   rots = { 10, 3000 },
   everything = { 30, 3000 },
   swarm = { 30, 3000 },
+  format_1 = { 10, 3000 },
+  format_switch = { 20, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
 -- profile tests what its name promises.
 local MUST = {
-  quiet = { "acknowledged", "reads_done" },
+  quiet = { "acknowledged", "reads_done", "agreements", "versions" },
+  format_1 = { "crashes", "snapshots_installed", "configurations" },
+  format_switch = { "agreements", "versions", "snapshots_installed" },
   messages = { "lost", "duplicated", "reordered", "corrupted", "refused" },
   slow = { "slow_disks", "slow_networks", "jumps", "set_backs_refused" },
   extremes = { "forged", "snapshots_installed", "lease_done", "slow_links" },

@@ -33,11 +33,14 @@ local function initial_network(flat)
 end
 
 -- Returns the option 'settings' of a run. A schedule fits only the settings
--- with which it was recorded.
+-- with which it was recorded. A script may count log indexes, which differ
+-- between settings, and a program has none of luaraft's features.
 local function settings_of(read, given)
   local own = (read.options or {}).settings
   if read.schedule then
     return own
+  elseif read.workload and not read.program then
+    return given.settings or own or settings.REAL
   end
   return given.settings or own
 end

@@ -5,7 +5,10 @@
 --
 -- No profile is tuned to find one particular bug. Weights such as crash = 6 say
 -- how often a fault is chosen compared with the others; loss, duplicate and
--- similar rates are permille of all messages.
+-- similar rates are permille of all messages. Every profile has the settings of
+-- a new real cluster (sim/settings.lua).
+
+local settings = require "raft.sim.settings"
 
 local MS = 1000
 
@@ -328,6 +331,23 @@ end
 --- Each seed selects its own faults, limits and timings (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
+--- Every fault, in a cluster that stays in stored format 1, as with
+--- luaraft serve --format 1.
+profiles.format_1 = {}
+for name, value in pairs(profiles.everything) do
+  profiles.format_1[name] = value
+end
+profiles.format_1.format = 1
+
+--- Members 1 and 2 run an older luaraft until they restart. The cluster then
+--- switches from format 1 to format 2, amid faults and membership changes.
+profiles.format_switch = changing { older = 2 + 4, spares = 2, change = 2,
+  crash = 6, kill = 3, set_back = 1, rot = 1, disk_failure = 1 }
+
+for _, profile in pairs(profiles) do
+  profile.settings = settings.REAL
+end
+
 --- The order in which profiles are listed and run.
 profiles.names = {
   "quiet", "messages", "crashes", "partitions", "disks", "small",
@@ -335,7 +355,7 @@ profiles.names = {
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
-  "copies",
+  "copies", "format_1", "format_switch",
 }
 
 return profiles

@@ -98,7 +98,7 @@ end)
 
 describe("the option expect", function()
   local function run(expect, nemesis)
-    return raft.scenario { duration = "3s", concurrency = 2, expect = expect,
+    return raft.scenario { duration = "4s", concurrency = 2, expect = expect,
       workload = raft.workload.register { timeout = "300ms" },
       nemesis = nemesis }:run()
   end
