@@ -150,7 +150,7 @@ add(6, "log_survives_restart", "shorter_log 1",
 add(6, "log_survives_restart", "alone 1", "a leader counts an unsynced copy",
   "  node:sync() -- the leader's", "  -- the leader's")
 
-add(7, "apply_once", "retries 2", "repeated commands are applied again",
+add(7, "apply_once", "retries 3", "repeated commands are applied again",
   "if not last or entry.sequence > last.sequence then", "if true then")
 add(7, "read_latest", "old_leaders 1", "the leader reads its own state",
   "  append { term = state.term, command",
@@ -182,7 +182,7 @@ add(8, "send_snapshot", "laggards 1", "the leader sends no snapshot",
 
 add(9, "one_change_at_a_time", "changes 1", "changes overlap",
   "since <= state.commit and ", "")
-add(9, "commit_before_change", "changes 1",
+add(9, "commit_before_change", "changes 10",
   "a new leader changes the voters at once",
   " and term_at(state.commit) == state.term\n", "\n")
 add(9, "latest_configuration", "changes 1", "a removed change stays in force",

@@ -231,7 +231,7 @@ describe("a failed run", function()
     for source, is_program in pairs {
       ["(...).state.n = 1"] = true,
       ["local node, unused = ...\nnode.state.n = 1"] = true,
-      ["local name = ...\nreturn require 'raft'.scenario { run = type }"]
+      ["local _ = ...\nreturn require 'raft'.scenario { run = function() end }"]
         = false } do
       local subject = assert(require("raft.play.subjects").of {
         file = file(source) })
