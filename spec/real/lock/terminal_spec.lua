@@ -51,10 +51,14 @@ describe("luaraft lock on a terminal", function ()
     end)
 
   it("ends the calling script at Ctrl-C", function ()
-    rig:write("script",
-      "luaraft lock f -- sh -c 'sh ask; sleep 99'; echo > went_on.is")
+    rig:write("script", "luaraft lock f -- sh -c"
+      .. " 'sh ask; echo $$ > pid.is; exec sleep 99'; echo > went_on.is")
     local keys = rig:type "bash script\nsecret"
-    rig:line "answer"
+    local pid = rig:line "pid"
+    -- A shell can miss INT while it starts a program.
+    rig:wait("sleep", function ()
+      return process.read(pid, "comm") == "sleep\n"
+    end)
     keys:write "\3"
     rig:wait("the release", function () return rig:holder "f".token == 0 end)
     keys:write "echo $? > code.is\n"
