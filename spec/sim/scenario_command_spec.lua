@@ -173,6 +173,48 @@ describe("luaraft sim #once", function()
     assert.equal(one:match("^[%d\n]+"), two:match("^[%d\n]+"))
   end)
 
+  it("runs each seed in exactly one shard", function()
+    local seed_ranges = require "raft.cli.sim.seeds"
+    for _, range in ipairs { { 1, 7 }, { 5, 24 }, { 3, 999 }, { 9, 2 ^ 52 } } do
+      for count = 1, 7 do
+        local from, even = range[1], (range[2] - range[1] + 1) / count
+        for number = 1, count do
+          local part = seed_ranges.of({}, {
+            seeds = { first = range[1], last = range[2] },
+            shard = { number = number, count = count } })
+          assert.equal(from, part.first)
+          assert.is_true(math.abs(part.last - part.first + 1 - even) < 1)
+          from = part.last + 1
+        end
+        assert.equal(range[2] + 1, from)
+      end
+    end
+  end)
+
+  it("repeats the failure of a shard without --shard", function()
+    local _, out = sim "fails.lua --seeds 1..999 --shard 3/3 --no-shrink"
+    assert.is_true(tonumber(out:match "%-%-seed (%d+)\n") > 666, out)
+    _, out = sim "fails.lua --time 1min --shard 3/4 --no-shrink"
+    assert.matches("\n%d+ seeds? ran; failures: scenario 1\n$", out)
+    local seed = out:match "%-%-seed (2%d%d%d%d%d%d%d%d%d%d)\n"
+    assert.equal(1, (sim("fails.lua --no-shrink --seed " .. seed)))
+  end)
+
+  it("refuses a shard that would test nothing", function()
+    for words, message in pairs {
+      ["--shard 1/2"] = "expected --seeds or --time beside --shard",
+      ["--shard 1/4 --seeds 1..3"] = "at least 4 seeds for 4 shards, got 3",
+      ["--shard 0/4 --seeds 1..9"] = "with K from 1 to N",
+      ["--shard 5/4 --seeds 1..9"] = "with K from 1 to N",
+      ["--shard 1/100001 --time 1s"] = "N up to 100000",
+      ["--shard 4 --seeds 1..9"] = "expected K/N such as 2/8",
+    } do
+      local code, _, err = sim("holds.lua " .. words)
+      assert.equal(2, code)
+      assert.matches(message, err, 1, true)
+    end
+  end)
+
   it("divides the seeds evenly among processes", function()
     local parts = require("raft.cli.sim.jobs").parts
     local function sizes(seeds, count, most)

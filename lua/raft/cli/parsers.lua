@@ -239,6 +239,22 @@ function parsers.seed(text)
   return range, message
 end
 
+local SHARDS_MAX = 100000
+
+--- Parses the value of --shard.
+---@param text string such as "2/8"
+---@return { number: integer, count: integer }?
+---@return string? message
+function parsers.shard(text)
+  local number, count = text:match "^(%d+)/(%d+)$"
+  number, count = tonumber(number), tonumber(count)
+  if not number or number < 1 or number > count or count > SHARDS_MAX then
+    return nil, ("expected K/N such as 2/8, with K from 1 to N and N up to %d,"
+      .. " got %s"):format(SHARDS_MAX, text)
+  end
+  return { number = number, count = count }
+end
+
 --- Converts a parsed list of members to the form that raft.init takes.
 ---@param list { id: integer, address: string }[]
 ---@return table<integer, string> addresses by id

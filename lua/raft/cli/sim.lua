@@ -22,6 +22,7 @@ local processes = require "raft.scenario.processes"
 local results = require "raft.cli.sim.result"
 local scenario_result = require "raft.scenario.result"
 local scenario_subject = require "raft.scenario.result.subject"
+local seed_ranges = require "raft.cli.sim.seeds"
 local shell = require "raft.support.shell"
 local subjects = require "raft.cli.sim.subjects"
 local suite = require "raft.cli.sim.suite"
@@ -149,18 +150,6 @@ local function sweep_here(subject, seeds, total, given, progress)
   end
 end
 
-local function seeds_of(subject, given)
-  if given.seeds then
-    return given.seeds
-  elseif given.seed then
-    return given.seed
-  elseif given.time then
-    return { first = 1, last = 2 ^ 53 - 1 }
-  end
-  return subject.seeds
-    or { first = subject.seed or 1, last = subject.seed or 1 }
-end
-
 -- Some warnings, such as a handler that never succeeds, come from all seeds
 -- together.
 local function failure_of_all(subject, seeds, total)
@@ -174,6 +163,9 @@ local function sweep(io, subject, seeds, total, given)
   local progress = totals.progress(io, subject, seeds, given.all)
   local failure
   local all, count = given.all, seeds.last - seeds.first + 1
+  if seeds.last == seed_ranges.UNLIMITED then
+    count = math.huge
+  end
   all.totals[#all.totals + 1], all.asked = total, all.asked + count
   given.ends = given.time and core.now() + given.time
   if jobs.count(given, seeds) > 1 then
@@ -215,7 +207,7 @@ end
 
 local function run_one(io, subject, given)
   local total, began = totals.new(), core.now()
-  local seeds = seeds_of(subject, given)
+  local seeds = seed_ranges.of(subject, given)
   local failure = sweep(io, subject, seeds, total, given)
   local code = failure and failure.code or OK
   if given.lines then

@@ -42,6 +42,19 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
       project:read "chaos.xml")
   end)
 
+  it("spreads its seeds with GNU parallel", function()
+    local line = page:match "\n(seq 4 | parallel [^\n]*)":gsub("10000", "6")
+      :gsub("luaraft", project:words())
+    local code, out, err = project:shell(line)
+    assert.equal(0, code, out .. err)
+    local counts = {}
+    for count in out:gmatch "(%d) seeds? ran; failures: none" do
+      counts[#counts + 1] = count
+    end
+    table.sort(counts)
+    assert.same({ "1", "1", "2", "2" }, counts)
+  end)
+
   it("reports its bug as the page says, with commands that work", function()
     project:write("seats.lua", (project:read "seats.lua"
       :gsub("  if self.owners%[seat%][^\n]*\n", "")))

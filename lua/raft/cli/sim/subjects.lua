@@ -25,6 +25,7 @@ local json = require "raft.support.json"
 local kind = require "raft.scenario.kind"
 local picture = require "raft.scenario.result.picture"
 local scenario_subject = require "raft.scenario.result.subject"
+local seed_ranges = require "raft.cli.sim.seeds"
 local sim = require "raft.sim"
 local messages = require "raft.support.messages"
 
@@ -155,9 +156,9 @@ end
 ---@return table[]? subjects
 ---@return string? message one line
 function subjects.of(given)
-  local list = {}
-  if given.seed and given.seeds then
-    return nil, "expected one of --seed and --seeds, got both"
+  local list, problem = {}, seed_ranges.problem(given)
+  if problem then
+    return nil, problem
   end
   if given.bug then
     local ok, message = bugs.check(given.bug)

@@ -9,13 +9,10 @@
 local core = require "raft.core"
 local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
+local seed_ranges = require "raft.cli.sim.seeds"
 local warnings = require "raft.sim.warnings"
 
 local totals = {}
-
--- If --time is given without --seeds, the range of seeds ends at this number,
--- which stands for "no limit".
-local UNLIMITED = 2 ^ 53 - 1
 
 -- Faults that the simulator counts, in the order in which they are shown.
 local KINDS = { "crashes", "kills", "pauses", "partitions", "resets", "wipes",
@@ -180,7 +177,7 @@ end
 --- The totals over all scenarios and profiles of one command.
 ---@class raft.cli.sim.All
 ---@field totals table[] one total for each scenario or profile started so far
----@field asked integer how many seeds the command line names
+---@field asked number how many seeds the command line names, or math.huge
 ---@field is_late boolean --time expired before the last seed
 ---@field failures table<string, integer> failure counts, by name of the check
 ---@field undecided table<string, integer> counts of the results "unknown" and
@@ -214,7 +211,7 @@ function totals.last_line(all)
   local undecided = sorted(all.undecided)
   local warned = ordered.count(all.warnings)
   return ("%s ran%s; failures: %s%s%s\n"):format(
-    seeds < all.asked and all.asked < UNLIMITED
+    seeds < all.asked and all.asked < math.huge
       and ("%d of %.0f seeds"):format(seeds, all.asked)
       or plural(seeds, "seed"),
     all.is_late and " until --time was over" or "",
@@ -233,7 +230,7 @@ local PROGRESS_US = 200000 -- interval between two lines of progress
 ---@return fun(total: table)
 function totals.progress(io, subject, seeds, all)
   local began, shown = core.now(), 0
-  local of = seeds.last < UNLIMITED
+  local of = seeds.last < seed_ranges.UNLIMITED
     and (" of %.0f"):format(seeds.last - seeds.first + 1) or ""
   return function(self)
     local now, faults, failures = core.now(), 0, 0
