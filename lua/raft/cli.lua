@@ -92,6 +92,10 @@ local function answered(console, what, ok, result, code)
   return cli.OK
 end
 
+function commands.new(_, console, given)
+  return require("raft.cli.project.new").run(console, given, failed)
+end
+
 function commands.init(raft, console, given)
   local ok, message, code = raft.init {
     id = given.id, dir = given.dir, members = parsers.by_id(given.members),

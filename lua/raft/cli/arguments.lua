@@ -291,6 +291,7 @@ local READ = {
 -- The groups of --help. Each of 'adds' is a function that adds subcommands, or
 -- the name of a module of raft.cli with such a function.
 local USES = {
+  { title = "Begin", adds = { "project.arguments" } },
   { title = "Replicate a machine", adds = { add_init, add_serve, add_clients,
     "services", "status", "admin", "cert", "wal", "state.command", "backup",
     add_move, "recover" } },

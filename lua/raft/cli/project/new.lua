@@ -1,0 +1,100 @@
+-- SPDX-License-Identifier: MIT
+--
+-- new.lua - the subcommand luaraft new: copies the files of template/.
+
+local core = require "raft.core"
+local files = require "raft.support.files"
+local input = require "raft.support.input"
+local json = require "raft.support.json"
+local machine_files = require "raft.machine.files"
+local shell = require "raft.support.shell"
+
+local cli_new = {}
+
+local TEMPLATE = input.here() .. "template/"
+
+-- Each file's path in the project, and its name in template/.
+local FILES = {
+  { "seats.lua", "seats.txt" },
+  { "spec/seats_spec.lua", "seats_spec.txt" },
+  { "scenarios/failover.lua", "failover.txt" },
+  { "README.md", "README.txt" },
+  { ".busted", "busted.txt" },
+  { ".luarc.json", "luarc.txt" },
+}
+
+-- Returns the absolute directory in whose subdirectory raft a module is.
+---@param module string
+---@param templates string as in package.path
+---@return string
+local function root_of(module, templates)
+  local path = assert(machine_files.search(module, templates))
+  return (select(2, shell.finish('CDPATH= cd -- %s; pwd',
+    path:match "^(.*)raft/" .. ".")))
+end
+
+-- Returns the values for ${name} in the template: where this luaraft is.
+---@return table<string, string>
+local function settings()
+  local modules = root_of("raft.init", package.path)
+  local lua, runtime = "lua" .. _VERSION:match "%d.%d", _VERSION
+  if rawget(_G, "jit") then
+    lua, runtime = "luajit", "LuaJIT"
+  end
+  return {
+    lua = ("%q"):format(lua),
+    lpath = ("%q"):format(modules .. "/?.lua;" .. modules .. "/?/init.lua"),
+    cpath = ("%q"):format(root_of("raft.core", package.cpath) .. "/?.so"),
+    runtime = json.encode(runtime),
+    library = json.encode(files.path "library" or modules),
+  }
+end
+
+---@param dir string with a slash at the end
+---@return true?
+---@return string? message
+---@return string? code
+local function create(dir)
+  for _, file in ipairs(FILES) do
+    local path = dir .. file[1]
+    if core.file_look(path) or core.file_link(path) then
+      return nil, path .. " exists: expected a new or empty directory", "exists"
+    end
+  end
+  local is_made, why = shell.finish("mkdir -p -- %s %s", dir .. "spec",
+    dir .. "scenarios")
+  if not is_made then
+    return nil, why:match "[^\n]*", "io"
+  end
+  local values = settings()
+  for _, file in ipairs(FILES) do
+    local text = input.installed(TEMPLATE, { file[2] })
+      :gsub("%${(%l+)}", values)
+    local ok, message, code = core.file_store(dir .. file[1], text, false)
+    if not ok then
+      return nil, message, code
+    end
+  end
+  return true
+end
+
+--- Runs luaraft new.
+---@param console raft.cli.Console
+---@param given table the parsed command line
+---@param failed function prints a failure, see raft/cli.lua
+---@return integer exit_code
+function cli_new.run(console, given, failed)
+  local dir = given.folder:gsub("/*$", "/", 1)
+  local ok, message, code = create(dir)
+  if not ok then
+    return failed(console, "new", message, code)
+  end
+  for _, file in ipairs(FILES) do
+    console.out(dir .. file[1] .. "\n")
+  end
+  console.err(("\nRun it on three members:\n  cd %s && luaraft dev\n"):format(
+    shell.typed(given.folder)))
+  return 0
+end
+
+return cli_new

@@ -1,0 +1,49 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft new: the project works as its README says.
+
+local Cluster = require "spec.real.cluster"
+local command_line = require "spec.support.command_line"
+local core = require "raft.core"
+local input = require "raft.support.input"
+local json = require "raft.support.json"
+local shell = require "raft.support.shell"
+
+describe("luaraft new", function ()
+  local top
+
+  before_each(function ()
+    top = Cluster.folder()
+  end)
+
+  after_each(function ()
+    shell.run("rm -rf -- %s", top)
+  end)
+
+  it("makes a project whose README's commands all work #long", function ()
+    local dir = top .. "/my project"
+    assert.equal(0, (command_line.run { "new", dir }))
+    local readme = assert(input.read(dir .. "/README.md"))
+    assert.equal(10, select(2, readme:gsub("\n", "")))
+    local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
+    local ok, out = shell.finish([[
+      RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); export RAFT_LUA=%s
+      PATH=$PWD/scripts:$PATH; unset LUA_PATH LUA_CPATH
+      cd %s; sh -ec %s < /dev/null]],
+      rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d", dir, commands)
+    assert.is_true(ok, out)
+    assert.matches("3 successes / 0 failures", out)
+    assert.not_matches("warning", out)
+    local _, editor = assert(json.decode(input.read(dir .. "/.luarc.json")))
+    assert.equal("directory", (core.file_look(editor["workspace.library"][1])))
+  end)
+
+  it("writes nothing if one of its files exists", function ()
+    assert(core.file_store(top .. "/README.md", "mine", false))
+    local code, _, err = command_line.run { "new", top }
+    assert.equal(1, code)
+    assert.matches("README.md exists", err)
+    assert.is_nil(core.file_look(top .. "/seats.lua"))
+    assert.equal("mine", input.read(top .. "/README.md"))
+  end)
+end)
