@@ -184,5 +184,9 @@ add("safety", "share_syncs", "dissertation 10.2.2",
   "Commands that arrive together share one sync on each member.")
 add("safety", "share_messages", "dissertation 10.2.2",
   "Commands that arrive together travel in one append to each follower.")
+add("safety", "send_entries_once", "dissertation 10.2.2",
+  [[A leader repeats entries only in a heartbeat or after a rejection. An answer
+  that acknowledges nothing new, such as the second one for the same entries,
+  causes no further append.]])
 
 return rules
