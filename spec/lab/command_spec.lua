@@ -44,7 +44,7 @@ describe("luaraft lab #once", function()
   end)
 
   it("prints the failure of docs/course.md, and commands that work", function()
-    write(solution(2, "and (state.vote == nil or state.vote == from)", ""))
+    write(solution(2, " and is_free", ""))
     local code, out = lab "check 2"
     local file = assert(io.open "docs/course.md")
     local page = file:read "*a"

@@ -20,7 +20,7 @@ add(1, "campaign_in_new_term", "alone 1", "the term is not incremented",
 add(1, "majority_elects", "cut_off 1", "half, rounded down, is a majority",
   "count > #everyone / 2", "count >= math.floor(#everyone / 2)")
 add(1, "only_silence_starts_election", "alone 1", "a leader's timeout goes on",
-  '  node:cancel "timer"\n', "")
+  '  node:cancel("timer")\n', "")
 add(1, "timeout_starts_election", "alone 1", "no timer is set at the start",
   "\nawait_leader()\n", "\n")
 
@@ -32,7 +32,7 @@ add(2, "majority_elects", "slow_votes 1", "a repeated vote counts twice",
   "votes[from] = true", "votes[votes[from] and from % 5 + 1 or from] = true")
 add(2, "one_vote_per_term", "equal_delays 1",
   "a member votes for every candidate",
-  "and (state.vote == nil or state.vote == from)", "")
+  " and is_free", "")
 add(2, "new_term_clears_vote", "partitions 1", "the vote outlasts its term",
   "set_term(message.term, nil)", "set_term(message.term, state.vote)")
 add(2, "adopt_higher_term", "partitions 1", "terms in answers are ignored",
@@ -67,20 +67,19 @@ add(3, "truncate_only_conflicts", "late_messages 1", "each append cuts the log",
   "  for i, entry in ipairs(message.entries) do",
   "  for i = #state.log, previous + 1, -1 do state.log[i] = nil end\n"
     .. "  for i, entry in ipairs(message.entries) do")
-add(3, "send_missing_entries", "late_messages 1",
+add(3, "send_missing_entries", "late_messages 21",
   "lost entries are not sent again",
   "    send_entries(peer)\n  end\n  node:after",
   '    send(peer, { type = "append", prev_index = 0, prev_term = 0,'
     .. " entries = {} })\n  end\n  node:after")
 add(3, "append_commands", "steady 1", "an entry gets its index as its term",
-  "append { term = state.term,", "append { term = last_index() + 1,")
+  "append({ term = state.term,", "append({ term = last_index() + 1,")
 
 add(4, "check_previous_entry", "figure_7 1",
   "the previous term is not compared",
   "term_at(previous) ~= message.prev_term", "previous > last_index()")
 add(4, "up_to_date_vote", "figure_7 6", "the longer log wins",
-  "return candidate.last_term > last_term\n"
-    .. "    or candidate.last_term == last_term and", "return")
+  "candidate.last_term ~= last_term", "false")
 add(4, "remove_conflicts", "figure_7 1", "a conflict replaces only one entry",
   "      truncate(previous + i)\n      append(entry)",
   "      state.log[previous + i] = entry")
@@ -94,8 +93,7 @@ add(4, "describe_own_log", "figure_7 1",
   "last_term = term_at(last_index()) })", "last_term = state.term })")
 add(4, "grant_first_vote", "two_members 1",
   "a vote needs both the later term and the longer log",
-  "candidate.last_term > last_term\n    or candidate.last_term == last_term",
-  "candidate.last_term >= last_term")
+  "candidate.last_term ~= last_term", "candidate.last_term < last_term")
 add(4, "timeout_starts_election", "new_leaders 1",
   "a deposed leader has no timeout until it hears from another",
   "then\n    await_leader()", 'then\n    node:cancel "timer"')
@@ -118,13 +116,14 @@ add(5, "commit_never_decreases", "figure_8 1",
 add(5, "answer_after_commit", "figure_8 1",
   "a request waits for its index alone",
   "  waiting = {} -- their", "  -- their")
-add(5, "refuse_without_effect", "figure_8 16", "stepping down refuses requests",
+add(5, "refuse_without_effect", "new_leaders 2",
+  "stepping down refuses requests",
   "  waiting = {} -- their", "  for _, request in pairs(waiting) do"
     .. " node:refuse(request) end\n  waiting = {} -- their")
 add(5, "commit_own_term", "figure_8 1",
   "old entries are counted, without a no-op",
   "term_at(index) == state.term and is_majority", "is_majority",
-  "  append { term = state.term } --", "  --", "BATCH = 16", "BATCH = 1000")
+  "  append({ term = state.term }) --", "  --", "BATCH = 16", "BATCH = 1000")
 add(5, "commit_when_replicated", "alone 1",
   "the leader's own copy is not counted",
   "id == node.id or followers[id]", "id ~= node.id and followers[id]")
@@ -141,7 +140,7 @@ add(6, "log_survives_restart", "power_losses 1",
   "  node:sync()\n  node:send(peer, message)",
   "  if not message.match then node:sync() end\n"
     .. "  node:send(peer, message)\n  node:sync()")
-add(6, "term_survives_restart", "power_losses 2",
+add(6, "term_survives_restart", "power_losses 1",
   "the term is stored only with a vote",
   '  node:store("term",', '  if not vote then return end\n  node:store("term",')
 add(6, "log_survives_restart", "shorter_log 1",
@@ -150,23 +149,23 @@ add(6, "log_survives_restart", "shorter_log 1",
 add(6, "log_survives_restart", "alone 1", "a leader counts an unsynced copy",
   "  node:sync() -- the leader's", "  -- the leader's")
 
-add(7, "apply_once", "retries 3", "repeated commands are applied again",
+add(7, "apply_once", "retries 2", "repeated commands are applied again",
   "if not last or entry.sequence > last.sequence then", "if true then")
-add(7, "read_latest", "old_leaders 1", "the leader reads its own state",
-  "  append { term = state.term, command",
+add(7, "read_latest", "retries 14", "the leader reads its own state",
+  "  append({ term = state.term, command",
   "  if request.is_query then\n"
     .. "    return node:reply(request, execute(request.command))\n  end\n"
-    .. "  append { term = state.term, command")
+    .. "  append({ term = state.term, command")
 add(7, "apply_in_order", "retries 1", "only the leader applies commands",
   "local result = apply(entry_at(applied))",
   'local result = state.role == "leader" and apply(entry_at(applied)) or nil')
-add(7, "apply_in_order", "lost_results 1", "a repeated command has no result",
+add(7, "apply_in_order", "lost_results 3", "a repeated command has no result",
   "    clients[entry.client] = last\n",
   "    clients[entry.client] = { sequence = entry.sequence, result = true }\n")
 
-add(8, "apply_once", "laggards 10", "a snapshot lacks the table of clients",
+add(8, "apply_once", "laggards 12", "a snapshot lacks the table of clients",
   "clients = copy(clients) }", "clients = {} }")
-add(8, "commit_never_decreases", "laggards 6", "a late snapshot is installed",
+add(8, "commit_never_decreases", "laggards 11", "a late snapshot is installed",
   "if message.last_index > state.commit then",
   "if message.last_index >= state.base then")
 add(8, "discard_log", "laggards 3", "replaced entries stay on the disk",
@@ -176,20 +175,19 @@ add(8, "snapshot_only_committed", "laggards 1",
   "index = applied, term = term_at(applied),",
   "index = last_index(), term = term_at(last_index()),")
 add(8, "send_snapshot", "laggards 1", "the leader sends no snapshot",
-  "  if previous < state.base then\n    return send(peer",
+  "  if previous < state.base then\n    send(peer",
   "  previous = math.max(previous, state.base)\n"
-    .. "  if false then\n    return send(peer")
+    .. "  if false then\n    send(peer")
 
 add(9, "one_change_at_a_time", "changes 1", "changes overlap",
-  "since <= state.commit and ", "")
-add(9, "commit_before_change", "changes 10",
+  "if entry_at(index).voters then", "if false then")
+add(9, "commit_before_change", "changes 1",
   "a new leader changes the voters at once",
-  " and term_at(state.commit) == state.term\n", "\n")
+  "return term_at(state.commit) == state.term", "return true")
 add(9, "latest_configuration", "changes 1", "a removed change stays in force",
-  "if table.remove(state.log).voters then",
-  "if table.remove(state.log) == nil then")
+  "  state.voters = voters_at(last_index()) -- a change", "  -- a change")
 add(9, "change_one_voter", "replace_all 1", "a removal keeps the voter",
-  "voter ~= id and voter or nil", "voter")
+  "if voter ~= id then", "if true then")
 
 add(10, "share_syncs", "crowd 1", "each command has a sync of its own",
   "  replicate_soon()\nend\n\n-- ---- f", "  replicate()\nend\n\n-- ---- f")

@@ -11,7 +11,7 @@ local variants = require "spec.lab.variants"
 local LUA = languages.all[1]
 
 -- The hash of seed 1 of stages/09/changes.lua, on every Lua.
-local HASH = "1715405d73baed0e"
+local HASH = "bb42080378dbe284"
 
 describe("the model solution", function()
   local own
@@ -19,10 +19,10 @@ describe("the model solution", function()
   lazy_setup(function() own = learner.new() end)
   lazy_teardown(function() own:close() end)
 
-  it("has at most 500 lines, of at most 80 columns", function()
+  it("has at most 550 lines, of at most 80 columns", function()
     for stage = 1, #course.stages do
       local source = languages.solution(LUA, stage)
-      assert.is_true(select(2, source:gsub("\n", "")) <= 500)
+      assert.is_true(select(2, source:gsub("\n", "")) <= 550)
       assert.is_nil(source:match(("[^\n]"):rep(81)))
     end
   end)

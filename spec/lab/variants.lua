@@ -6,7 +6,7 @@
 local variants = {}
 
 variants["no entry at the start of a term"] = {
-  "  append { term = state.term } --", "  --" }
+  "  append({ term = state.term }) --", "  --" }
 
 variants["short timeouts"] = { '{ "150ms", "300ms" }', '{ "150ms", "200ms" }',
   '"50ms"', '"20ms"' }
@@ -18,22 +18,19 @@ variants["unlimited batches, and backtracking by one"] = {
   "math.min(previous, last_index() + 1)", "previous" }
 
 variants["fast backtracking"] = {
-  "    return send(from, { type = \"append_result\", success = false,\n"
-    .. "      retry = math.min(previous, last_index() + 1) })", [[
-    local retry = math.min(previous, last_index() + 1)
+  " -- where to try next", [[
+
     local term = term_at(previous)
     while retry > state.commit + 1 and term_at(retry - 1) == term do
       retry = retry - 1
-    end
-    return send(from, { type = "append_result", success = false,
-      retry = retry })]],
-  "\n         and message.retry > follower.match then\n"
-    .. "    follower.next = message.retry",
-  " then\n    follower.next = math.max(message.retry, follower.match + 1)" }
+    end]],
+  " or message.retry <= follower.match", "",
+  "follower.next = message.retry",
+  "follower.next = math.max(message.retry, follower.match + 1)" }
 
 variants.pipelining = {
   "  send(peer, { type = \"append\", prev_index",
-  "  follower.next, follower.is_busy = follower.next + #entries, false\n"
+  "  follower.next = follower.next + #entries\n"
     .. "  send(peer, { type = \"append\", prev_index",
   "message.match, message.match + 1",
   "message.match, math.max(follower.next, message.match + 1)" }
