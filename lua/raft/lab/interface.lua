@@ -56,8 +56,8 @@ local STATE = {
   { "commit", 1, WHOLE },
   { "base", 1, optional(WHOLE) },
   { "log", 1, { function(value)
-    return type(value) == "table" and value[0] == nil
-  end, "a list of entries, from index 1" } },
+    return type(value) == "table"
+  end, "a list of entries" } },
   { "voters", 9, { list_of(is_id), "a list of ids" } },
 }
 
@@ -72,14 +72,21 @@ local MESSAGES = {
   snapshot = { { "term", 1, WHOLE }, { "last_index", 8, WHOLE },
     { "last_term", 8, WHOLE } },
 }
+local IS_TERM_OF_ENTRY = { prev_term = true, last_term = true }
 local MATCH = { { "match", 3, WHOLE } }
 
 local function mistake(stage, rows, value, id, name)
   for i = 1, #rows do
     local field, first, kind = rows[i][1], rows[i][2], rows[i][3]
     if stage >= first and not kind[1](value[field]) then
-      return ("member %d: %s%s: %s"):format(id, name, field,
+      local text = ("member %d: %s%s: %s"):format(id, name, field,
         select(2, messages.expected(kind[2], value[field])))
+      if value[field] == nil and IS_TERM_OF_ENTRY[field] then
+        return text .. ". If you set this field, you have asked for the term"
+          .. " of an entry that the log lacks: at index 0, beyond its end, or"
+          .. " in the snapshot"
+      end
+      return text
     end
   end
 end
@@ -89,6 +96,10 @@ local checked = setmetatable({}, { __mode = "k" }) -- the set of good entries
 -- Looks at the entries that a turn can have added.
 local function log_mistake(stage, state, id)
   local log = state.log
+  if log[0] ~= nil then
+    return ("member %d: state.log[0] is set, but the log begins at index 1:"
+      .. " let a function return the term 0 for index 0"):format(id)
+  end
   for at = #log, math.max(state.commit - (state.base or 0), 1), -1 do
     local entry = log[at]
     if checked[entry] then -- luacheck: ignore
@@ -147,9 +158,11 @@ function interface.check(stage, event, is_sent)
   local rows = message and MESSAGES[message.type]
   if rows then
     local name = ('a message "%s": '):format(message.type)
-    return mistake(stage, rows, message, event.id, name)
-      or message.type == "append_result" and message.success
-        and mistake(stage, MATCH, message, event.id, name) or nil
+    problem = mistake(stage, rows, message, event.id, name)
+    if not problem and message.type == "append_result" and message.success then
+      return mistake(stage, MATCH, message, event.id, name)
+    end
+    return problem
   end
 end
 

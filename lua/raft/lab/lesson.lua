@@ -49,17 +49,20 @@ local VIOLATIONS = {
   scenario = { "Broken property: what the scenario's clients expect" },
   workload = LINEARIZABLE, linearizable = LINEARIZABLE,
   program = { "Your program has raised an error" },
-  interface = { "Your program departs from the documented names",
-    "The checks can read only the fields that the pages of the stages name." },
+  interface = { "A field or a message is not as the pages describe it",
+    "The checks need the names and the kinds of values that the pages give." },
   storm = { "Your program causes a storm" },
 }
 
 local function sentence(violation)
-  local text = violation.text:gsub("stages/%d+/%.%./%.%./", "")
+  local text = violation.text:gsub("%.?stages/%d+/%.%./%.%./", "")
   if violation.name == "scenario" and not text:find "stages/%d+/" then
     text = text:gsub("^.-:%d+: ", "") -- the place is not in the learner's files
   end
-  return text:find "[.?]$" and text or text .. "."
+  if text:find "[.?]$" then
+    return text
+  end
+  return text .. "."
 end
 
 local function property_text(failure)

@@ -55,7 +55,11 @@ function story.note(steps, member, time)
     add(member.role == "leader" and "commit" or "learn", nil, member.commit)
   end
   if member.base > before.base then
-    add("snapshot", nil, member.base)
+    if member.message and member.message.type == "snapshot" then
+      add("install", nil, member.base)
+    else
+      add("snapshot", nil, member.base)
+    end
   end
 end
 
@@ -163,8 +167,11 @@ local KINDS = {
     return ("%s commit = %d"):format(subject(s, "set"), s.last)
   end },
   snapshot = { 2, function(s)
-    return ("%s the log up to entry %d by a snapshot"):format(
-      subject(s, "replace"), s.last)
+    return ("%s a snapshot up to entry %d"):format(subject(s, "take"), s.last)
+  end },
+  install = { 2, function(s)
+    return ("%s the leader's snapshot up to entry %d"):format(
+      subject(s, "install"), s.last)
   end },
   restart = { 4, function(s)
     return ("Member %d restarts in term %d, with %s and a log that ends at %d")
