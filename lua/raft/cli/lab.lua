@@ -32,6 +32,12 @@ function cli_lab.add(parser, read)
       local count = text:find "^[1-9]%d?%d?%d?%d?%d?$" and tonumber(text)
       return count or nil, "expected a number from 1 to 999999, got " .. text
     end))
+  command:flag("--installed", "check: run the installed stage files, not the"
+    .. " directory's copies.")
+  command:flag("--json", "check: print JSON, one line per scenario.")
+  command:option("--junit", "check: write the results as JUnit XML.")
+    :args(1):argname("FILE")
+  command:flag("--diff", "solution: print only what stage N changes.")
   for i, language in ipairs(languages.all) do
     if i > 1 then
       command:flag("--" .. language.name, "new, solution: in this language.")
@@ -91,85 +97,26 @@ function VERBS.solution(console, given)
   if not stage then
     return refuse(console, USAGE, "solution: %s", message)
   end
-  console.out(languages.solution(language, stage))
-  return OK
-end
-
--- ---- check ------------------------------------------------------------------
-
-local FAILURE_FILE = "failure.lua"
-
--- Writes the shrunk run. Returns the arguments of luaraft sim that repeat it.
-local function save(dir, name, failure)
-  local small = failure.small
-  if small then
-    small.name, small.of = ("%s, seed %d"):format(name, failure.seed), name
-    if require("raft.support.output").write(dir .. FAILURE_FILE, "schedule",
-         { require("raft.schedule").text(small) }) then
-      return shell.typed(dir .. FAILURE_FILE)
+  local text = languages.solution(language, stage)
+  if given.diff then
+    local before = course.read(language.name .. "/skeleton.txt")
+    if stage > 1 then
+      before = languages.solution(language, stage - 1)
     end
+    text = require("raft.lab.diff").unified(language.file, before, text)
   end
-  return ("%s --seed %d"):format(shell.typed(dir .. name), failure.seed)
-end
-
-local function print_failure(console, dir, number, name, failure)
-  local words = save(dir, name, failure)
-  console.out(("  %s fails with seed %d\n\n%s"):format(name, failure.seed,
-    require("raft.lab.lesson").text(failure))
-    .. ("Step through it in the browser:\n  luaraft play %s\n"):format(words)
-    .. ("Every message, as a picture or as text:\n"
-    .. "  luaraft sim %s --no-shrink --view\n"
-    .. "  luaraft sim %s --no-shrink --trace text\n"
-    .. "Stage %d fails. Its page is %s%sREADME.md.\n"):format(words, words,
-      number, dir, course.folder(number)))
-end
-
-local function check_stage(console, dir, number, seeds)
-  local check, stage = require "raft.lab.check", course.stages[number]
-  local progress = console.progress or function(_) end
-  console.out(("Stage %d: %s\n"):format(number, stage.title))
-  for _, row in ipairs(stage) do
-    local name = course.folder(number) .. row[1] .. ".lua"
-    local scenario, message = check.load(dir .. name)
-    if not scenario then
-      return refuse(console, USAGE, "%s", (tostring(message)
-        :gsub("^.-stages/%d+/%.%./%.%./", dir:gsub("%%", "%%%%") .. "", 1)))
-    end
-    local failure = check.run(scenario, seeds or row[2], function(text)
-      progress(("  %s: %s"):format(name, text))
-    end)
-    progress(nil)
-    if failure then
-      print_failure(console, dir, number, name, failure)
-      return FAILED
-    end
-    console.out(("  %s passes %d seed%s\n"):format(name, seeds or row[2],
-      (seeds or row[2]) == 1 and "" or "s"))
-  end
+  console.out(text)
   return OK
 end
 
 function VERBS.check(console, given)
-  local dir, count = with_slash(given.dir), #course.stages
-  local only, message = stage_of(given.what, count)
+  local only, message = stage_of(given.what, #course.stages)
   if given.what and not only then
     return refuse(console, USAGE, "check: %s", message)
-  elseif not require("raft.lab.folder").language(dir) then
-    return refuse(console, USAGE, "check: expected the files of the course in"
-      .. " %s: go to its directory, or make one with luaraft lab new DIR",
-      given.dir or "the current directory")
   end
-  local last = only or count
-  for number = only or 1, last do
-    local code = check_stage(console, dir, number, given.seeds)
-    if code ~= OK then
-      return code
-    end
-  end
-  console.out(not only and "All stages pass.\n"
-    or ("Stage %d passes.%s\n"):format(last, last < count
-      and (" Next: %s%sREADME.md"):format(dir, course.folder(last + 1)) or ""))
-  return OK
+  local dir = with_slash(given.dir)
+  return require("raft.cli.lab.check").run(console, given, dir,
+    require("raft.lab.folder").language(dir), only)
 end
 
 --- Runs luaraft lab.

@@ -3,6 +3,7 @@
 -- check.lua - runs one scenario of a stage, and reduces a failure to the run
 -- that shows it best.
 
+local json = require "raft.support.json"
 local processes = require "raft.scenario.processes"
 local prints = require "raft.support.prints"
 local program = require "raft.program"
@@ -34,7 +35,10 @@ end
 
 local function rule_of(result)
   local finding = check.finding(result)
-  return finding and finding.rule.name or ""
+  if not finding then
+    return ""
+  end
+  return finding.rule.name
 end
 
 -- Returns whether a run is best shown only up to its broken rule. That is so
@@ -51,7 +55,9 @@ local function trim(result)
   local ends, rows = broken.time - START_US, {}
   if not broken.is_final then
     for _, row in ipairs(schedule.schedule) do
-      rows[#rows + 1] = (row.at or 0) <= ends and row or nil
+      if (row.at or 0) <= ends then
+        rows[#rows + 1] = row
+      end
     end
     schedule.schedule = rows
     schedule.options.duration_us, schedule.options.settle_us = ends + 1, 0
@@ -83,8 +89,11 @@ local function subject_of(scenario, first)
     identify = identity_of(first),
     replay = function(schedule)
       local result = scenario:of_schedule(schedule):run { record = true }
-      return is_trimmed and result.violation and result.memory.monitor
-        and result.memory.monitor.broken and trim(result) or result
+      local run = result.violation and result.memory.monitor
+      if is_trimmed and run and run.broken then
+        return trim(result)
+      end
+      return result
     end }
 end
 
@@ -159,7 +168,31 @@ function check.load(path)
     return nil, message
   end
   local ok, problem = pcall(scenario.validate, scenario)
-  return ok and scenario or nil, not ok and problem or nil
+  if not ok then
+    return nil, problem
+  end
+  return scenario
+end
+
+-- Runs seed 1, and counts its costs. Bytes are those of the members' messages
+-- as JSON, so that all languages are measured alike.
+local function run_counted(scenario)
+  local costs = { messages = 0, bytes = 0, syncs = 0 }
+  local observer = scenario.options.observer
+  scenario.options.observer = function(event, memory)
+    if event.kind == "send" then
+      costs.messages = costs.messages + 1
+      costs.bytes = costs.bytes + #json.encode(event.message)
+    elseif event.kind == "sync" then
+      costs.syncs = costs.syncs + 1
+    end
+    if observer then
+      return observer(event, memory)
+    end
+  end
+  local result = scenario:run { seed = 1 }
+  scenario.options.observer = observer
+  return result, costs
 end
 
 --- Runs the seeds of a scenario, up to the first failure.
@@ -167,11 +200,18 @@ end
 ---@param seeds integer
 ---@param progress fun(text: string)
 ---@return LabFailure? failure
+---@return { messages: integer, bytes: integer, syncs: integer }? costs of the
+--- first seed, if all pass
 function check.run(scenario, seeds, progress)
-  local unknown = 0
+  local unknown, costs = 0, nil
   for seed = 1, seeds do
     progress(("seed %d of %d"):format(seed, seeds))
-    local result = scenario:run { seed = seed }
+    local result
+    if seed == 1 then
+      result, costs = run_counted(scenario)
+    else
+      result = scenario:run { seed = seed }
+    end
     processes.check_interrupt()
     if result.violation then
       prints.mute(true) -- the program has printed its lines once already
@@ -179,13 +219,16 @@ function check.run(scenario, seeds, progress)
       prints.mute(false)
       return failure
     end
-    unknown = unknown + (result.ok and 0 or 1)
+    if not result.ok then
+      unknown = unknown + 1
+    end
     if unknown == seeds then
       result.violation = { name = "no verdict", time = result.now,
         text = tostring(result.unknown or result.not_applicable) }
       return { seed = seed, result = result }
     end
   end
+  return nil, costs
 end
 
 return check

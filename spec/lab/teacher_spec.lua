@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft lab: diffs, reports, and the installed stage files.
+
+local course = require "raft.lab.course"
+local json = require "raft.support.json"
+local sim_command = require "spec.support.sim_command"
+
+describe("luaraft lab #once", function()
+  local command
+
+  local function shell(line)
+    return command:shell("cd own && " .. line)
+  end
+
+  before_each(function()
+    command = sim_command.open()
+    assert.equal(0, (command:shell "luaraft lab new own"))
+  end)
+  after_each(function() command:close() end)
+
+  it("prints diffs that lead from the skeleton to each solution", function()
+    for stage = 1, #course.stages do
+      assert.equal(0, (shell(("luaraft lab solution %d --diff | git apply &&"
+        .. " luaraft lab solution %d | cmp - my_raft.lua"):format(stage,
+        stage))))
+    end
+  end)
+
+  it("shows the costs of a scenario that passes", function()
+    local _, out = shell("luaraft lab solution 6 > my_raft.lua;"
+      .. " luaraft lab check 3 --seeds 1")
+    assert.matches("[1-9]%d* messages, [1-9]%d* bytes, [1-9]%d* syncs", out)
+  end)
+
+  for source, wanted in pairs { ["if"] = 2, ["while true do end"] = 1,
+    ['print "hello" error "<&\\1"'] = 1 } do
+    it("reports on each scenario for the program " .. source, function()
+      command:write("own/my_raft.lua", source)
+      local code, out = shell "luaraft lab check 1 --json --junit a.xml"
+      local lines, xml = sim_command.lines(out), command:read "own/a.xml"
+      assert.same({ wanted, #course.stages[1] }, { code, #lines })
+      for _, line in ipairs(lines) do
+        assert.is_false(select(2, json.decode(line)).ok)
+      end
+      assert.equal(#lines, select(2, xml:gsub("<testcase ", "")))
+      assert.is_nil(xml:find "<&\1")
+    end)
+  end
+
+  it("ignores a learner's stage files with --installed", function()
+    shell "mkdir -p .stages/01"
+    for _, row in ipairs(course.stages[1]) do
+      for _, at in ipairs { "own/", "own/." } do
+        command:write(at .. "stages/01/" .. row[1] .. ".lua",
+          [[return require "raft".scenario { program = "../../my_raft.lua",
+            members = 1, run = function(cluster) cluster:sleep "1ms" end }]])
+      end
+    end
+    assert.equal(0, (shell "luaraft lab check 1"))
+    assert.equal(1, (shell "luaraft lab check 1 --installed"))
+  end)
+
+  it("runs the installed file for a missing one, and replays it", function()
+    local code, out = shell "rm -r stages/01; luaraft lab check 1"
+    assert.equal(1, code)
+    code, out = shell(out:match "luaraft sim[^\n]*text")
+    assert.equal(1, code)
+    assert.matches("VIOLATION", out)
+  end)
+
+  it("names the causes of log[0] and of a nil prev_term", function()
+    for change, cause in pairs {
+      ["s/^state.log = {}/state.log = { [0] = {} }/"] = "log%[0%] is set",
+      ["s/^    return 0/    return nil/"] = "entry that the log lacks" } do
+      local _, out = shell(("luaraft lab solution 3 | sed '%s' > my_raft.lua;"
+        .. " luaraft lab check 3"):format(change))
+      assert.matches(cause, (out:gsub("%s+", " ")))
+    end
+  end)
+end)
