@@ -10,22 +10,44 @@ local shell = require "raft.support.shell"
 
 local folder = {}
 
+--- Returns an installed scenario, as a directory in a language has it.
+---@param language LabLanguage
+---@param path string such as "stages/03/steady.lua"
+---@return string source
+function folder.stage_text(language, path)
+  local usual = "program = " .. languages.all[1].program:gsub("%p", "%%%0")
+  return (course.read(path):gsub(usual, function()
+    return "program = " .. language.program
+  end))
+end
+
+local function first_page(language)
+  local page = course.read "README.md"
+  if language == languages.all[1] then
+    return page
+  end
+  local before, after = page:match "^(.-)## The node\n.-\n(## .*)$"
+  return before:gsub("my_raft%.lua", language.file)
+    .. course.read(language.name .. "/node.md") .. after
+end
+
 -- Lists the files of a new directory, each as { path, text }.
-local function files_of(language)
-  local files = { { "README.md", course.read "README.md" },
-    { language.file, course.read(language.name .. "/skeleton.txt") } }
+local function files_of(language, command)
+  local skeleton = course.read(language.name .. "/skeleton.txt")
+  if command then
+    skeleton = skeleton .. command .. "\n"
+  end
+  local files = { { "README.md", first_page(language) },
+    { language.file, skeleton } }
   for name, path in pairs(language.files or {}) do
     files[#files + 1] = { name, course.read(path) }
   end
-  local usual = "program = " .. languages.all[1].program:gsub("%p", "%%%0")
   for number, stage in ipairs(course.stages) do
     local at = course.folder(number)
     files[#files + 1] = { at .. "README.md", course.read(at .. "README.md") }
     for _, scenario in ipairs(stage) do
       local path = at .. scenario[1] .. ".lua"
-      files[#files + 1] = { path, (course.read(path):gsub(usual, function()
-        return "program = " .. language.program
-      end)) }
+      files[#files + 1] = { path, folder.stage_text(language, path) }
     end
   end
   return files
@@ -34,18 +56,19 @@ end
 --- Writes a new directory for the course. It replaces no file.
 ---@param dir string with a slash at the end
 ---@param language LabLanguage
+---@param command string? for the language "program": a line for the shell
 ---@return true?
 ---@return string? message
-function folder.create(dir, language)
-  local files, folders = files_of(language), {}
+function folder.create(dir, language, command)
+  local files, folders = files_of(language, command), {}
   for _, file in ipairs(files) do
     if core.file_look(dir .. file[1]) then
       return nil, ("%s%s exists: expected a new or empty directory"):format(dir,
         file[1])
     end
   end
-  for number in ipairs(course.stages) do
-    folders[number] = dir .. course.folder(number)
+  for i, file in ipairs(files) do
+    folders[i] = (dir .. file[1]):match "^.*/"
   end
   ---@type boolean?, string?
   local ok, message = shell.finish("mkdir -p -- %s", folders)

@@ -4,7 +4,8 @@
 --
 -- Each has a directory of its name with skeleton.txt and solution.txt. The
 -- solution holds all stages: after a line "@4", the lines belong to stage 4 and
--- later ones; after "@4-7", to these stages only.
+-- later ones; after "@4-7", to these stages only. Its node.md replaces the
+-- section "The node" of README.md, which shows Lua.
 
 local course = require "raft.lab.course"
 
@@ -16,6 +17,7 @@ local languages = {}
 ---@field program string the option 'program' in the learner's stage files, as
 --- Lua source
 ---@field stages integer how many stages the solution covers
+---@field solution string? the language whose solution stands in for its own
 ---@field files table<string, string>? further files for the learner: the path
 --- below this directory, by name
 
@@ -27,6 +29,12 @@ languages.all = {
   { name = "python", file = "my_raft.py", stages = 7,
     program = '{ "python3", "../../my_raft.py" }',
     files = { ["luaraft.py"] = "../program/python/luaraft.py" } },
+  { name = "go", file = "my_raft.go", program = '"../../my_raft.go"',
+    stages = 10, files = { ["go.mod"] = "go/module.txt",
+      ["luaraft/luaraft.go"] = "../program/go/luaraft.go" } },
+  -- Any other language: the learner's command follows the skeleton.
+  { name = "program", file = "my_raft.sh", stages = 10, solution = "lua",
+    program = '{ "sh", "../../my_raft.sh" }' },
 }
 
 --- Returns the model solution as of a stage.
@@ -35,7 +43,8 @@ languages.all = {
 ---@return string source
 function languages.solution(language, stage)
   local lines, is_shown = {}, true
-  for line in course.read(language.name .. "/solution.txt"):gmatch "[^\n]*\n" do
+  local name = language.solution or language.name
+  for line in course.read(name .. "/solution.txt"):gmatch "[^\n]*\n" do
     local first, last = line:match "^@(%d+)%-?(%d*)\n"
     if first then
       is_shown = tonumber(first) <= stage and stage <= (tonumber(last) or stage)

@@ -72,6 +72,17 @@ function run.flat_of(self, read, given)
   return flat
 end
 
+local built = setmetatable({}, { __mode = "k" }) -- commands, by scenario
+
+local function prepare(source, setup)
+  if type(setup.program) == "string" and setup.program:find "%.go$" then
+    built[source] = built[source]
+      or require("raft.program.go").command(setup.folder, setup.program)
+    setup.program = built[source]
+  end
+  return require("raft.program.host").prepare(setup)
+end
+
 --- Prepares the scenario's program. Raises a one-line error if it cannot run.
 ---@param source Scenario the scenario whose directory has the program
 ---@param read table the options of the scenario
@@ -80,7 +91,7 @@ end
 ---@param real_time RealTimeOptions?
 ---@return ProgramStart
 function run.program_of(source, read, flat, is_watched, real_time)
-  local ok, start = pcall(require("raft.program.host").prepare, {
+  local ok, start = pcall(prepare, source, {
     program = read.program, options = read.program_options,
     folder = (source.folder or ""):gsub("^%./", ""), count = run.count_of(flat),
     is_watched = is_watched or false, real_time = real_time,
