@@ -39,7 +39,10 @@ function cli_lab.add(parser, read)
     :args(1):argname("FILE")
   command:flag("--diff", "solution: print only what stage N changes.")
   for i, language in ipairs(languages.all) do
-    if i > 1 then
+    if language.name == "program" then
+      command:option("--program", "new: in any other language; the shell runs"
+        .. " this in DIR to start a member."):argname("COMMAND")
+    elseif i > 1 then
       command:flag("--" .. language.name, "new, solution: in this language.")
     end
   end
@@ -78,14 +81,18 @@ function VERBS.new(console, given)
   local name = given.what or given.dir
   if (name or "") == "" then
     return refuse(console, USAGE, "new: expected a directory, got none")
+  elseif given.program and not given.program:find "%S" then
+    return refuse(console, USAGE, "--program: expected a command, got none")
   end
   local dir, language = with_slash(name), language_of(given) or languages.all[1]
-  local ok, message = require("raft.lab.folder").create(dir, language)
+  local ok, message = require("raft.lab.folder").create(dir, language,
+    language.name == "program" and given.program or nil)
   if not ok then
     return refuse(console, FAILED, "%s", message)
   end
-  console.out(("The course is in %s. Read its README.md, and write your Raft in"
-    .. " %s:\n  cd %s\n  luaraft lab check 1\n"):format(name, language.file,
+  console.out(("The course is in %s. Read its README.md, and write your Raft %s"
+    .. " %s:\n  cd %s\n  luaraft lab check 1\n"):format(name,
+    given.program and "for the command in" or "in", language.file,
     shell.typed(name)))
   return OK
 end
@@ -93,6 +100,9 @@ end
 function VERBS.solution(console, given)
   local language = language_of(given) or require("raft.lab.folder").language(
     with_slash(given.dir)) or languages.all[1]
+  if not language.stages then
+    language = languages.all[1]
+  end
   local stage, message = stage_of(given.what, language.stages)
   if not stage then
     return refuse(console, USAGE, "solution: %s", message)

@@ -16,8 +16,7 @@ local languages = {}
 ---@field file string the learner's file
 ---@field program string the option 'program' in the learner's stage files, as
 --- Lua source
----@field stages integer how many stages the solution covers
----@field solution string? the language whose solution stands in for its own
+---@field stages integer? how many stages the solution covers; nil: no solution
 ---@field files table<string, string>? further files for the learner: the path
 --- below this directory, by name
 
@@ -33,7 +32,7 @@ languages.all = {
     stages = 10, files = { ["go.mod"] = "go/module.txt",
       ["luaraft/luaraft.go"] = "../program/go/luaraft.go" } },
   -- Any other language: the learner's command follows the skeleton.
-  { name = "program", file = "my_raft.sh", stages = 10, solution = "lua",
+  { name = "program", file = "my_raft.sh",
     program = '{ "sh", "../../my_raft.sh" }' },
 }
 
@@ -43,8 +42,7 @@ languages.all = {
 ---@return string source
 function languages.solution(language, stage)
   local lines, is_shown = {}, true
-  local name = language.solution or language.name
-  for line in course.read(name .. "/solution.txt"):gmatch "[^\n]*\n" do
+  for line in course.read(language.name .. "/solution.txt"):gmatch "[^\n]*\n" do
     local first, last = line:match "^@(%d+)%-?(%d*)\n"
     if first then
       is_shown = tonumber(first) <= stage and stage <= (tonumber(last) or stage)

@@ -211,11 +211,12 @@ function text.banned_words(file)
 end
 
 function text.white_space(file)
+  local is_go = file.path:find "%.go$" or file.path:find "/go/%a+%.txt$"
   local found = {}
   for number, line in ipairs(source.lines(file.text)) do
     if line:find("\r", 1, true) then
       found[#found + 1] = { line = number, text = "a carriage return" }
-    elseif line:find("\t", 1, true) then
+    elseif line:find("\t", 1, true) and not is_go then -- gofmt wants tabs
       found[#found + 1] = { line = number, text = "a tab" }
     elseif line:find("%s$") then
       found[#found + 1] = { line = number, text = "white space at the end" }

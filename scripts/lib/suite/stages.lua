@@ -177,6 +177,9 @@ local function add_linters(add, context)
   add("types", job("scripts/types", context.no_setup))
   add("luacheck", step "lint")
   add("python", job "scripts/python")
+  if context.level == "all" or context.level == "full" then
+    add("go", job "scripts/golang", { "build-gcc" })
+  end
   add("javascript", job "scripts/javascript")
 end
 
