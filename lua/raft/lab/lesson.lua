@@ -51,6 +51,8 @@ local VIOLATIONS = {
   program = { "Your program has raised an error" },
   interface = { "A field or a message is not as the pages describe it",
     "The checks need the names and the kinds of values that the pages give." },
+  determinism = { "Your program differs between runs of one seed", "In Go, the"
+    .. " usual cause is a range over a map that sends, stores or answers." },
   storm = { "Your program causes a storm" },
 }
 

@@ -130,7 +130,7 @@ type Node struct {
 	onRequest func(*Request)
 	timers    map[string]func()
 	state     reflect.Value
-	shown     map[string][]byte // the state as the simulator knows it
+	shown     map[string]shown // the state as the simulator knows it
 	out       bytes.Buffer
 	lines     int  // in this turn
 	synced    bool // whether nothing was stored since the last Sync
@@ -325,7 +325,7 @@ func newNode(in input) *Node {
 		now:      time.Duration(in.Now) * time.Microsecond,
 		handlers: map[string]func([]byte, int){},
 		timers:   map[string]func(){},
-		shown:    map[string][]byte{},
+		shown:    map[string]shown{},
 	}
 	for _, name := range body.IDs {
 		if name != in.Dest {
@@ -380,6 +380,13 @@ func (n *Node) endTurn() {
 	n.lines = 0
 }
 
+// shown is a field of the state as JSON. If it is a list, ends has the position
+// after each item.
+type shown struct {
+	text []byte
+	ends []int
+}
+
 // show sends a field of the state if it has changed; of a list, only the end
 // that has. It compares JSON, so it also notices changes through another slice.
 func (n *Node) show(name string, value reflect.Value, omitEmpty bool) {
@@ -387,22 +394,38 @@ func (n *Node) show(name string, value reflect.Value, omitEmpty bool) {
 	if !omitEmpty || !value.IsZero() {
 		text = encodeField(value)
 	}
-	if bytes.Equal(text, old) {
+	if bytes.Equal(text, old.text) {
 		return
 	}
-	n.shown[name] = text
-	if old == nil || old[0] != '[' || text[0] != '[' {
+	if text[0] != '[' {
+		n.shown[name] = shown{text: text}
 		n.write("sim", `{"type":"state","name":%s,"value":%s}`, encode(name), text)
 		return
 	}
-	var before, after []json.RawMessage
-	decode(old, &before)
-	decode(text, &after)
-	keep := 0
-	for keep < len(before) && keep < len(after) && bytes.Equal(before[keep], after[keep]) {
-		keep++
+	keep, at := 0, 0 // at: the bracket or comma before the first changed item
+	for _, end := range old.ends {
+		if end >= len(text) || !bytes.Equal(text[at:end], old.text[at:end]) || text[end] != ',' && text[end] != ']' {
+			break
+		}
+		keep, at = keep+1, end
 	}
-	n.write("sim", `{"type":"state","name":%s,"keep":%d,"value":%s}`, encode(name), keep, encode(after[keep:]))
+	rest := []byte("[]")
+	if text[at] != ']' {
+		rest = append(rest[:1], text[at+1:]...)
+	}
+	var items []json.RawMessage
+	decode(rest, &items)
+	ends := old.ends[:keep]
+	for _, item := range items {
+		at += 1 + len(item)
+		ends = append(ends, at)
+	}
+	n.shown[name] = shown{text, ends}
+	if keep == 0 {
+		n.write("sim", `{"type":"state","name":%s,"value":%s}`, encode(name), rest)
+	} else {
+		n.write("sim", `{"type":"state","name":%s,"keep":%d,"value":%s}`, encode(name), keep, rest)
+	}
 }
 
 func encode(value any) []byte {
