@@ -1,0 +1,84 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The judges of the workloads lock, jobs and watch read what the clients for
+-- Python and JavaScript have told their callers. Meanwhile leaders are killed,
+-- and relay.py loses and delays answers.
+
+local json = require "raft.support.json"
+local promises = require "raft.workload.promises"
+local rig = require "spec.real.clients.rig"
+
+local function kill_leaders(cluster, client, rounds)
+  local function events()
+    local _, answer = assert(client:query { "events", "changes" })
+    return promises.number_of(answer.position)
+  end
+  for round = 0, rounds do
+    local before = events()
+    cluster:wait("further writes", function ()
+      return events() > before + 15
+    end)
+    if round < rounds then
+      local id = cluster:leader()
+      cluster:kill(id)
+      cluster:start(id)
+    end
+  end
+end
+
+-- Returns the broken promises by workload.
+local function judge(language, rounds, change)
+  local cluster = rig.cluster {}
+  local client = cluster:client()
+  local relays, relay = rig.relay(cluster)
+  finally(function ()
+    client:close()
+    cluster:close()
+    relay:close()
+  end)
+  local pipe = rig.start(cluster, language, rig.program(language, "workload"),
+    { cluster.to, relays }, change)
+  kill_leaders(cluster, client, rounds)
+  assert(client:propose { "put", "stop", true })
+  local _, history = assert(json.decode(rig.finish(pipe)))
+  local broken = {}
+  for _, name in ipairs { "lock", "jobs", "watch" } do
+    assert.is_true(change ~= nil or #history[name] > 10, name)
+    for number, operation in ipairs(history[name]) do
+      operation.number = number
+    end
+    broken[name] = promises[name](history[name], { keep = 10000 })
+  end
+  return broken
+end
+
+local MISTAKES = {
+  { "sends no idempotency key", "watch", "comes twice",
+    py = { '"Idempotency-Key"', '"Other"' },
+    mjs = { '"Idempotency-Key"', '"Other"' } },
+  { "resumes a watch from the wrong place", "watch", "a gap",
+    py = { "self._events[0][", "self._events[-1][" },
+    mjs = { "position = event.position", "position = answer.position" } },
+  { "counts a lock's time from the answer", "lock", "two holders",
+    py = { "self._ends = sent +", "self._ends = monotonic() +" },
+    mjs = { "Number(call.sent) +", "now() +" } },
+}
+
+for _, language in ipairs(rig.LANGUAGES) do
+  describe("the client for " .. language.name .. " #once", function ()
+    it("keeps its promises in 2 rounds of SIGKILL", function ()
+      assert.same({}, judge(language, 2))
+    end)
+
+    it("keeps its promises in 20 rounds of SIGKILL #full", function ()
+      assert.same({}, judge(language, 20))
+    end)
+
+    for _, mistake in ipairs(MISTAKES) do
+      it("is found out if it " .. mistake[1] .. " #full", function ()
+        local broken = judge(language, 0, mistake[language.ending])
+        assert.matches(mistake[3], broken[mistake[2]] or "nothing")
+      end)
+    end
+  end)
+end
