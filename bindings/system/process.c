@@ -13,8 +13,7 @@
 ** nil at its end. process:fd (stream) returns the pipe's descriptor.
 ** process:send (text, skip) offers the text after its first 'skip' bytes to the
 ** standard input, and returns how many bytes that took. process:has_unread ()
-** returns whether input waits for the child, if the system tells. None of these
-** methods blocks.
+** returns whether input waits for the child. None of these methods blocks.
 **
 ** process:write (text) returns whether the child's standard input accepted all
 ** of the text. process:signal (name) sends a signal, such as "KILL" or "TERM".
@@ -26,7 +25,11 @@
 ** 'fds' to become readable. It returns how many are readable, and fills the
 ** list 'ready' with their positions in 'fds'.
 **
-** The standard input of the child is a socket that this process holds open. If
+** With 'has_pipes' the standard input of the child is a pipe too, because Linux
+** cannot open a socket as /dev/stdin. This process keeps both ends of that
+** pipe, so that a write never raises SIGPIPE.
+**
+** Otherwise the standard input is a socket that this process holds open. If
 ** this process ends in any way, the child reads an end of file. On Linux the
 ** kernel also kills the child then, because a child suspended by SIGSTOP would
 ** never see the end of file. The kernel does not kill a child that was started
@@ -82,7 +85,7 @@ extern char **environ;
 
 struct process_box {
   pid_t pid;       /* 0: not started, or already reaped */
-  int input;       /* descriptor; -1: closed */
+  int input[2];    /* to its stdin, and that pipe's other end; -1: none */
   int outputs[2];  /* pipes from its stdout and stderr; -1: none */
   bool outlives;   /* the child survives this process */
   int status;      /* from waitpid */
@@ -97,7 +100,7 @@ struct process_plan {
   bool outlives;
   bool has_pipes;
   int outputs[2][2]; /* pipes for stdout and stderr */
-  int input[2];    /* socket pair: the parent's end, then the child's end */
+  int input[2];    /* of stdin: the parent's end, then the child's end */
   int failure[2];  /* pipe on which the child sends errno if it cannot start */
   pid_t parent;
 };
@@ -173,6 +176,19 @@ static int set_close_on_exec (int *pair) {
            : -1;
 }
 
+static int open_input (struct process_plan *plan) {
+  int ends[2];
+  if (!plan->has_pipes) {
+    return socketpair (AF_UNIX, SOCK_STREAM, 0, plan->input);
+  }
+  if (pipe (ends) != 0) {
+    return -1;
+  }
+  plan->input[0] = ends[1];
+  plan->input[1] = ends[0];
+  return fcntl (plan->input[0], F_SETFL, O_NONBLOCK);
+}
+
 static int open_pipes (struct process_plan *plan) {
   for (int i = 0; i < 2 && plan->has_pipes; i++) {
     int *pair = plan->outputs[i];
@@ -197,8 +213,8 @@ static int start (struct process_box *box, struct process_plan *plan) {
   int reason = 0;
   plan->parent = getpid ();
   keep_exit_codes ();
-  if (socketpair (AF_UNIX, SOCK_STREAM, 0, plan->input) != 0
-      || pipe (plan->failure) != 0 || set_close_on_exec (plan->input) != 0
+  if (open_input (plan) != 0 || pipe (plan->failure) != 0
+      || set_close_on_exec (plan->input) != 0
       || set_close_on_exec (plan->failure) != 0 || open_pipes (plan) != 0) {
     return errno;
   }
@@ -216,7 +232,11 @@ static int start (struct process_box *box, struct process_plan *plan) {
          && errno == EINTR) {
   }
   if (reason == 0) {
-    box->input = plan->input[0];
+    if (plan->has_pipes) {
+      box->input[1] = plan->input[1];
+      plan->input[1] = -1;
+    }
+    box->input[0] = plan->input[0];
     box->outputs[0] = plan->outputs[0][0];
     box->outputs[1] = plan->outputs[1][0];
     plan->input[0] = plan->outputs[0][0] = plan->outputs[1][0] = -1;
@@ -227,7 +247,7 @@ static int start (struct process_box *box, struct process_plan *plan) {
 static struct process_box *push_box (lua_State *L) {
   struct process_box *box = lua_newuserdata (L, sizeof *box);
   memset (box, 0, sizeof *box);
-  box->input = box->outputs[0] = box->outputs[1] = -1;
+  box->input[0] = box->input[1] = box->outputs[0] = box->outputs[1] = -1;
   luaL_getmetatable (L, PROCESS);
   lua_setmetatable (L, -2);
   return box;
@@ -317,13 +337,21 @@ static int process_start (lua_State *L) {
 
 /* ---- methods ----------------------------------------------------------- */
 
+/* Writes to the child's standard input, without blocking and without SIGPIPE.
+** Returns the number of bytes written, or -1. */
+static ssize_t offer (const struct process_box *box, const char *text,
+                      size_t size) {
+  if (box->input[1] >= 0) {
+    return write (box->input[0], text, size);
+  }
+  return send (box->input[0], text, size, SEND_FLAGS);
+}
+
 static int process_write (lua_State *L) {
   struct process_box *box = check_process (L);
   size_t size;
   const char *text = luaL_checklstring (L, 2, &size);
-  ssize_t sent = box->input < 0 ? -1
-                                : send (box->input, text, size, SEND_FLAGS);
-  lua_pushboolean (L, sent == (ssize_t)size);
+  lua_pushboolean (L, offer (box, text, size) == (ssize_t)size);
   return 1;
 }
 
@@ -333,14 +361,14 @@ static int process_send (lua_State *L) {
   const char *text = luaL_checklstring (L, 2, &size);
   ssize_t sent;
   luaL_argcheck (L, skip <= size, 3, "expected a position in the text");
-  sent = send (box->input, text + skip, size - skip, SEND_FLAGS);
+  sent = offer (box, text + skip, size - skip);
   lua_pushinteger (L, sent > 0 ? (lua_Integer)sent : 0);
   return 1;
 }
 
 static int process_has_unread (lua_State *L) {
   int bytes = 0;
-  int status = ioctl (check_process (L)->input, TIOCOUTQ, &bytes);
+  int status = ioctl (check_process (L)->input[1], FIONREAD, &bytes);
   lua_pushboolean (L, status == 0 && bytes > 0);
   return 1;
 }
@@ -447,10 +475,7 @@ static int process_close (lua_State *L) {
   if (box->pid != 0 && !box->outlives) {
     reap (box);
   }
-  if (box->input >= 0) {
-    (void)close (box->input);
-    box->input = -1;
-  }
+  close_pair (box->input);
   close_pair (box->outputs);
   return 0;
 }
