@@ -154,6 +154,7 @@ struct output {
   uint32_t id;     /* of the request */
   struct wire_view bytes;
   int error;
+  const char *text; /* of the error, or NULL */
   raft_id leader;
 };
 
@@ -177,7 +178,7 @@ static void perform (struct simulation *sim, void *argument) {
       break;
     case FAIL:
       sim_program_fail (out->member, out->number, out->id, out->error,
-                        out->leader);
+                        out->text, out->leader);
       break;
   }
 }
@@ -221,13 +222,16 @@ static int method_reply (lua_State *L) {
                                    .bytes = check_bytes (L, 5) });
 }
 
-/* program_fail (member, connection, id, is_refusal [, leader]) answers that the
-** request had no effect, or else that its outcome is unknown. */
+/* program_fail (member, connection, id, code [, leader [, text]]) answers with
+** an error, such as "not_leader". */
 static int method_fail (lua_State *L) {
+  struct wire_view code = check_bytes (L, 5);
+  int error = raft_error_from_name ((const char *)code.data, code.size);
+  luaL_argcheck (L, error != RAFT_OK, 5, "expected the name of an error");
   return emit (L, (struct output){
     .kind = FAIL, .number = check_whole (L, 3),
     .id = (uint32_t)check_whole (L, 4),
-    .error = lua_toboolean (L, 5) ? RAFT_ENOT_LEADER : RAFT_EUNKNOWN,
+    .error = error, .text = luaL_optstring (L, 7, NULL),
     .leader = lua_isnoneornil (L, 6) ? RAFT_ID_NONE : binding_sim_id (L, 6) });
 }
 

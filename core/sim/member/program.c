@@ -300,7 +300,8 @@ void sim_program_reply (struct sim_member *member, uint64_t connection,
 }
 
 void sim_program_fail (struct sim_member *member, uint64_t connection,
-                       uint32_t id, int error, raft_id leader) {
+                       uint32_t id, int error, const char *text,
+                       raft_id leader) {
   const struct sim_member *next = simulation_member (member->sim, leader);
   struct raft_buffer bytes, detail;
   int status;
@@ -309,7 +310,7 @@ void sim_program_fail (struct sim_member *member, uint64_t connection,
   status = wire_leader_detail (&detail, leader,
                                next != NULL ? next->address : NULL);
   if (status == RAFT_OK) {
-    status = wire_rpc_error (&bytes, id, error, NULL,
+    status = wire_rpc_error (&bytes, id, error, text,
                              (struct wire_view){ detail.data, detail.size });
   }
   raft_buffer_free (&detail);

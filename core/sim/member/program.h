@@ -80,9 +80,11 @@ void sim_program_wake (struct sim_member *member, raft_time deadline);
 /* Answers request 'id' of a connection with an encoded result. */
 void sim_program_reply (struct sim_member *member, uint64_t connection,
                         uint32_t id, struct wire_view result);
-/* Answers with an error. 'leader' is the member to try next, or 0. */
+/* Answers with an error. 'text' may be NULL; 'leader' is the member to try
+** next, or 0. */
 void sim_program_fail (struct sim_member *member, uint64_t connection,
-                       uint32_t id, int error, raft_id leader);
+                       uint32_t id, int error, const char *text,
+                       raft_id leader);
 
 RAFT_HIDDEN_END
 

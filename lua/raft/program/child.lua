@@ -25,6 +25,7 @@ local shorten = require "raft.support.shorten"
 ---@field process ProgramProcess
 ---@field setup ProgramSetup
 ---@field clients ChildClients
+---@field names string[] of the members, by id
 ---@field pipe ChildPipe
 ---@field twin ChildPipe?
 ---@field has_begun boolean? whether it has answered init
@@ -126,20 +127,16 @@ end
 -- ---- inputs -----------------------------------------------------------------
 
 local function init_of(self, stored)
-  local ids, pairs_stored = {}, {}
-  for id = 1, self.setup.count do
-    ids[id] = '"n' .. id .. '"'
-  end
+  local name, pairs_stored = self.names[self.process.id], {}
   for key, value in ordered.pairs(stored) do
     pairs_stored[#pairs_stored + 1] = json.encode { key, value }
     core.sim_watch_step()
   end
   local options = self.setup.options or {}
-  return ('{"src":"c0","dest":"n%d","body":{"type":"init","msg_id":0,'
-    .. '"node_id":"n%d","node_ids":[%s]},"seed":%.0f,"stored":[%s],'
-    .. '"options":%s}'):format(self.process.id, self.process.id,
-    table.concat(ids, ","), self.process:random(2 ^ 31 - 1),
-    table.concat(pairs_stored, ","),
+  return ('{"src":"c0","dest":"%s","body":{"type":"init","msg_id":1,'
+    .. '"node_id":"%s","node_ids":%s},"seed":%.0f,"stored":[%s],'
+    .. '"options":%s}'):format(name, name, json.encode(self.names),
+    self.process:random(2 ^ 31 - 1), table.concat(pairs_stored, ","),
     next(options) == nil and "{}" or json.encode(options))
 end
 
@@ -157,8 +154,9 @@ local function begin(self, command, stored, has_twin)
   end_turn(self)
 end
 
-local function new_child(setup, process, callers)
-  local self = { setup = setup, process = process, clients = callers }
+local function new_child(setup, process, callers, names)
+  local self = { setup = setup, process = process, clients = callers,
+    names = names }
   function self.message(_, message)
     if message[outputs.CLIENT] then
       outputs.answer(self, message[outputs.CLIENT], message)
@@ -167,14 +165,14 @@ local function new_child(setup, process, callers)
     end
   end
   function self.request(request)
-    give(self, callers:ask(process, request, self.takes_commands)
-      or self.pipe:fail(("knows only get, set and cas, as the workloads"
-        .. " register and cas_register send them, but got %s"):format(
+    give(self, callers:ask(self, request)
+      or self.pipe:fail(("takes a body with a type, such as { type ="
+        .. ' "echo" }, or the commands get, set and cas, but got %s'):format(
         pipe.quote(json.encode(request.command))), true))
   end
   function self.timer(name)
-    give(self, ('{"src":"sim","dest":"n%d","body":{"type":"timer","name":%s}}')
-      :format(process.id, json.encode(name)))
+    give(self, ('{"src":"sim","dest":"%s","body":{"type":"timer","name":%s}}')
+      :format(names[process.id], json.encode(name)))
   end
   function self.close()
     for _, one in pairs { self.pipe, self.twin } do
@@ -215,9 +213,13 @@ local child = {}
 ---@type ProgramKind
 function child.open(setup)
   local command, callers = command_of(setup), clients.new()
+  local names = {}
+  for id = 1, setup.count do
+    names[id] = ("n%d"):format(id - 1 + (setup.program.names_from or 1))
+  end
   local has_twins = not setup.real_time and not has_run[setup.program]
   return function(process, stored)
-    local self = new_child(setup, process, callers)
+    local self = new_child(setup, process, callers, names)
     has_run[setup.program] = has_run[setup.program] or has_twins
     local ok, problem = pcall(begin, self, command, stored, has_twins)
     if not ok then

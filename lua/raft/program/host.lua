@@ -12,6 +12,7 @@
 
 local core = require "raft.core"
 local interface = require "raft.backend.interface"
+local json = require "raft.support.json"
 local limits = require "raft.support.limits"
 local log = require "raft.program.log"
 local recorded = require "raft.sim.recorded"
@@ -231,18 +232,23 @@ function Host:undo_set_back()
   refuse(self, "set_back")
 end
 
---- Returns whether the members expect what Maelstrom promises: that no process
---- is killed, and no message duplicated.
+--- Returns whether the members are written for Maelstrom, which duplicates no
+--- message, and kills processes only on request.
 ---@return boolean
 function Host:expects_maelstrom()
   return self.real_time and self.real_time:is_plain()
 end
 
---- Removes the oldest finished call of a client and returns it.
+--- Removes the oldest finished call of a client and returns it. If the program
+--- has failed the call, 'body' is its error.
 ---@param client integer
 ---@return table? done
 function Host:take(client)
   local done = self.handle:take(client)
+  if done and not done.ok and #done.bytes > 0 then
+    local is_json, body = json.decode(select(2, core.decode(done.bytes)))
+    done.body = is_json and body or nil
+  end
   if done and self.real_time then
     local calls = self.real_time.calls
     calls[done.code] = (calls[done.code] or 0) + 1

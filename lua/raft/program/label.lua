@@ -20,13 +20,24 @@ local function text_of(name, value)
   return shorten.keep_first(ok and text or "?", VALUE_MAX)
 end
 
+--- Returns the type of a message. A child's message need not have one.
+---@param message table
+---@return string
+function label.kind(message)
+  if type(message.type) == "string" then
+    return message.type
+  end
+  return "message"
+end
+
 --- Returns a line such as "append commit=3 entries=2 term=4".
----@param message { type: string }
+---@param message table
 ---@return string
 function label.of(message)
-  local parts = { (message.type:gsub("%s", "_")) }
+  local kind = label.kind(message)
+  local parts = { (kind:gsub("%s", "_")) }
   for name, value in ordered.pairs(message) do
-    if name ~= "type" then
+    if name ~= "type" or value ~= kind then
       parts[#parts + 1] = tostring(name) .. "=" .. text_of(name, value)
     end
   end

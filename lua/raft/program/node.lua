@@ -180,6 +180,22 @@ function Node:refuse(request, leader)
   own.process:refuse(request, leader or nil)
 end
 
+--- Answers a client with one of Maelstrom's errors. The code says whether the
+--- request may have had an effect.
+---@param request ProgramRequest
+---@param code integer
+---@param text string?
+function Node:fail(request, code, text)
+  local own = own_of(self, "fail")
+  check_open(own, "fail", request)
+  if type(code) ~= "number" or code % 1 ~= 0 then
+    expected("fail", "a whole number as the code", code)
+  elseif text ~= nil and type(text) ~= "string" then
+    expected("fail", "a string as the text", text)
+  end
+  own.process:fail(request, { type = "error", code = code, text = text })
+end
+
 --- Returns the member's monotonic clock, which may drift, in microseconds.
 ---@return integer
 function Node:now()

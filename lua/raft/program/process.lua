@@ -9,6 +9,7 @@
 -- arguments.
 
 local core = require "raft.core"
+local json = require "raft.support.json"
 
 local decode = core.decode
 
@@ -35,6 +36,10 @@ local Process = {}
 Process.__index = Process
 
 local process = {}
+
+--- Maelstrom's error codes that promise that a request had no effect.
+process.DEFINITE = { [1] = true, [10] = true, [11] = true, [12] = true,
+  [14] = true, [20] = true, [21] = true, [22] = true, [30] = true }
 
 --- Creates the process of a member that has just started.
 ---@param handle raft.core.Sim
@@ -111,6 +116,14 @@ function Process:give_up(request)
   answer(self, request, { kind = "give_up" })
 end
 
+--- Answers an open request with one of Maelstrom's errors. Unlike a refusal, a
+--- definite error does not make the client try another member.
+---@param request ProgramRequest
+---@param body { type: "error", code: any, text: any }
+function Process:fail(request, body)
+  answer(self, request, { kind = "fail", body = body })
+end
+
 local EMIT = {}
 
 function EMIT.send(self, out)
@@ -131,11 +144,20 @@ function EMIT.reply(self, out)
 end
 
 function EMIT.refuse(self, out)
-  self.handle:program_fail(self.id, out.call[1], out.call[2],
-    out.kind == "refuse", out.leader)
+  self.handle:program_fail(self.id, out.call[1], out.call[2], "not_leader",
+    out.leader)
 end
 
-EMIT.give_up = EMIT.refuse
+function EMIT.give_up(self, out)
+  self.handle:program_fail(self.id, out.call[1], out.call[2], "unknown")
+end
+
+-- The body travels as the error's text; Host:take decodes it.
+function EMIT.fail(self, out)
+  local code = process.DEFINITE[out.body.code] and "conflict" or "unknown"
+  self.handle:program_fail(self.id, out.call[1], out.call[2], code, nil,
+    json.encode(out.body))
+end
 
 local function show(self, out)
   out.id = self.id

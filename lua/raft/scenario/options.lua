@@ -145,8 +145,8 @@ local function check_command(command)
     named[key] = not (type(key) == "number" and key <= #command) and value
       or nil
   end
-  options.check(where, named, { timeout = { "duration", min = 1 } },
-    scenario_options.NO_PLACE)
+  options.check(where, named, { timeout = { "duration", min = 1 },
+    names_from = { "whole", max = 1 } }, scenario_options.NO_PLACE)
   for i = 1, math.max(#command, 1) do
     if type(command[i]) ~= "string" or i > WORDS_MAX then
       error(where .. ": " .. select(2, messages.expected(('1 to %d words, such'

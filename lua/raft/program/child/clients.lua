@@ -5,14 +5,19 @@
 -- Each request appears as a new client "c1", "c2", …, because Maelstrom's
 -- clients have one open request at a time and never repeat it. One object
 -- serves all members, since any of them may answer a forwarded request.
+--
+-- A command that has a 'type' is sent as the body, and its result is the body
+-- of the answer. The commands get, set and cas are translated to lin-kv.
 
 local core = require "raft.core"
 local json = require "raft.support.json"
+local DEFINITE = require("raft.program.process").DEFINITE
 
 ---@class ChildCall
 ---@field process ProgramProcess the one that received the request
 ---@field request ProgramRequest
 ---@field type string of the message
+---@field is_body boolean whether the command itself was the body
 
 ---@class ChildClients
 ---@field count integer requests so far
@@ -20,9 +25,6 @@ local json = require "raft.support.json"
 local Clients = {}
 Clients.__index = Clients
 
--- Maelstrom's error codes that promise that a request had no effect.
-local DEFINITE = { [1] = true, [10] = true, [11] = true, [12] = true,
-  [14] = true, [20] = true, [21] = true, [22] = true, [30] = true }
 local NO_KEY, OTHER_VALUE = 20, 22
 
 local clients = {}
@@ -52,25 +54,42 @@ local function lin_kv_body(command)
   end
 end
 
+-- Copies a body without the fields that pair a request with its answer.
+local function content_of(body)
+  local copy = {}
+  for name, value in pairs(body) do
+    copy[name] = value
+  end
+  copy.msg_id, copy.in_reply_to = nil, nil
+  return copy
+end
+
 --- Makes the message for a request.
----@param process ProgramProcess
+---@param child Child the receiver
 ---@param request ProgramRequest
----@param takes_commands boolean? false: the program knows only lin-kv
----@return string? line nil: lin-kv has no such request
-function Clients:ask(process, request, takes_commands)
-  local body = takes_commands and { type = "request",
-    command = request.command, is_query = request.is_query,
-    client = request.client, sequence = request.sequence }
-    or lin_kv_body(request.command)
+---@return string? line nil: the child cannot take such a command
+function Clients:ask(child, request)
+  local process, command = child.process, request.command
+  local body
+  local is_body = false
+  if child.takes_commands then
+    body = { type = "request", command = command, is_query = request.is_query,
+      client = request.client, sequence = request.sequence }
+  elseif type(command) == "table" and type(command.type) == "string" then
+    body, is_body = content_of(command), true
+  else
+    body = lin_kv_body(command)
+  end
   if not body then
     return nil
   end
   self.count = self.count + 1
   local name = "c" .. self.count
   body.msg_id = self.count
-  self.open[name] = { process = process, request = request, type = body.type }
-  return ('{"src":"%s","dest":"n%d","body":%s}'):format(name, process.id,
-    json.encode(body))
+  self.open[name] = { process = process, request = request, type = body.type,
+    is_body = is_body }
+  return ('{"src":"%s","dest":"%s","body":%s}'):format(name,
+    child.names[process.id], json.encode(body))
 end
 
 --- Returns whether a name is that of a client which has made its request.
@@ -85,7 +104,8 @@ end
 ---@param body table
 ---@return boolean
 function Clients:fits(name, body)
-  return body.type == "error" or body.type == self.open[name].type .. "_ok"
+  local call = self.open[name]
+  return call.is_body or body.type == "error" or body.type == call.type .. "_ok"
 end
 
 local function reply(call, result)
@@ -99,7 +119,12 @@ end
 function Clients:answer(name, body, leader)
   local call, code = self.open[name], body.code
   self.open[name] = nil
-  if body.type == "write_ok" or body.type == "cas_ok" then
+  if body.type == "error" and (call.is_body or body.final == true) then
+    body.final = nil
+    call.process:fail(call.request, content_of(body))
+  elseif call.is_body then
+    reply(call, content_of(body))
+  elseif body.type == "write_ok" or body.type == "cas_ok" then
     reply(call, true)
   elseif body.type ~= "error" then
     reply(call, body.value)

@@ -6,6 +6,7 @@
 local core = require "raft.core"
 local json = require "raft.support.json"
 local label = require "raft.program.label"
+local lenient = require "raft.program.child.lenient"
 local pipe = require "raft.program.child.pipe"
 
 local outputs = {}
@@ -80,7 +81,11 @@ function SIM.store(child, body, line)
   if not is_name(body.key) then
     expected(child, 'a string or number as "key"', line)
   end
-  local value = select(2, json.decode(line)).body.value -- with its nulls
+  local ok, message = json.decode(line) -- exactly, and with its nulls
+  if not ok then
+    child.pipe:fail("stored a value that luaraft cannot keep: " .. message)
+  end
+  local value = message.body.value
   child.process:store(body.key, encoded { body.key,
     body.value ~= nil and value or body.value })
 end
@@ -125,13 +130,15 @@ end
 -- ---- messages to members and clients ----------------------------------------
 
 local function member_of(child, name)
-  local id = type(name) == "string" and tonumber(name:match "^n([1-9]%d*)$"
-    or "")
-  return id and id <= child.setup.count and id or nil
+  for id, known in ipairs(child.names) do
+    if known == name then
+      return id
+    end
+  end
 end
 
 local function send(child, to, body, key, value)
-  local text = child.setup.is_watched and label.of(body) or body.type
+  local text = child.setup.is_watched and label.of(body) or label.kind(body)
   body[outputs.LINE], body[outputs.CLIENT] = nil, nil
   body[key] = value
   child.process:send(to, encoded(body), text)
@@ -144,6 +151,7 @@ end
 function outputs.answer(child, name, body)
   local call = child.clients.open[name]
   if call and call.process == child.process then
+    body[outputs.CLIENT] = nil
     child.clients:answer(name, body, member_of(child, body.leader))
   end
 end
@@ -162,7 +170,7 @@ local function to_client(child, name, body, line)
 end
 
 local function decoded(child, line)
-  local ok, message = json.decode(line)
+  local ok, message = lenient.decode(line)
   if not ok and line:find '^%s*{%s*"' then
     child.pipe:fail("wrote " .. message)
   elseif not ok or not is_object(message) then
@@ -170,8 +178,12 @@ local function decoded(child, line)
       .. " stderr instead: %s"):format(pipe.quote(line)))
   end
   local body = message.body
-  if type(message.dest) ~= "string" or not is_object(body)
-     or type(body.type) ~= "string" then
+  if body ~= nil and tostring(message.dest):find "^n%d+$" then
+    if not is_object(body) then
+      body = { body = body }
+    end
+  elseif type(message.dest) ~= "string" or not is_object(body)
+         or type(body.type) ~= "string" then
     expected(child, 'a "dest", and a "body" with a "type"', line)
   end
   return message.dest, line:find("null", 1, true) and without_nulls(body)
@@ -197,9 +209,12 @@ function outputs.perform(child, line)
   elseif SERVICES[dest] then
     child.pipe:fail(("called Maelstrom's service %s, which luaraft does not"
       .. " have: the members must keep the data themselves"):format(dest), true)
+  elseif dest == "n0" then
+    child.pipe:fail("wrote to n0, but the first member is n1. To count from n0,"
+      .. " as Maelstrom does, use program = { …, names_from = 0 }", true)
   else
-    expected(child, ('as "dest" a member (n1 to n%d), a client or "sim"')
-      :format(child.setup.count), line)
+    expected(child, ('as "dest" a member (%s to %s), a client or "sim"')
+      :format(child.names[1], child.names[#child.names]), line)
   end
 end
 

@@ -60,8 +60,9 @@ class Node:
             sys.exit("expected to be started by luaraft, for a scenario with"
                      f' program = {{ "python3", "{sys.argv[0]}" }}')
         init = json.loads(line)
-        count = len(init["body"]["node_ids"])
-        self.id = int(init["body"]["node_id"][1:])  # from 1
+        self._names: list[str] = init["body"]["node_ids"]
+        count = len(self._names)
+        self.id = self._names.index(init["body"]["node_id"]) + 1
         self.peers = [id for id in range(1, count + 1) if id != self.id]
         self.options: dict[str, Any] = init["options"]  # program_options
         self.stored: dict[Name, Any] = dict(init["stored"])  # at this start
@@ -76,7 +77,7 @@ class Node:
         _forbid_clocks()
         sys.excepthook = _report
         atexit.register(_report_no_run)
-        self._write("c0", {"type": "init_ok", "in_reply_to": 0, "turns": True,
+        self._write("c0", {"type": "init_ok", "in_reply_to": 1, "turns": True,
                            "commands": True})
 
     def on(self, kind: str, handler: Callable[..., object]) -> None:
@@ -135,6 +136,14 @@ class Node:
             "type": "error", "code": _UNAVAILABLE,
             "leader": None if leader is None else self._name_of(leader)})
 
+    def fail(self, request: Request, code: int,
+             text: str | None = None) -> None:
+        """Answers a client with one of Maelstrom's errors. The code says
+        whether the request may have had an effect."""
+        _expect(type(code) is int, "an integer as the code", code)
+        self._answer(request, {"type": "error", "code": code, "text": text,
+                               "final": True})
+
     def now(self) -> int:
         """Returns the member's clock, which may drift, in microseconds."""
         return self._now
@@ -169,13 +178,13 @@ class Node:
         elif kind == "request":
             self._handlers[kind](Request(sender, body))
         else:
-            self._handlers[kind](body, int(sender[1:]))
+            self._handlers[kind](body, self._names.index(sender) + 1)
 
     def _name_of(self, id: int) -> str:
         count = len(self.peers) + 1
         _expect(type(id) is int and 1 <= id <= count,
                 f"a member, 1 to {count}", id)
-        return f"n{id}"
+        return self._names[id - 1]
 
     def _answer(self, request: Request, body: Message) -> None:
         _expect(isinstance(request, Request) and request._is_open,
@@ -184,8 +193,9 @@ class Node:
         self._write(request._sender, {**body, "in_reply_to": request._number})
 
     def _write(self, to: str, body: Message) -> None:
+        own = self._names[self.id - 1]
         self._lines.append(
-            f'{{"src":"n{self.id}","dest":"{to}","body":{_encode(body)}}}\n')
+            f'{{"src":"{own}","dest":"{to}","body":{_encode(body)}}}\n')
 
     def _show(self, name: str, value: Any) -> None:
         """Sends a field of the state; of a list, only the end that changed."""

@@ -63,7 +63,8 @@ local function results_of(done)
   if own then
     return { nil, text, own, detail, n = 4 }
   end
-  return { nil, message, done.code, { leader = done.leader }, n = 4 }
+  return { nil, message, done.code, { leader = done.leader, body = done.body },
+    n = 4 }
 end
 
 local function finish(call, results)
