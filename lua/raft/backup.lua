@@ -14,6 +14,7 @@ local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 local output = require "raft.support.output"
 
+---@class raft.backup
 local backup = {}
 
 -- The timeout for each answer. It is long because the member writes a whole

@@ -13,6 +13,7 @@ local folder = require "raft.cert.folder"
 local names = require "raft.cert.names"
 local options = require "raft.support.options"
 
+---@class raft.cert
 local cert = {}
 
 local check = folder.check

@@ -217,7 +217,7 @@ end
 --- client:propose sends a command, which each member applies to its machine,
 -- and waits for the result of machine:apply.
 ---@param command any
----@param given raft.client.ProposeOptions?
+---@param given raft.client.ProposeOptions|function|nil
 ---@param callback function? receives the results; if it is given, the method
 --- returns a raft.Call at once
 ---@return true|raft.Call|nil ok
@@ -248,7 +248,7 @@ end
 --- Sends a read-only query, which one member passes to machine:query, and waits
 -- for the answer. The state does not change.
 ---@param question any
----@param given raft.client.QueryOptions?
+---@param given raft.client.QueryOptions|function|nil
 ---@param callback function? as for client:propose
 ---@return true|raft.Call|nil ok
 ---@return any result on failure: the error message
@@ -267,7 +267,7 @@ end
 --- Requests the status of one member; docs/reference/status.md lists its keys.
 ---@param at string|integer address of the member, or its position in the list
 --- that raft.client received
----@param given raft.client.StatusOptions?
+---@param given raft.client.StatusOptions|function|nil
 ---@param callback function? as for client:propose
 ---@return true|raft.Call|nil ok
 ---@return any status on failure: the error message
@@ -343,6 +343,11 @@ end
 
 Client.__close = Client.close
 
+---@alias raft.client.To raft.client.Options|string
+
+--- raft.client { … } returns nil if it cannot use the certificates of 'tls'.
+---@class raft.client
+---@overload fun(to: raft.client.To): raft.Client, string?, string?
 local client = {}
 
 --- Makes a client; raft.client { … } calls this. The client connects when it
@@ -377,10 +382,12 @@ function client.new(given, level)
   return self
 end
 
-return setmetatable(client, {
+setmetatable(client --[[@as table]], {
   __call = function(_, given)
     -- Avoids a tail call, which would make errors point to the wrong caller.
     local made, message, code = client.new(given, 2)
     return made, message, code
   end,
 })
+
+return client

@@ -43,6 +43,7 @@ local messages = require "raft.support.messages"
 local History = {}
 History.__index = History
 
+---@class raft.history
 local history = { History = History }
 
 ---@class HistoryOptions

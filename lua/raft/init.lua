@@ -11,41 +11,44 @@ local core = require "raft.core"
 ---@class raft
 ---@field _VERSION string "luaraft " and the version
 ---@field version string
----@field core table the C module: low-level functions that luaraft's Lua
---- modules call
+---@field core table not public: the C module, which luaraft's modules call
 ---@field errors table<string, raft.ErrorCode> describes each error code, such
 --- as errors.not_leader
 ---@field null userdata a nil that tables can hold: { 1, raft.null, 3 }
 ---@field map fun(t: table): table marks a table as a map, so that an empty one
 --- is not sent as an empty array: raft.map {}
 ---@field admin fun(given: string|raft.admin.Options): raft.Admin
----@field backup table saves, verifies and restores the state of a cluster
----@field cert table makes and revokes certificates for TLS
----@field check_report table shows why a history is not linearizable
----@field client table see raft/client.lua; raft.client { "host:port" }
----@field history table records client operations for the linearizability
---- checker
+---@field backup raft.backup saves, verifies and restores a cluster's state
+---@field cert raft.cert makes and revokes certificates for TLS
+---@field check_report raft.check_report shows why a history is not
+--- linearizable
+---@field client raft.client see raft/client.lua; raft.client { "host:port" }
+---@field history raft.history records client operations for the
+--- linearizability checker
 ---@field init fun(given: raft.init.Options): true?, string?, string?
----@field inspect fun(dir: string, given: table?): true?, any, string?
+---@field inspect fun(dir: string, given: { blocks: boolean? }?): true?,
+--- raft.inspect.Directory|string, string?
 ---@field join fun(given: raft.join.Options): true?, string?, string?
----@field kv table a ready-made machine: a key-value store
+---@field kv raft.KV a ready-made machine: a key-value store
 ---@field move fun(given: raft.move.Options): true?, string?, string?
----@field nemesis table faults for scenarios
+---@field nemesis raft.nemesis faults for scenarios
 ---@field node fun(given: raft.node.Options): raft.Node?, string?, string?
----@field ordered table pairs, next and sort with the same order on all members
----@field plain table a client in pure Lua; see raft/plain.lua
----@field program table checks for a user's own Raft in the simulator
----@field recover fun(given: raft.recover.Options): true?, any, string?
----@field report table HTML pages that show a run
----@field scenario table tests of a whole cluster
----@field schedule table recorded runs of the simulator, as Lua source
----@field shrink table reduces a failing recorded run to a small one
----@field sim table the simulator
----@field state table reads the state of a cluster, a directory or a backup
----@field textbook table scenarios from the Raft paper
----@field trace table collects what happened in a run, for raft.report
+---@field ordered raft.ordered pairs, next and sort with the same order on all
+--- members
+---@field plain raft.plain a client in pure Lua; see raft/plain.lua
+---@field program raft.program checks for a user's own Raft in the simulator
+---@field recover fun(given: raft.recover.Options): true?,
+--- raft.recover.Found|string, string?
+---@field report raft.report HTML pages that show a run
+---@field scenario raft.scenario tests of a whole cluster
+---@field schedule raft.schedule recorded runs of the simulator, as Lua
+---@field shrink raft.shrink reduces a failing recorded run to a small one
+---@field sim raft.sim the simulator
+---@field state raft.state reads the state of a cluster, directory or backup
+---@field textbook raft.textbook scenarios from the Raft paper
+---@field trace raft.trace collects what happened in a run, for raft.report
 ---@field unit fun(machine: string, given: raft.unit.Options?): raft.Unit
----@field workload table clients that run operations and check the results
+---@field workload raft.workload clients that run operations and check results
 local raft = {
   _VERSION = "luaraft " .. core.version,
   version = core.version,

@@ -33,6 +33,7 @@ local new, read_time = cycle.new, cycle.read_time
 local sleep = cycle.sleep
 
 -- This module extends the table of nemesis/faults.lua with mix, sequence, etc.
+---@class raft.nemesis
 local nemesis = require "raft.nemesis.faults"
 
 --- Lists the faults of a run. Each has a 'name' such as "kill", the ids of its

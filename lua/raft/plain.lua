@@ -170,7 +170,7 @@ end
 -- once and in order.
 ---@param topic string
 ---@param given raft.client.WatchOptions|function|nil
----@param fn fun(event: { position: string, index: integer, value: any })?
+---@param fn raft.client.OnEvent?
 ---@return raft.plain.Call
 function Client:watch(topic, given, fn)
   check_client(self, "watch", 2)
@@ -239,6 +239,11 @@ end
 
 Client.__close = Client.close
 
+---@alias raft.plain.To raft.plain.Options|string
+
+--- raft.plain { … } returns nil if it cannot use the certificates of 'tls'.
+---@class raft.plain
+---@overload fun(to: raft.plain.To): raft.plain.Client, string?, string?
 local plain = { null = decode.null, map = decode.map }
 
 --- Makes a client; raft.plain { … } calls this. It connects at its first call.
@@ -268,10 +273,12 @@ function plain.new(given, level)
   return self
 end
 
-return setmetatable(plain, {
+setmetatable(plain --[[@as table]], {
   __call = function(_, given)
     -- Avoids a tail call, which would make errors point to the wrong caller.
     local made, message, code = plain.new(given, 2)
     return made, message, code
   end,
 })
+
+return plain

@@ -11,6 +11,7 @@
 
 local log = require "raft.program.log"
 
+---@class raft.program
 local program = {}
 
 --- The five properties of Figure 3 of the Raft paper, as invariants.

@@ -11,6 +11,7 @@ local output = require "raft.support.output"
 local report_html = require "raft.report.html"
 local trace = require "raft.trace"
 
+---@class raft.report
 local report = {}
 
 -- ---- text -----------------------------------------------------------------

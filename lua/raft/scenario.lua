@@ -146,6 +146,7 @@ local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
 -- Returns the scenario's options, including those inherited from the original
 -- scenario of a recording (the option 'of'). Also returns the scenario whose
 -- directory is searched for the machine.
+---@return table, Scenario
 local function resolve(self)
   local base = base_of(self)
   if not base then
@@ -270,6 +271,8 @@ function Scenario:run(given)
   end)
 end
 
+---@class raft.scenario
+---@overload fun(given: ScenarioOptions): Scenario
 local scenario = { Scenario = Scenario, resolve = resolve }
 
 --- Makes a scenario that replays a schedule recorded from this one.
@@ -362,9 +365,11 @@ function scenario.new(given)
     Scenario)
 end
 
-return setmetatable(scenario, { __call = function(_, given)
+setmetatable(scenario --[[@as table]], { __call = function(_, given)
   -- The local variable prevents a tail call, which would make errors point to
   -- the wrong caller.
   local made = scenario.new(given)
   return made
 end })
+
+return scenario

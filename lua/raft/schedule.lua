@@ -82,6 +82,7 @@ local source = require "raft.schedule.source"
 ---@field expect table?
 ---@field bug string?
 
+---@class raft.schedule
 local schedule = {}
 
 local ALIASES = { members = { alias = "nodes" },

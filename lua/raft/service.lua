@@ -34,6 +34,7 @@ local values = require "raft.service.values"
 
 -- New functions go here and not into methods.lua, where their names could meet
 -- those of users' fields.
+---@class raft.service
 local service = {
   duration = values.duration, text = values.text, whole = values.whole,
   options = values.options, size = values.size, check_event = topics.check,
@@ -206,7 +207,7 @@ end
 
 --- Makes a service. It has the handlers, methods and state of all its parts.
 ---@param ... raft.Service parts
----@return any service a raft.Service, to which the caller adds handlers
+---@return raft.Service service to which the caller adds handlers
 function service.new(...)
   local class, parts, is_part = {}, {}, {}
   merge(class, Service, "", OWN)

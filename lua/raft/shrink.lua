@@ -27,6 +27,7 @@ local schedules = require "raft.schedule"
 local count_of, is_action, is_decision = rows.count_of, rows.is_action,
   rows.is_decision
 
+---@class raft.shrink
 local shrink = {}
 
 ---@class Shrinker

@@ -65,6 +65,7 @@ local user_line = require "raft.support.user_line"
 ---@field has_overlap boolean? whether a client of a program with sessions had
 --- two commands open at once; only with 'record'
 
+---@class raft.sim
 local sim = { profiles = require "raft.sim.profiles" }
 
 --- Lists the options of the simulator.

@@ -16,6 +16,7 @@ local replay = require "raft.state.replay"
 local source = require "raft.state.source"
 local version = require "raft.upgrade.version"
 
+---@class raft.state
 local state = {}
 
 local need = player.need

@@ -25,6 +25,7 @@ local membership = require "raft.textbook.membership"
 
 local MEMBERS_MAX = 15 -- RAFT_MEMBERS_MAX of core/base/limit.h
 
+---@class raft.textbook
 local textbook = {}
 
 -- ---- storage --------------------------------------------------------------

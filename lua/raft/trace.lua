@@ -55,6 +55,7 @@ local trace_fault = require "raft.trace.fault"
 ---@field window { from: integer, to: integer }? the time range covered, if only
 --- a part of the run was collected
 
+---@class raft.trace
 local trace = {}
 
 -- ---- operations -----------------------------------------------------------

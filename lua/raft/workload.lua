@@ -16,6 +16,7 @@ local promises = require "raft.check.promises"
 local services = require "raft.workload.services"
 local user_line = require "raft.support.user_line"
 
+---@class raft.workload
 local workload = {}
 
 -- ---- options ---------------------------------------------------------------
@@ -109,28 +110,28 @@ end
 
 --- Clients read and write values of keys.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.register(given)
   return (new("register", given, 1))
 end
 
 --- Clients read, write and compare-and-set the values of keys.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.cas_register(given)
   return (new("cas_register", given, 1))
 end
 
 --- Clients add to counters and read them.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.counter(given)
   return (new("counter", given, 1))
 end
 
 --- Clients append to lists and read them.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.append(given)
   return (new("append", given, 1))
 end
@@ -138,21 +139,21 @@ end
 --- Clients run transactions that append to lists and read them. They must be
 --- strictly serializable, or keep the level in a driver's field 'isolation'.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.list_append(given)
   return (new("list_append", given, 1))
 end
 
 --- Clients add elements to sets and read them.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.set(given)
   return (new("set", given, 1))
 end
 
 --- Clients put elements into queues and take them out.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.queue(given)
   return (new("queue", given, 1))
 end
@@ -160,28 +161,28 @@ end
 --- Clients transfer money between accounts and read all balances, whose sum
 --- never changes.
 ---@param given WorkloadOptions?
----@return Workload
+---@return BuiltInWorkload
 function workload.bank(given)
   return (new("bank", given, 1))
 end
 
 --- Clients wait for locks, renew and release them, or let them expire.
 ---@param given ServiceWorkloadOptions?
----@return Workload
+---@return ServiceWorkload
 function workload.lock(given)
   return (services.new("lock", given))
 end
 
 --- Clients put jobs, wait for them, and finish or abandon them.
 ---@param given ServiceWorkloadOptions?
----@return Workload
+---@return ServiceWorkload
 function workload.jobs(given)
   return (services.new("jobs", given))
 end
 
 --- Clients set keys, and follow the events of these changes.
 ---@param given ServiceWorkloadOptions?
----@return Workload
+---@return ServiceWorkload
 function workload.watch(given)
   return (services.new("watch", given))
 end
@@ -215,7 +216,7 @@ end
 --- "raft.machines.rooms", which contains the machines of all workloads. In the
 --- history, each operation name is prefixed with the name of its workload:
 --- "bank.transfer".
----@param given BuiltInWorkload[]
+---@param given (BuiltInWorkload|ServiceWorkload)[]
 ---@return CombinedWorkload
 function workload.all(given)
   local parts, concurrency, independent = {}, 0, true

@@ -11,6 +11,7 @@
 local json = require "raft.support.json"
 local shorten = require "raft.support.shorten"
 
+---@class raft.check_report
 local check_report = {}
 
 local WIDTH = 48 -- columns of the timeline

@@ -7,13 +7,20 @@ local tasks = require("raft.client.task")
 
 local watch = {}
 
+---@class raft.client.Event
+---@field position string
+---@field index integer
+---@field value any
+
+---@alias raft.client.OnEvent fun(event: raft.client.Event): any
+
 --- Calls fn(event) for each event of a topic, once and in order, while the
 -- client's loop runs. The call ends only when it is cancelled, or with an error
 -- that no retry cures, such as position_lost.
 ---@param client raft.Client
 ---@param topic string
 ---@param given raft.client.WatchOptions|function|nil
----@param fn fun(event: { position: string, index: integer, value: any })?
+---@param fn raft.client.OnEvent?
 ---@return raft.Call
 function watch.start(client, topic, given, fn)
   tasks.check_client(client, "watch")

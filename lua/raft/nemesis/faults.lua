@@ -16,6 +16,7 @@ local messages = require "raft.support.messages"
 local needs = require "raft.nemesis.needs"
 local options = require "raft.support.options"
 
+---@class raft.nemesis
 local nemesis = {}
 
 ---@class FaultOptions

@@ -247,7 +247,7 @@ end
 --- until the call is cancelled or the process that made it is stopped.
 ---@param topic string
 ---@param given raft.client.WatchOptions|function|nil
----@param fn fun(event: { position: string, index: integer, value: any })?
+---@param fn raft.client.OnEvent?
 ---@return Call
 function Client:watch(topic, given, fn)
   self.processes:check_stop("client:watch")

@@ -59,7 +59,7 @@ end
 --- Waits for the next event that matches a pattern. Past events do not count.
 --- Raises an error if there is none in time.
 ---@param pattern string a Lua pattern for the text of an event
----@param member integer? only this member's events count; default: all members
+---@param member integer|string|nil only this member's events count; or timeout
 ---@param timeout string? longest time to wait; default: "30s"
 ---@return string line the event as text
 ---@return integer member

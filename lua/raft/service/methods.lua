@@ -8,13 +8,12 @@ local timers = require "raft.service.timers"
 local topics = require "raft.service.topics"
 local values = require "raft.service.values"
 
----@class raft.Service
----@field command table<string, function>
----@field question table<string, function>
----@field ready table<string, function>
----@field timer table<string, function>
+---@class raft.service.Methods raft/editor/types.lua makes raft.Service of it
+---@field command table<string, fun(...): ...>
+---@field question table<string, fun(...): ...>
+---@field ready table<string, fun(...): ...>
+---@field timer table<string, fun(...): ...>
 ---@field _service raft.service.State the state of the library
----@field [string] any the state of the service
 local Service = {}
 
 --- Refuses the command unless 'count' further timers fit within the limit. A
@@ -81,7 +80,7 @@ function Service:cancel(kind, key)
 end
 
 --- Returns the time of the entry, or in a question that of the last entry.
----@param _ raft.Service
+---@param _ raft.service.Methods
 ---@param later string|number|nil a duration to add
 ---@return integer microseconds since 1970
 function Service.time(_, later)
@@ -93,7 +92,7 @@ function Service.time(_, later)
 end
 
 --- Returns the name in the certificate of the client that has sent the call.
----@param _ raft.Service
+---@param _ raft.service.Methods
 ---@return string?
 function Service.caller(_)
   return running.caller
@@ -112,7 +111,7 @@ function Service:token(counter)
 end
 
 --- Wakes the questions and commands that wait for a topic.
----@param _ raft.Service
+---@param _ raft.service.Methods
 ---@param topic string
 function Service.wake(_, topic)
   running.wake(values.text(topic, "topic"))
@@ -120,7 +119,7 @@ end
 
 --- In a question: asks to run it again when the topic is woken. The question
 -- must still return an answer, which is sent when the client's wait has ended.
----@param _ raft.Service
+---@param _ raft.service.Methods
 ---@param topic string
 function Service.wait(_, topic)
   local view = running.view or error("wait: expected a question; a command"
@@ -147,7 +146,7 @@ end
 
 --- Ends the call; the client gets the code and the message. Changes that the
 -- command has already made stay.
----@param _ raft.Service
+---@param _ raft.service.Methods
 ---@param code string lower-case letters, digits and underscores
 ---@param message string?
 function Service.refuse(_, code, message)

@@ -10,7 +10,7 @@ local core = require "raft.core"
 local files = {}
 
 --- In the order in which `luaraft files` prints them.
----@type { name: string, path: string }[]
+---@type { name: string, path: string? }[]
 files.LIST = {
   { name = "manual", path = "docs" },
   { name = "examples", path = "docs/examples" },
@@ -22,19 +22,26 @@ files.LIST = {
   { name = "bugs", path = "spec/bugs" },
   { name = "readme", path = "README.md" },
   { name = "licence", path = "LICENSE" },
+  { name = "library" }, -- the modules, for an editor's language server
 }
 
 local SOURCE = debug.getinfo(1, "S").source:match "^@(.*)$" or ""
 
---- Returns the directories that may hold the files. This module is either in
---- ROOT/lua of a checkout, or in TREE/share/lua/VERSION.
----@return string[]
-local function candidates()
+--- Returns the directory of the modules: ROOT/lua of a checkout, or
+--- TREE/share/lua/VERSION.
+---@return string
+local function library()
   local modules = SOURCE:match "^(.-)/*raft/support/files%.lua$" or "."
   if not modules:find "^/" then
     modules = (core.file_link "/proc/self/cwd" or ".") .. "/" .. modules
   end
-  modules = modules:gsub("/%./", "/"):gsub("/scripts/%.%./", "/")
+  return (modules:gsub("/%./", "/"):gsub("/scripts/%.%./", "/"))
+end
+
+--- Returns the directories that may hold the other files.
+---@return string[]
+local function candidates()
+  local modules = library()
   local tree, version = modules:match "^(.*)/share/lua/([%d.]+)$"
   if not tree then
     return { (modules:gsub("/lua$", "")) }
@@ -53,11 +60,13 @@ end
 ---@return string? path
 ---@return string? message
 function files.path(name)
+  if name == "library" then
+    return library()
+  end
   for _, root in ipairs(candidates()) do
     for _, one in ipairs(files.LIST) do
-      local path = root .. "/" .. one.path
-      if one.name == name and core.file_look(path) then
-        return path
+      if one.name == name and core.file_look(root .. "/" .. one.path) then
+        return root .. "/" .. one.path
       end
     end
   end

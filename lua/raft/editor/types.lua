@@ -1,0 +1,55 @@
+---@meta _
+-- SPDX-License-Identifier: MIT
+--
+-- types.lua - types for the language server of a user's editor. Nothing loads
+-- this file. spec/tools/editor_spec.lua shows what the server finds with it.
+
+-- In "function Shop.command:x()", 'self' has the type of Shop.command. So the
+-- tables of handlers are declared with the type of the service. A class with
+-- [string] comes last among parents, because it hides the fields of later ones.
+
+---@class raft.Service: raft.service.Methods, raft.service.Fields
+---@field command raft.Service
+---@field question raft.Service
+---@field ready raft.Service
+---@field timer raft.Service
+
+---@class raft.service.Fields
+---@field [string] any the state of the service
+
+-- Nothing leads from Shop.command back to Shop, so the server cannot tell a
+-- misspelt method from one of the user's. This line above "local Shop" lets it:
+--
+--   ---@class Shop: raft.Handlers<Shop>, raft.Checked
+--
+-- A handler's 'self' is then Shop|raft.service.Self. That fits the first
+-- parameter of a method only if Shop or the library defines the method.
+
+---@class raft.Handlers<T>
+---@field command T
+---@field question T
+---@field ready T
+---@field timer T
+
+---@class raft.Checked: raft.Service
+---@field command raft.service.Self
+---@field question raft.service.Self
+---@field ready raft.service.Self
+---@field timer raft.service.Self
+
+---@class raft.service.Self: raft.service.Methods, raft.service.NoMethods
+---@field snapshot fun(self: any): table
+---@field restore fun(self: any, image: table)
+
+---@class raft.service.NoMethods
+---@field [string] any|fun(self: "no such method"|raft.service.Self, ...): ...
+
+-- raft/ordered.lua is frozen, so it cannot name its own type.
+---@class raft.ordered
+---@field compact fun(t: table?): table a compact map, for very many keys
+---@field count fun(t: table|userdata, kind: type?): integer counts the keys
+---@field keys fun(t: table): any[] the keys in order
+---@field less fun(a: any, b: any): boolean whether key a sorts before key b
+---@field next fun(t: table, key: any?): any, any like next, in key order
+---@field pairs fun(t: table): function, any, any like pairs, in key order
+---@field sort fun(list: any[], less: (fun(a: any, b: any): boolean)?) is stable
