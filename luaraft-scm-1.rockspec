@@ -24,10 +24,10 @@ dependencies = {
   "argparse >= 0.7",
 }
 external_dependencies = {
-  LIBUV = { header = "uv.h" },
-  MICROHTTPD = { header = "microhttpd.h" },
+  LIBUV = { header = "uv.h", library = "uv" },
+  MICROHTTPD = { header = "microhttpd.h", library = "microhttpd" },
   MSGPACK = { header = "msgpack.h" },
-  OPENSSL = { header = "openssl/ssl.h" },
+  OPENSSL = { header = "openssl/ssl.h", library = "ssl" },
   XXHASH = { header = "xxhash.h" },
 }
 build = {

@@ -9,6 +9,8 @@
 ** of trace records with their levels, and 'reasons' lists the reasons that a
 ** trace record can give, for example for a change of role. */
 
+#define RAFT_VERSION "1.0.0" /* scripts/rock reads this line */
+
 #include "bindings/compat.h"
 
 #include "base/error.h"
@@ -36,8 +38,6 @@
 #include "bindings/system/time_limit.h"
 #include "bindings/system/web.h"
 #include "bindings/value/value.h"
-
-#define RAFT_VERSION "0.1.0"
 
 LUALIB_API int luaopen_raft_core (lua_State *L);
 

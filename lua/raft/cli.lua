@@ -218,6 +218,13 @@ function commands.files(_, console, given)
   return require("raft.cli.files").run(console, given, failed)
 end
 
+function commands.man(raft, console, given)
+  return require("raft.cli.help.command").run(console, given,
+    arguments.parser(), raft._VERSION)
+end
+
+commands.completion = commands.man
+
 function commands.lab(_, console, given)
   return require("raft.cli.lab").run(console, given)
 end

@@ -6,6 +6,8 @@
 local Cluster = require "spec.real.cluster"
 local modules = require "spec.support.modules"
 
+local VERSION = require("raft")._VERSION .. "\n"
+
 local sh = Cluster.sh
 
 local function line(command)
@@ -144,7 +146,7 @@ describe("a checkout #once", function ()
         if name ~= "none" then
           sh(("ln -s $(command -v %s) %s/lua"):format(name, bin))
         end
-        local version = { 0, "luaraft 0.1.0\n" }
+        local version = { 0, VERSION }
         sh(("ln -s %s/scripts/luaraft %s/link"):format(HERE, dir))
         assert.same(version, { sh(environment
           .. "scripts/luaraft --version") })
@@ -153,7 +155,7 @@ describe("a checkout #once", function ()
         assert.same(version, { sh(("cd %s; %s %s/scripts/luaraft --version")
           :format(dir, environment, HERE)) })
         assert.same(version, { sh(environment .. dir .. "/link --version") })
-        assert.same({ 0, "Lua 5.4 luaraft 0.1.0\n" }, { sh(environment
+        assert.same({ 0, "Lua 5.4 " .. VERSION }, { sh(environment
           .. "scripts/lua -e 'print(_VERSION .. \" \" "
           .. ".. require(\"raft\")._VERSION)'") })
       end)
@@ -163,10 +165,10 @@ describe("a checkout #once", function ()
       sh(("ln -s %s/scripts/luaraft %s/link"):format(HERE, dir))
       for _, command in ipairs { "lua5.4 scripts/luaraft",
         "lua5.4 " .. dir .. "/link" } do
-        assert.same({ 0, "luaraft 0.1.0\n" },
+        assert.same({ 0, VERSION },
           { sh(environment .. command .. " --version") })
       end
-      assert.same({ 0, "luaraft 0.1.0\n" }, { sh("cd scripts; " .. environment
+      assert.same({ 0, VERSION }, { sh("cd scripts; " .. environment
         .. "lua5.4 luaraft --version") })
     end)
 
@@ -177,7 +179,7 @@ describe("a checkout #once", function ()
     end)
 
     it("runs with scripts/ on the PATH", function ()
-      assert.same({ 0, "luaraft 0.1.0\n" }, { sh("timeout 20 env "
+      assert.same({ 0, VERSION }, { sh("timeout 20 env "
         .. environment:gsub("%f[%w_]PATH=", "%0" .. HERE .. "/scripts:")
         .. "scripts/luaraft --version") })
     end)
@@ -238,7 +240,7 @@ describe("a checkout #once", function ()
     local _, text = sh("env -i PATH=$PATH " .. dir .. "/luaraft --version")
     assert.equal("luaraft: no Lua on the PATH has the module raft.core;"
       .. " install it: luarocks install luaraft\n", text)
-    assert.same({ 0, "luaraft 0.1.0\n" },
+    assert.same({ 0, VERSION },
       { sh(dir .. "/luaraft --version") })
   end)
 end)

@@ -104,10 +104,25 @@ describe("the rock #once", function ()
     end)
 
     it("passes on the linker and the libraries' directories", function ()
-      run("cd %s; cp cc ld; mkdir uv", dir)
+      run("cd %s; cp cc ld; mkdir uv; touch uv/libuv.so", dir)
       builds("checkout", ("make LIBUV_LIBDIR=%s/uv"):format(dir), "ld")
       assert.matches(("\n-L%s/uv\n"):format(dir), run("cat %s/ld.log", dir), 1,
         true)
+    end)
+
+    it("is released as an archive with a checksum", function ()
+      local name = "luaraft-" .. require("raft").version
+      for _, folder in ipairs { "first", "out" } do
+        run("%s/checkout/scripts/rock --release file://%s/out %s/%s", dir, dir,
+          dir, folder)
+      end
+      run("cd %s; %s lint out/*.rockspec", dir, luarocks)
+      run("diff -r %s/first %s/out && mkdir %s/elsewhere", dir, dir, dir)
+      builds("elsewhere", ("install ../out/%s-1.rockspec"):format(name))
+      run("echo >> %s/out/%s.tar.gz", dir, name)
+      local _, text = Cluster.sh(("cd %s; %s install out/*.rockspec"):format(
+        dir, luarocks))
+      assert.matches("MD5 check", text)
     end)
 
     it("is built and packed from a URL", function ()

@@ -297,7 +297,7 @@ local USES = {
     add_move, "recover" } },
   { title = "Test machines and clusters",
     adds = { add_sim, add_chaos, add_check, "lint", "bugs" } },
-  { title = "Learn", adds = { "lab", "play", "files" } },
+  { title = "Learn", adds = { "lab", "play", "files", "help.command" } },
 }
 
 -- Returns whether a word is the name of a subcommand.
@@ -362,6 +362,12 @@ local function parser_of(version, wanted)
   end
   with_help(parser)
   return parser, shown
+end
+
+--- Returns the parser of argparse, with all subcommands.
+---@return table
+function arguments.parser()
+  return (parser_of())
 end
 
 --- Parses a command line.

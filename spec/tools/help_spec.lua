@@ -1,0 +1,44 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests luaraft completion and luaraft man, and the files that repeat the
+-- version.
+
+local Cluster = require "spec.real.cluster"
+local raft = require "raft"
+
+local function run(format)
+  local code, text = Cluster.sh(format:format(Cluster.COMMAND))
+  assert.equal(0, code, text)
+  return text
+end
+
+local function complete(words)
+  return run([[bash -c 'eval "$(%s completion bash)"; COMP_WORDS=(luaraft ]]
+    .. words .. [[); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _luaraft;]]
+    .. [[ echo "${COMPREPLY[@]}"']])
+end
+
+describe("the command's help #once", function ()
+  it("completes commands and options in bash, but no hidden ones", function ()
+    assert.equal("propose\n", complete "prop")
+    assert.equal("--strict\n", complete "sim --str")
+    assert.equal("\n", complete "sim --lin")
+    assert.equal("--no-sandbox --no-shrink\n", complete "sim --no")
+  end)
+
+  it("has scripts for zsh and fish", function ()
+    assert.matches("^#compdef luaraft", run "%s completion zsh")
+    assert.matches("complete %-c luaraft", run "%s completion fish")
+  end)
+
+  it("has a man page with inner commands", function ()
+    local page = run "%s man"
+    assert.matches('.SS "\\&luaraft cert member"', page, 1, true)
+    assert.matches("\\-\\-hold\\-features", page, 1, true)
+  end)
+
+  it("names the version of openapi.yaml", function ()
+    assert.equal("  version: " .. raft.version .. "\n",
+      run "grep '^  version:' docs/openapi.yaml")
+  end)
+end)
