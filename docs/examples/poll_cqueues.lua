@@ -24,7 +24,8 @@ loop:wrap(function()
       assert(lock:release())
     end)
   end
-  local left, watch = 3, nil
+  local left = 3
+  local watch
   watch = client:watch("changes", { after = list.position }, function(event)
     print("turn of " .. event.value.value)
     left = left - 1

@@ -35,7 +35,8 @@ coroutine.wrap(function()
       assert(lock:release())
     end)()
   end
-  local left, watch = 3, nil
+  local left = 3
+  local watch
   watch = client:watch("changes", { after = list.position }, function(event)
     print("turn of " .. event.value.value)
     left = left - 1

@@ -110,7 +110,7 @@ local FUNCTIONS = {
   unit = { "raft.unit", "open" },
 }
 
-return setmetatable(raft, {
+setmetatable(raft, {
   __index = function (self, name)
     local module, entry = MODULES[name], FUNCTIONS[name]
     if module == nil and entry == nil then
@@ -121,3 +121,5 @@ return setmetatable(raft, {
     return value
   end,
 })
+
+return raft

@@ -389,5 +389,7 @@ end
 
 --- An unknown name, such as nemesis.partitoin, raises an error at the user's
 -- line.
-return setmetatable(nemesis,
+setmetatable(nemesis,
   { __index = user_line.strict("raft.nemesis", nemesis) })
+
+return nemesis

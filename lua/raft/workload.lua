@@ -257,5 +257,7 @@ end
 
 --- An unknown name, such as workload.regster, raises an error at the user's
 -- line.
-return setmetatable(workload,
+setmetatable(workload,
   { __index = user_line.strict("raft.workload", workload) })
+
+return workload
