@@ -29,6 +29,11 @@ describe("the course", function()
     for _, mistake in ipairs(mistakes) do
       is_tried[mistake.rule] = true
     end
+    for _, mistake in ipairs(require "spec.lab.late_mistakes") do
+      for name in (mistake.rule or ""):gmatch "%S+" do
+        is_tried[name] = true
+      end
+    end
     for _, rule in ipairs(require "raft.lab.rules") do
       assert.is_true(is_tried[rule.name], rule.name)
     end

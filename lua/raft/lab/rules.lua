@@ -163,6 +163,12 @@ add("safety", "snapshot_only_committed", "section 7",
   "A snapshot replaces only entries that are committed and applied.")
 add("safety", "discard_log", "section 7",
   "A member removes what a snapshot replaces, from its log and from its disk.")
+add("safety", "describe_snapshot", "Figure 13, section 7",
+  [[A snapshot has the term of the last entry that it replaces, which need not
+  be the member's current term.]])
+add("answer", "snapshot_holds_state", "section 7",
+  [[A snapshot holds the values and the table of clients as of its index. It
+  shares no table with the store, or later commands would change it.]])
 add("progress", "send_snapshot", "Figure 13, section 7",
   [[If a leader has discarded the next entry that a follower needs, it sends its
   snapshot.]])
@@ -178,6 +184,9 @@ add("safety", "one_change_at_a_time", "dissertation 4.1",
 add("safety", "commit_before_change", "the correction to dissertation 4.1",
   [[A leader appends a change of voters only after it has committed an entry of
   its own term.]])
+add("progress", "leave_when_removed", "dissertation 4.2.2",
+  [[A member may lead and campaign until it knows that its removal is committed.
+  Then it steps down, and starts no election.]])
 
 stage = 10
 add("safety", "share_syncs", "dissertation 10.2.2",

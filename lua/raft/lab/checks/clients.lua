@@ -45,6 +45,10 @@ function on.turn(run, member, event)
     check_refused(run, calls.refused[index .. " " .. entry.term])
   end
   calls.seen = #run.chosen
+  if member.base > member.before.commit
+     or event.input == "start" and member.base > 0 then
+    member.own.restored = member.base -- its store comes from a snapshot
+  end
   if request then
     local index = member.changed and #member.log
     calls.by_request[request] = { chosen = #run.chosen, index = index,
@@ -99,6 +103,7 @@ function on.reply(run, member, event)
   calls.answers[#calls.answers + 1] = { member = member, time = run.now,
     request = request, result = event.result, first = call.chosen,
     last = #run.chosen, commit = member.commit,
+    restored = member.own.restored,
     index = not request.is_query and calls.committed[call.key] }
   if request.is_query then
     return
@@ -200,8 +205,13 @@ local function report_answer(run, right, answer)
     if answer.request.is_query then
       wanted = right.values[answer.last]
     end
-    run:report("apply_in_order", member, "%s, but the committed commands give"
-      .. " %s", said, json.encode(wanted))
+    said = said .. ", but the committed commands give " .. json.encode(wanted)
+    if answer.restored then
+      run:report("snapshot_holds_state", member, "%s. Its store comes from a"
+        .. " snapshot up to index %d", said, answer.restored)
+    else
+      run:report("apply_in_order", member, "%s", said)
+    end
   end
 end
 

@@ -5,6 +5,9 @@
 
 local on = {}
 
+-- Heartbeats explain this many repeats of each entry, but no more.
+local REPEATS_MAX = 3
+
 local function count(run, name)
   run.kept[name] = (run.kept[name] or 0) + 1
 end
@@ -72,7 +75,11 @@ local function check_shares(run)
   elseif messages then
     local new, repeated = run.kept.new_entries or 0,
       run.kept.repeated_entries or 0
-    run:report(repeated > new and "send_entries_once" or "share_messages", nil,
+    local rule = "share_messages"
+    if repeated > REPEATS_MAX * new then
+      rule = "send_entries_once"
+    end
+    run:report(rule, nil,
       "%s. Of the %d entries in their appends, %d had been sent to that"
       .. " follower before", messages, new + repeated, repeated)
   end

@@ -35,6 +35,15 @@ local function check_request(run, member, message)
   end
 end
 
+local function check_snapshot(run, member, message)
+  local entry = member.log[message.last_index]
+  if entry and entry.term ~= message.last_term then
+    run:report("describe_snapshot", member, "sends a snapshot with last_index ="
+      .. " %d and last_term = %d, but that entry has term %d",
+      message.last_index, message.last_term, entry.term)
+  end
+end
+
 function on.reply(_, member)
   local kept = member.kept
   kept.index = math.max(kept.index or 0,
@@ -45,6 +54,8 @@ function on.send(run, member, event)
   local message, kept = event.message, member.kept
   if message.type == "vote" then
     check_request(run, member, message)
+  elseif message.type == "snapshot" then
+    check_snapshot(run, member, message)
   elseif message.type == "vote_result" and message.granted then
     promise(member, message.term, event.to)
   elseif message.type == "append_result" and message.success

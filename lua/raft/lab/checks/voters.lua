@@ -24,7 +24,11 @@ local function check_change(run, member, index)
     verb == "remove_voter" and command[2])
   local new = text_of(run:voters(log, index), nil)
   local committed = log[member.commit]
-  if new ~= wanted then
+  local listed = run:voters(log, index)
+  if #listed > select(2, new:gsub("%d+", "")) then
+    run:report("change_one_voter", member, "appends entry %d, which lists a"
+      .. " voter twice: { %s }", index, table.concat(listed, ", "))
+  elseif new ~= wanted then
     run:report("change_one_voter", member, "appends entry %d, after which the"
       .. " voters are %s; they were %s, and should be %s", index, new,
       text_of(old), wanted)
