@@ -327,8 +327,8 @@ local EVERYTHING = {
   { "membership", 1, { kind = "replace" } },
 }
 
--- Maelstrom never kills a process or duplicates a message, so programs that are
--- written for it get these faults only from a scenario that names them.
+-- Maelstrom duplicates no message and kills only on request, so programs that
+-- are written for it get these faults only from a scenario that names them.
 local NOT_IN_MAELSTROM = { kill = true, crash = true, crash_all = true,
                            lose_names = true, duplicate = true, full = true,
                            fail_sync = true }
