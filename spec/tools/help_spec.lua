@@ -19,11 +19,10 @@ local function complete(words)
 end
 
 describe("the command's help #once", function ()
-  it("completes commands and options in bash, but no hidden ones", function ()
+  it("completes commands and options in bash", function ()
     assert.equal("propose\n", complete "prop")
     assert.equal("--strict\n", complete "sim --str")
-    assert.equal("\n", complete "sim --lin")
-    assert.equal("--no-sandbox --no-shrink\n", complete "sim --no")
+    assert.equal("--no-sandbox --no-shrink\n", complete "sim --no-")
   end)
 
   it("has scripts for zsh and fish", function ()

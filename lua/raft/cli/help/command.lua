@@ -17,21 +17,6 @@ function help.add(parser)
   parser:command("man", "Print the man page: luaraft man | man -l -")
 end
 
--- Removes what --help hides, which argparse would offer as completions.
-local function remove_hidden(command)
-  local shown = {}
-  for _, option in ipairs(command._options) do
-    if not option._hidden then
-      option._aliases = option._public_aliases or option._aliases
-      shown[#shown + 1] = option
-    end
-  end
-  command._options = shown
-  for _, inner in ipairs(command._commands) do
-    remove_hidden(inner)
-  end
-end
-
 --- Runs luaraft completion or luaraft man.
 ---@param console raft.cli.Console
 ---@param given table the options
@@ -39,7 +24,6 @@ end
 ---@param version string
 ---@return integer exit_code
 function help.run(console, given, parser, version)
-  remove_hidden(parser)
   if given.command == "man" then
     console.out(man.page(parser, version))
   else

@@ -4,30 +4,21 @@
 
 local man = {}
 
+local WIDTH = 70 -- with the indent of a section, that fits 80 columns
+
 -- The zero-width character keeps a leading dot or quote from being a request.
-local function escape(text)
-  return "\\&" .. text:gsub("\\", "\\e"):gsub("%-", "\\-"):gsub("%s+", " ")
+local function escape(line)
+  return "\\&" .. line:gsub("\\", "\\e"):gsub("%-", "\\-")
 end
 
-local function add_item(lines, label, description)
-  lines[#lines + 1] = ".TP\n\\fB" .. escape(label) .. "\\fR"
-  lines[#lines + 1] = escape(description)
-end
-
+-- A section is the text of --help, since argparse documents no other way to
+-- read a command's options.
 local function add_command(lines, command, name)
-  lines[#lines + 1] = '.SS "' .. escape(name) .. '"'
-  lines[#lines + 1] = escape(command._description or "")
-  for _, argument in ipairs(command._arguments) do
-    add_item(lines, table.concat(argument:_get_argument_list(), " "),
-      argument:_get_description())
+  lines[#lines + 1] = '.SS "' .. escape(name) .. '"\n.nf'
+  for line in command:help_max_width(WIDTH):get_help():gmatch "([^\n]*)\n?" do
+    lines[#lines + 1] = escape(line)
   end
-  for _, option in ipairs(command._options) do
-    if option._name ~= "-h" then
-      add_item(lines, table.concat(option._aliases, ", ") .. " "
-        .. table.concat(option:_get_argument_list(), " "),
-        option:_get_description())
-    end
-  end
+  lines[#lines + 1] = ".fi"
   for _, inner in ipairs(command._commands) do
     add_command(lines, inner, name .. " " .. inner._name)
   end
