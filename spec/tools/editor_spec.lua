@@ -1,17 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs lua-language-server on a user's project, with luaraft as its library.
+-- Runs lua-language-server on a user's project, as luaraft new makes it.
 -- The server must warn on each line that ends with "-- slip", and on no other.
 
 local Cluster = require "spec.real.cluster"
-local files = require "raft.support.files"
 
 local SERVER = "PATH=$PATH:$(echo $PWD/build/types/server-*/bin);"
-
-local SETTINGS = [[{ "runtime.version": "Lua 5.4",
-  "diagnostics.globals": ["vim"], "workspace.checkThirdParty": false,
-  "workspace.library": [
-    "%s", "${3rd}/busted/library", "${3rd}/luassert/library"] }]]
 
 local SLIPS = [[
 local raft, service = require "raft", require "raft.service"
@@ -62,7 +56,7 @@ local function write(path, text)
   file:close()
 end
 
-describe("a user's editor #once", function ()
+describe("a user's editor #once #all", function ()
   if Cluster.sh(SERVER .. "command -v lua-language-server") ~= 0 then
     pending "needs lua-language-server, which scripts/types installs"
     return
@@ -71,11 +65,10 @@ describe("a user's editor #once", function ()
   it("warns of slips, and not of correct programs", function ()
     local dir = Cluster.folder()
     finally(function () Cluster.sh("rm -r " .. dir) end)
-    write(dir .. "/.luarc.json", SETTINGS:format(files.path "library"))
-    write(dir .. "/slips.lua", SLIPS)
-    local _, output = Cluster.sh((SERVER .. "d=%s; mkdir $d/p;"
-      .. " mv $d/.luarc.json $d/slips.lua $d/p;"
-      .. " cp -r docs/examples scripts/chaos $d/p;"
+    assert.equal(0, (Cluster.sh(("%s new %s/p"):format(Cluster.COMMAND, dir))))
+    write(dir .. "/p/slips.lua", SLIPS)
+    local _, output = Cluster.sh((SERVER .. "d=%s;"
+      .. " cp -r docs/examples scripts/chaos $d/p; rm $d/p/examples/*_nvim.lua;"
       .. " NO_COLOR=1 lua-language-server --check $d/p --checklevel Warning"
       .. " --logpath $d/log --metapath $d/meta"):format(dir))
     local expected, found, number = {}, {}, 0

@@ -142,7 +142,7 @@ describe("the stages of scripts/test #once", function ()
   end)
 
   it("have one build by default", function ()
-    assert.same({ 0, "setup build-gcc specs-real specs-5.4 demo tidy types"
+    assert.same({ 0, "setup build-gcc types specs-real specs-5.4 demo tidy"
       .. " luacheck python javascript " }, { list "" })
   end)
 

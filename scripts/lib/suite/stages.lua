@@ -132,7 +132,7 @@ local function add_specs(add, context)
     add("specs-real", specs(context, { only = selection.is_real,
       build = "build/installed" }), { "rock-5.4", "build-bugs" })
     add("specs-5.4", specs(context, { only = is_not_real, rock = true }),
-      { "rock-5.4" })
+      { "rock-5.4" }, { "types" })
     return
   elseif context.level == "default" then
     add("specs-real", specs(context, { only = selection.is_real }),
@@ -174,7 +174,6 @@ local function add_linters(add, context)
   else
     add("tidy", job "scripts/tidy", { "build-gcc" })
   end
-  add("types", job("scripts/types", context.no_setup))
   add("luacheck", step "lint")
   add("python", job "scripts/python")
   if context.level == "all" or context.level == "full" then
@@ -235,6 +234,10 @@ function stages.of(level, may_install, files)
     add_builds(add, context)
   else
     add("build-gcc", step "build_lua_54")
+  end
+  if level ~= "quick" then
+    -- It installs the language server, which editor_spec.lua needs too.
+    add("types", job("scripts/types", context.no_setup))
   end
   add_specs(add, context)
   if level ~= "quick" then
