@@ -126,15 +126,48 @@ step_second_boot() {
   [ -z "$(podman volume ls -q | grep ^deploy_)" ] || fail "expected no volumes"
 }
 
+# The project of luaraft new, whose limit of seats comes from a second file.
+step_machine() {
+  mkdir /run/home
+  podman run --rm -u root -v /run/home:/home -w /home luaraft new seats
+  project=/run/home/seats
+  mkdir $project/rules
+  echo "return 1" > $project/rules/limit.lua
+  sed -i 's/^local LIMIT = .*/local LIMIT = require "rules.limit"/' \
+    $project/seats.lua
+  eval "$(block 2 | sed 1q)" # sets client
+  HOME=/run/home
+  eval "$(block 3)"
+  book() { $client propose --timeout 60s "[\"book\", \"$1\", \"ann\"]"; }
+  book A4 2>&1 | grep "too many seats" || fail "expected a limit of one seat"
+
+  echo "return 2" > $project/rules/limit.lua
+  eval "$(block 4)"
+  book A4 || fail "expected a limit of two seats after the upgrade"
+  book A5 2>&1 | grep "too many seats" || fail "expected the state to be kept"
+  podman run --rm -v deploy_backups:/backups --entrypoint find luaraft \
+    /backups -name before-version-2.backup | grep . || fail "expected a backup"
+
+  block 5 | sh
+  podman run --rm seats lint seats.lua || fail "expected an image with seats"
+
+  compose down
+  unset LUARAFT_MACHINE LUARAFT_MACHINE_DIR
+  block 1 | sh
+  $client query --timeout 60s '["owner", "A4"]' | grep ann ||
+    fail "expected the members to take the machine from their logs"
+  compose down -v
+}
+
 # The shell reads its commands from a pipe here, so it gets no terminal.
 step_course() {
-  run=$(block 3 | sed -n '2s/ -it / -i /p')
+  run=$(block 6 | sed -n '2s/ -it / -i /p')
   mkdir /run/course
   {
-    block 4 | sed 1q
+    block 7 | sed 1q
     echo "cd my-raft && luaraft lab solution 1 > /tmp/solved &&" \
       "cp /tmp/solved my_raft.lua && luaraft lab check 1 && touch ../passed"
-    block 4 | sed 1d
+    block 7 | sed 1d
   } | (cd /run/course && sh -c "$run") > /run/said 2>&1 &
   await "a stage of the course to pass" test -e /run/course/passed
   await "the URL of play" grep '^http://127.0.0.1:8080/' /run/said

@@ -27,8 +27,14 @@ local COMMANDS = {
   { "docs/deploy/compose.yaml", "\n  command: %[([^\n]+)%]\n" },
 }
 
-local function words_of(id, dir)
+-- Returns those arguments, with the default of each ${VARIABLE:-default}.
+local function arguments_of(id)
   local words = read(COMMANDS[id][1]):match(COMMANDS[id][2])
+  return (words:gsub("%${[%u_]+:%-(.-)}", "%1"))
+end
+
+local function words_of(id, dir)
+  local words = arguments_of(id)
   return (words:gsub("[\",]+", ""):gsub("/etc/luaraft/machine.lua",
     "lua/raft/kv.lua"):gsub("%-%-dir [^ ]+", ("--dir %s/%d"):format(dir, id))
     :gsub("/etc/luaraft/tls", dir .. "/tls" .. id))
@@ -181,8 +187,7 @@ describe("docs/deploy.md #once", function ()
   end)
 
   it("starts a container as the compose file does", function ()
-    local words = read(COMMANDS[3][1]):match(COMMANDS[3][2])
-    assert.matches("\nCMD [" .. words .. "]\n",
+    assert.matches("\nCMD [" .. arguments_of(3) .. "]\n",
       read "docs/deploy/Containerfile", 1, true)
     assert.matches('\nENTRYPOINT ["lua5.4", "/usr/local/bin/luaraft"]\n',
       read "docs/deploy/Containerfile", 1, true)
