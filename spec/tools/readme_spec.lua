@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs every code block of README.md and docs/building.md. Shell commands must
--- succeed, and Lua code must print the text that follows "-->". Also runs the
--- Lua examples of the pages on testing and on learning Raft, and checks the
+-- Runs every code block of README.md and docs/contributing.md. Shell commands
+-- must succeed, and Lua code must print the text that follows "-->". Also runs
+-- the Lua examples of the pages on testing and on learning Raft, and checks the
 -- links of all pages.
 
 -- Commands that this spec does not run. scripts/test would run this spec again,
@@ -106,7 +106,7 @@ for _, page in ipairs { "docs/histories.md", "docs/scenarios.md",
   end)
 end
 
-for _, page in ipairs { "README.md", "docs/building.md" } do
+for _, page in ipairs { "README.md", "docs/contributing.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       if block.language == "sh" then
@@ -192,7 +192,7 @@ describe("links #once", function ()
 
   -- scripts/lib/install copies the sources that these pages name.
   it("lead users only to files that the rock has", function ()
-    local OF_CHECKOUT = { architecture = true, bugs = true, building = true,
+    local OF_CHECKOUT = { architecture = true, bugs = true, contributing = true,
       performance = true }
     local SHIPPED = { chaos = true, gallery = true, machines = true,
       paper = true }

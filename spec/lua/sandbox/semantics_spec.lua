@@ -26,7 +26,7 @@ describe("the sandbox", function()
         read(("%d/%s"):format(step, LUA))
       end
       if LUA == "jit" and rawget(_G, "jit").arch == "arm64" then
-        read "1/jit-arm64" -- see docs/platforms.md
+        read "1/jit-arm64" -- see docs/install.md
       end
       local lines = calls.run(core, number)
       assert.is_true(#lines > 500)

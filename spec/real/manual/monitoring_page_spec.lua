@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the commands of docs/inspect.md one after another in one shell.
+-- Runs the commands of docs/monitoring.md one after another in one shell.
 
 local page = require "spec.real.page"
 
-describe("docs/inspect.md #once", function ()
+describe("docs/monitoring.md #once", function ()
   it("does what it says, command for command", function ()
-    local blocks, script = page.blocks "docs/inspect.md", ""
+    local blocks, script = page.blocks "docs/monitoring.md", ""
     for i, block in ipairs(blocks) do
       script = script .. ("echo '@@ %d'\n"):format(i) .. block
     end
