@@ -96,6 +96,10 @@ function commands.new(_, console, given)
   return require("raft.cli.project.new").run(console, given, failed)
 end
 
+function commands.dev(_, console, given)
+  return require("raft.cli.dev.command").run(console, given, failed)
+end
+
 function commands.init(raft, console, given)
   local ok, message, code = raft.init {
     id = given.id, dir = given.dir, members = parsers.by_id(given.members),

@@ -120,9 +120,10 @@ local function warning_text(warning)
   return text
 end
 
+--- Returns the warnings of a dry run.
 ---@param report raft.upgrade.Report
 ---@return string[]
-local function warnings_of(report)
+function cli_upgrade.warnings(report)
   local texts = require("raft.upgrade.settings").warnings(report)
   for _, loss in ipairs(report.losses or {}) do
     local text = "the upgrade changes the state: " .. printable.line(loss.text)
@@ -165,7 +166,7 @@ local function report_text(report)
     lines[#lines + 1] = ("remark: these fields of the machine become empty or"
       .. " go away: %s\n"):format(table.concat(report.emptied, ", "))
   end
-  local warnings = warnings_of(report)
+  local warnings = cli_upgrade.warnings(report)
   for _, text in ipairs(warnings) do
     lines[#lines + 1] = "warning: " .. text .. "\n"
   end
@@ -201,7 +202,7 @@ function cli_upgrade.show(console, report, given)
   if report.matches == false or (report.failing or 0) > 0 then
     return 1
   end
-  return given.strict and warnings_of(report)[1] and 1 or 0
+  return given.strict and cli_upgrade.warnings(report)[1] and 1 or 0
 end
 
 --- Prints what the operator must know about a finished upgrade, if anything.

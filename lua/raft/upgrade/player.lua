@@ -147,6 +147,19 @@ function Player:convert(code, entry, is_trial)
   need(self.machine:switch())
 end
 
+--- Converts the state to new code twice. Returns whether the second conversion
+--- leaves the state as it is, as that of a later upgrade should.
+---@param code string
+---@return boolean
+function Player:converts_once(code)
+  self:convert(code, { index = self.index + 1, time = core.wall() })
+  local before = self.machine:digest()
+  local ok = self.machine:prepare { code = code, index = self.index + 2,
+    number = self.stored.number + 2, time = core.wall() }
+  return ok and self.machine:switch() and self.machine:digest() == before
+    or false
+end
+
 --- Tries the upgrade to 'code' in a child process, as a leader does before it
 --- pauses writes for the real upgrade. Raises a failure if the new code fails.
 ---@param code string

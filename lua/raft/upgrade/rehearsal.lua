@@ -57,6 +57,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 --- conversion splits, and metatables and constants that it drops
 ---@field dropped_options string[]? see settings.lua
 ---@field kept_fields string[]? likewise
+---@field migrate_repeats boolean? only with the option repeats_migrate
 ---@field pause_us integer? how long the new code took to convert the final
 --- state
 ---@field bytes integer? memory of the converted state
@@ -312,10 +313,14 @@ local function compare_versions(run)
     last = old.index, commands = 0, differing = 0, failing = 0,
     differences = {} }
   local pieces = convert_last(old, code, report, run.given)
+  local has_migrate = old.machine:status().has_migrate
   report.warnings = trial.run(old, pieces, commands, function()
     local again = replay_to(run, last)
     return again, save(again.machine)
   end)
+  if has_migrate and run.given.repeats_migrate then
+    report.migrate_repeats = not replay_to(run, last):converts_once(code)
+  end
   local new = find_fork(run, code, commands, report)
   if new then
     each_entry(run, new.index, last, function(entry)

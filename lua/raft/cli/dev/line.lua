@@ -1,0 +1,69 @@
+-- SPDX-License-Identifier: MIT
+--
+-- line.lua - turns a typed line into a value: book A3 "Ann Lee" {"paid": true}
+
+local core = require "raft.core"
+local json = require "raft.support.json"
+
+local line = {}
+
+local WORDS = { ["true"] = true, ["false"] = false, null = core.null }
+
+-- Reads the shortest JSON text that is followed by a space, or by the end.
+---@param text string
+---@return string? rest nil: there is no such text
+---@return any value or the error message
+local function take_json(text)
+  for after in (text .. " "):gmatch '["%]}]()%s' do
+    ---@cast after any a position
+    local ok, value = json.decode(text:sub(1, after - 1))
+    if ok then
+      return text:sub(after), value
+    end
+  end
+  return nil, select(2, json.decode(text))
+end
+
+---@param text string begins with a word
+---@return string? rest nil: the word is wrong
+---@return any value or the error message
+local function take(text)
+  if text:find '^["%[{]' then
+    return take_json(text)
+  elseif text:find "^'" then
+    local quoted, rest = text:match "^'([^']*)'(.*)$"
+    return rest, quoted or ("expected a second ' after " .. text)
+  end
+  local word, rest = text:match "^(%S+)(.*)$"
+  if WORDS[word] ~= nil then
+    return rest, WORDS[word]
+  elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a text
+    local ok, number = json.decode(word)
+    if ok then
+      return rest, number
+    end
+  end
+  return rest, word
+end
+
+--- Returns the list of a line's words. A line that is one JSON value stands for
+--- that value, because a plain machine may want no list.
+---@param text string without spaces at its ends
+---@return true?
+---@return any value on failure: the error message
+function line.parse(text)
+  local list, rest = {}, text
+  while rest ~= "" do
+    local after, value = take(rest)
+    if not after then
+      return nil, value
+    end
+    list[#list + 1], rest = value, after:match "^%s*(.*)$"
+  end
+  if #list == 1 and list[1] ~= text then
+    return true, list[1]
+  end
+  return true, list
+end
+
+return line

@@ -1,0 +1,158 @@
+-- SPDX-License-Identifier: MIT
+--
+-- session.lua - one run of luaraft dev: its cluster, its client, and the
+-- version in force.
+
+local Members = require "raft.cli.dev.members"
+local Messages = require "raft.cli.dev.messages"
+local client = require "raft.client"
+local core = require "raft.core"
+local version = require "raft.upgrade.version"
+
+---@class raft.dev.Session
+---@field terminal raft.dev.Terminal
+---@field source raft.dev.Source
+---@field messages raft.dev.Messages
+---@field members raft.dev.Members
+---@field client raft.Client
+---@field in_force raft.upgrade.InForce
+---@field handlers raft.machine.Description empty for a plain machine
+---@field page MemberProcess? the member whose live page was announced
+---@field is_behind boolean? the files may differ from the version in force
+---@field complaint string? what was last said against the files
+---@field waiting integer how many typed commands wait
+---@field has_quit boolean?
+---@field failure string? why it cannot go on
+local Session = {}
+Session.__index = Session
+
+local TIMEOUT = "10s" -- of a call
+
+-- raft.kv is a plain machine, but its names are known.
+local KV = { command = {}, question = {} }
+for noun, calls in pairs {
+  command = { "set key value", "delete key", "cas key old new",
+    "append key text", "add key number" },
+  question = { "get key", "size", "keys after count" },
+} do
+  for i, call in ipairs(calls) do
+    KV[noun][i] = { name = call:match "%S+",
+      parameters = { call:match " (.*)" } }
+  end
+end
+
+---@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,
+--- source: raft.dev.Source }
+---@return raft.dev.Session
+function Session.new(given)
+  local messages = Messages.new(given.terminal)
+  return setmetatable({ terminal = given.terminal, source = given.source,
+    messages = messages, waiting = 0,
+    members = Members.new { scratch = given.scratch, dir = given.dir,
+      terminal = given.terminal, messages = messages } }, Session)
+end
+
+---@param code string
+---@return raft.machine.Description
+local function handlers_of(code)
+  if version.decode(code).module == "raft.kv" then
+    return KV
+  end
+  local machine = core.machine_open({ unversioned = true, commands = true,
+    instructions = version.INSTRUCTIONS }, code, 1)
+  if not machine then
+    return { command = {}, question = {} }
+  end
+  local _, description = machine:query(true)
+  machine:close()
+  return description
+end
+
+---@param in_force raft.upgrade.InForce
+function Session:note_version(in_force)
+  self.in_force, self.handlers = in_force, handlers_of(in_force.code)
+end
+
+--- Asks the leader for the version in force, if there is a leader.
+function Session:ask_version()
+  local leader = self.members:leader()
+  local now = leader and leader:operate("version", {})
+  if now and now.code then
+    self:note_version(now)
+  end
+end
+
+--- Prints the URL of the live page, unless the last one still works. A follower
+--- serves it, since the leader is the first member that people kill.
+function Session:show_page()
+  if self.page and self.page.process then
+    return
+  end
+  self.page = nil
+  for _, member in ipairs(self.members:running()) do
+    if not self.page or self.page.role == "leader" then
+      self.page = member
+    end
+  end
+  if self.page then
+    self.terminal:say("live page: http://%s/",
+      self.members.addresses[self.page.id])
+  end
+end
+
+-- Returns whether all members have the machine's code. From then on each of
+-- them can start without its files.
+local function have_code(members)
+  for _, member in ipairs(members:running()) do
+    local now = member:operate("version", {})
+    if not (now and now.code) then
+      return false
+    end
+  end
+  return true
+end
+
+--- Starts the cluster, with the state that its directory holds.
+---@return true?
+---@return string? message
+---@return boolean? is_mistake the message is about the machine's files
+function Session:start()
+  local members, source = self.members, self.source
+  local code, mistake = source:load {}
+  if not code and not core.file_look(members[1].dir) then
+    return nil, mistake, true
+  end
+  local last, message = members:prepare()
+  if not last then
+    return nil, message
+  end
+  self.messages:begin(last == 0 and 0 or last + 1)
+  self.in_force, self.page, self.is_behind = nil, nil, true
+  members:start(members, { machine = code and source.machine,
+    machine_options = source.options, format = 2 })
+  members:await(function()
+    self:ask_version()
+    return self.in_force and have_code(members)
+  end)
+  if not self.in_force then
+    return nil, "the cluster has not started"
+  end
+  self.client = assert(client.new { members.addresses[1], members.addresses[2],
+    members.addresses[3], timeout = TIMEOUT })
+  self.terminal:say("%s runs on three members%s", source.machine,
+    self.in_force.index <= last and ", with the state in " .. members.dir or "")
+  self.terminal:say("export LUARAFT_TO=%s",
+    table.concat(members.addresses, ","))
+  self:show_page()
+  return true
+end
+
+--- Ends the commands that wait, and the members.
+function Session:close()
+  if self.client then
+    self.client:close()
+  end
+  self.members:close()
+end
+
+return Session
