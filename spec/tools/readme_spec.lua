@@ -91,7 +91,7 @@ end
 
 for _, page in ipairs { "docs/histories.md", "docs/scenarios.md",
   "docs/nemeses.md", "docs/simulator.md", "docs/learning.md", "docs/paper.md",
-  "docs/programs.md", "docs/reports.md", "docs/reference/traces.md" } do
+  "docs/programs.md", "docs/reference/traces.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       if block.language == "lua" then

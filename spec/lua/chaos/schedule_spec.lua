@@ -125,9 +125,9 @@ describe("the schedule of a run #once", function()
         end } })))
   end)
 
-  it("is written as docs/replay.md shows", function()
-    local page = assert(io.open("docs/replay.md", "rb"))
-    local text = page:read "*a":match "```\n(.-)```"
+  it("is written as docs/chaos.md shows", function()
+    local page = assert(io.open("docs/chaos.md", "rb"))
+    local text = page:read "*a":match "## Repeat a failure.-```\n(.-)```"
     page:close()
     local loaded = assert(load_text("local raft = ... " .. text))(raft)
     loaded.base = raft.scenario { workload = IDLE }

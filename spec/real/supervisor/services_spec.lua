@@ -169,7 +169,7 @@ describe("power losses of other services #once", function()
   end)
 
   it_on "redis-server" ("pass Redis on the manual's strict disk", function()
-    local text = assert(input.read "docs/disks.md")
+    local text = assert(input.read "docs/injection.md")
       :match "## A strict disk.-```\n(.-)```"
     local code, said = user.run(runs, runs:scenario("manual", text))
     assert.equal(0, code, said)
