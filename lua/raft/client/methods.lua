@@ -52,8 +52,8 @@ local PROPOSE = {
 ---@field max_age string? with "stale": the state must not be older than this
 ---@field index integer? with "stale": the member must have applied the log up
 --- to this index
----@field wait string? how long the query may wait (docs/ticks.md); the timeout
---- counts on top
+---@field wait string? how long the query may wait (docs/machines.md); the
+--- timeout counts on top
 
 local QUERY = {
   deadline = { alias = "timeout" },

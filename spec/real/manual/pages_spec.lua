@@ -23,13 +23,13 @@ describe("the commands of #once", function ()
     assert.truthy(out:find("\nnull\n3\n", 1, true), out)
   end)
 
-  it("docs/machines.md succeed", function ()
-    local code, out = run "docs/machines.md"
+  it("docs/debugging.md lint a machine", function ()
+    local code, out = page.run(page.blocks "docs/debugging.md"[1])
     assert.equal(0, code, out)
   end)
 
-  it("docs/database.md keep a database", function ()
-    local code, out = run "docs/database.md"
+  it("docs/machines.md keep a database", function ()
+    local code, out = run "docs/machines.md"
     assert.equal(0, code, out)
     assert.truthy(out:find('0\n1\n[1,[{"n":2}]]\n[{"n":2,"name":"apples"}]\n',
       1, true), out)
