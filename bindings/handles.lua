@@ -200,6 +200,10 @@
 ---@field heal fun(self)
 ---@field drop_message fun(self, number: integer)
 ---@field delay_message fun(self, number: integer, us: integer)
+---@field deliver_message fun(self, number: integer)
+---@field copy_message fun(self, number: integer)
+---@field are_timers_held fun(self, id: integer): boolean
+---@field hold_timers fun(self, id: integer, switch: string?)
 ---@field reset fun(self, from: Side, to: Side)
 ---@field fail fun(self, id: integer, part: string, nth: integer?)
 ---@field fail_memory fun(self, id: integer, nth: integer, count: integer?)

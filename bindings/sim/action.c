@@ -84,6 +84,9 @@ static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_DELAY_MESSAGE] = { "delay_message", "vw", NULL, 2 },
   [SIM_ACTION_STALL] = { "stall", "mh", SWITCH, 1 },
   [SIM_ACTION_CANCEL] = { "cancel", "mv", NULL, 2 },
+  [SIM_ACTION_DELIVER_MESSAGE] = { "deliver_message", "v", NULL, 1 },
+  [SIM_ACTION_COPY_MESSAGE] = { "copy_message", "v", NULL, 1 },
+  [SIM_ACTION_HOLD_TIMERS] = { "hold_timers", "mh", SWITCH, 1 },
 };
 
 /* ---- reading actions --------------------------------------------------- */

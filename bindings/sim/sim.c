@@ -193,6 +193,13 @@ static int method_leader (lua_State *L) {
   return 1;
 }
 
+/* are_timers_held (member) -> boolean */
+static int method_are_timers_held (lua_State *L) {
+  struct simulation *sim = check_simulation (L);
+  lua_pushboolean (L, sim->members[binding_sim_id (L, 2)]->are_timers_held);
+  return 1;
+}
+
 /* ---- clients ----------------------------------------------------------- */
 
 struct client_call_box {
@@ -406,6 +413,7 @@ static const luaL_Reg METHODS[] = {
   { "client", method_client },
   { "close", method_close },
   { "invoke", method_invoke },
+  { "are_timers_held", method_are_timers_held },
   { "leader", method_leader },
   { "logs", method_logs },
   { "now", method_now },

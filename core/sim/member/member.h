@@ -77,6 +77,7 @@ struct sim_member {
   struct raft_arena arena;
   struct replica *replica;
   struct sim_program program; /* in place of the replica */
+  bool are_timers_held;       /* see lua/raft/program/held_timers.lua */
   struct sim_storage storage;
   struct sim_machine machine;
   struct port_net net;
@@ -158,6 +159,9 @@ static inline bool sim_member_is_running (const struct sim_member *member) {
 static inline bool sim_member_is_up (const struct sim_member *member) {
   return member->state == SIM_MEMBER_UP;
 }
+
+/* Makes the timers of the member's program wait, or lets them expire again. */
+void sim_member_hold_timers (struct sim_member *member, bool is_held);
 
 RAFT_HIDDEN_END
 

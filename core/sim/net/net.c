@@ -335,6 +335,38 @@ void sim_net_delay_message (struct sim_net *net, uint64_t number,
   }
 }
 
+void sim_net_deliver_message (struct sim_net *net, uint64_t number) {
+  struct simulation *sim = net->sim;
+  struct sim_event *event = sim_queue_find (&sim->queue, number);
+  if (event != NULL) {
+    sim_queue_move (&sim->queue, event, sim->now);
+    if (sim->steps != NULL) {
+      sim_steps_due (sim, event);
+    }
+  }
+}
+
+void sim_net_copy_message (struct sim_net *net, uint64_t number) {
+  struct simulation *sim = net->sim;
+  const struct sim_event *event = sim_queue_find (&sim->queue, number);
+  struct sim_event *copy;
+  if (event == NULL) {
+    return;
+  }
+  copy = sim_event_new (&sim->queue, SIM_EVENT_MESSAGE);
+  sim_event_fill (copy, event->bytes, event->size);
+  copy->target = event->target;
+  copy->source = event->source;
+  copy->tag = event->tag;
+  copy->reason = event->reason;
+  copy->message = event->message;
+  copy->start = event->start;
+  copy->batch = event->batch;
+  net->links[copy->source][copy->target].under_way++;
+  sim->counters.duplicated++;
+  sim_queue_push (&sim->queue, copy, sim->now);
+}
+
 /* ---- delivering messages ----------------------------------------------- */
 
 /* As a real server does, checks that the bytes are exactly one complete

@@ -167,6 +167,9 @@ raft_time sim_net_copy (struct sim_net *net, struct sim_subject subject);
 ** do nothing unless it is in flight. Later messages may overtake it. */
 void sim_net_drop_message (struct sim_net *net, uint64_t number);
 void sim_net_delay_message (struct sim_net *net, uint64_t number, raft_time by);
+/* These make that message, or a copy of it, arrive now. */
+void sim_net_deliver_message (struct sim_net *net, uint64_t number);
+void sim_net_copy_message (struct sim_net *net, uint64_t number);
 
 RAFT_HIDDEN_END
 

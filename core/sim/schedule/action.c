@@ -179,6 +179,9 @@ static void act_on_member (struct sim_member *member,
     case SIM_ACTION_STALL:
       member->machine.is_stalled = action->how == 1;
       break;
+    case SIM_ACTION_HOLD_TIMERS:
+      sim_member_hold_timers (member, action->how == 1);
+      break;
     case SIM_ACTION_DRIFT:
       if (action->value <= SIM_DRIFT_MAX) {
         sim_member_drift (member, action->how == 1, action->value);
@@ -261,6 +264,12 @@ static void perform (struct simulation *sim,
       break;
     case SIM_ACTION_DELAY_MESSAGE:
       sim_net_delay_message (sim->net, action->value, action->more);
+      break;
+    case SIM_ACTION_DELIVER_MESSAGE:
+      sim_net_deliver_message (sim->net, action->value);
+      break;
+    case SIM_ACTION_COPY_MESSAGE:
+      sim_net_copy_message (sim->net, action->value);
       break;
     case SIM_ACTION_SET:
       set (sim, action);

@@ -26,7 +26,9 @@
   X(SNAPSHOT, "snapshot") X(INVOKE, "invoke") X(SET, "set")               \
   X(SETTLE, "settle") X(SET_BACK, "set_back") X(UPGRADE, "upgrade")       \
   X(SHORT_MEMORY, "short_memory") X(DROP_MESSAGE, "drop_message")         \
-  X(DELAY_MESSAGE, "delay_message") X(STALL, "stall") X(CANCEL, "cancel")
+  X(DELAY_MESSAGE, "delay_message") X(STALL, "stall") X(CANCEL, "cancel") \
+  X(DELIVER_MESSAGE, "deliver_message") X(COPY_MESSAGE, "copy_message")   \
+  X(HOLD_TIMERS, "hold_timers")
 
 enum sim_action_kind {
   SIM_ACTION_NONE = 0,
@@ -62,7 +64,8 @@ struct sim_action {
   ** For other kinds it is a flag, where 1 means: fail the state machine instead
   ** of the disk (FAIL), jump backwards (JUMP), run slower (DRIFT), make syncs
   ** succeed without effect (LIE), close the machine's old state before
-  ** converting it (UPGRADE), or hold up the machine's requests (STALL). */
+  ** converting it (UPGRADE), hold up the machine's requests (STALL), or those
+  ** timers of a program that are not short (HOLD_TIMERS). */
   unsigned how;
   /* depends on 'kind'; for example a delay in microseconds (SLOW), the free
   ** bytes left (FILL), N if the Nth request from now is to fail (FAIL), the

@@ -88,6 +88,9 @@ local ROWS = {
   -- These lose or delay the Nth message of the run, if it is in flight.
   { name = "drop_message", action = "number", on = SIMULATED },
   { name = "delay_message", action = "number number", on = SIMULATED },
+  -- These make it, or a copy of it, arrive now.
+  { name = "deliver_message", action = "number", on = SIMULATED },
+  { name = "copy_message", action = "number", on = SIMULATED },
 
   -- ---- disks ----------------------------------------------------------------
   -- Cuts the power. Of the unsynced data there survives "nothing",
@@ -130,6 +133,8 @@ local ROWS = {
   -- Speeds up the monotonic clock by parts per million, or slows it.
   { name = "drift", action = "member signed", on = NO_SERVICE,
     sentence = "The clock of %d changes its speed" },
+  -- Timers of 5 ms or more wait until this is switched off.
+  { name = "hold_timers", action = "member ?switch", on = { program = true } },
 
   -- ---- machines and memory --------------------------------------------------
   { name = "machine", call = "member options" },

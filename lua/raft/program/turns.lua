@@ -9,6 +9,7 @@
 -- still undo the turn.
 
 local core = require "raft.core"
+local held_timers = require "raft.program.held_timers"
 local log = require "raft.program.log"
 local ordered = require "raft.ordered"
 local process = require "raft.program.process"
@@ -133,6 +134,7 @@ end
 ---@param input ProgramEvent what the turn was for
 function Turns:finish(one, input)
   self.count = self.count + 1
+  held_timers.note(one)
   record(self, one)
   if self.observe then
     input.id, input.state = one.id, one.state
@@ -179,7 +181,8 @@ function RUN.request(_, one, input)
   return true
 end
 
-function RUN.timer(_, one, input)
+function RUN.timer(self, one, input)
+  held_timers.update(one, self.handle:are_timers_held(one.id))
   input.name = one:take_timer()
   if input.name then
     one.code.timer(input.name)

@@ -24,14 +24,33 @@ end
 -- The actions whose sentence is not simply that of backend/faults.lua.
 local ACTIONS = {}
 
+local HELD_US = 600 * 1000000 -- a delay that outlasts any film
+
 function ACTIONS.drop_message(event)
   return event.lost and ("The %s is dropped"):format(message.name(event.lost))
 end
 
 function ACTIONS.delay_message(event, action)
   local one = event.messages[action.value]
+  if one and action.more >= HELD_US then
+    return ("The %s is held back"):format(message.name(one))
+  end
   return one and ("The %s is delayed by %g ms"):format(message.name(one),
     action.more / 1000)
+end
+
+function ACTIONS.deliver_message(event, action)
+  local one = event.messages[action.value]
+  return one and ("The %s is let through"):format(message.name(one))
+end
+
+function ACTIONS.copy_message(event, action)
+  local one = event.messages[action.value]
+  return one and ("The network repeats the %s"):format(message.name(one))
+end
+
+function ACTIONS.hold_timers()
+  return nil -- a script does this so often that it would hide the story
 end
 
 function ACTIONS.set_members(_, action)
