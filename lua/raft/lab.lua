@@ -14,6 +14,7 @@ local log = require "raft.program.log"
 local monitor = require "raft.lab.monitor"
 local program = require "raft.program"
 local scenario = require "raft.scenario"
+local script = require "raft.lab.script"
 local sim = require "raft.sim"
 local story = require "raft.lab.story"
 
@@ -27,7 +28,7 @@ local PROPERTIES = { election_safety = 1, leader_append_only = 3,
 
 -- A broken rule does not end the run, so that its harm can show. It fails the
 -- run at the end if nothing else has.
-local function observer_of(stage, options)
+local function observer_of(stage, given)
   return function(event, memory)
     memory.is_sent = memory.is_sent or {}
     local problem = interface.check(stage, event, memory.is_sent)
@@ -35,10 +36,13 @@ local function observer_of(stage, options)
       return "interface", problem
     end
     memory.monitor = memory.monitor
-      or monitor.new(stage, event.members, options)
+      or monitor.new(stage, event.members, given.program_options)
     memory.steps = memory.steps or {}
     local run = memory.monitor
     run:see(event)
+    if given.script then
+      script.see(event, memory)
+    end
     if event.kind == "turn" then
       story.note(memory.steps, run.members[event.id], event.time)
     elseif event.kind == "finish" and run.broken then
@@ -76,14 +80,17 @@ local function settled_of(stage)
   end
 end
 
+---@class LabOptions: ScenarioOptions
+---@field script fun(script: LabScript, cluster: Cluster)? in place of 'run'
+
 --- Makes a scenario with the checks of a stage: the documented names, the
 --- rules, the properties of Figure 3, and recovery within 10 s of the faults.
 ---@param stage integer 1 to 10
----@param given ScenarioOptions
+---@param given LabOptions
 ---@return Scenario
 function lab.scenario(stage, given)
   local all = { exactly_once = true, invariants = {},
-    observer = observer_of(stage, given.program_options),
+    observer = observer_of(stage, given),
     settled = settled_of(stage) }
   for name, first in pairs(PROPERTIES) do
     all.invariants[name] = stage >= first and program.raft[name] or nil
@@ -92,6 +99,11 @@ function lab.scenario(stage, given)
     all[name] = value
   end
   all.sim_options = sim.mix({ settle_us = "10s" }, given.sim_options)
+  if given.script then
+    all.script = nil
+    all.sim_options = sim.mix(script.SIM_OPTIONS, all.sim_options)
+    all.run = function(cluster) script.run(cluster, given.script) end
+  end
   local made = scenario.new(all)
   return made
 end

@@ -26,8 +26,14 @@ end
 
 --- Writes the solution of a stage. 'changes' lists texts, each followed by its
 --- replacement; each must occur exactly once.
-function Learner:write(stage, changes)
+-- @param raft "second": second_raft.lua in place of the solution
+function Learner:write(stage, changes, raft)
   local source = languages.solution(languages.all[1], stage)
+  if raft == "second" then
+    local file = assert(io.open("spec/lab/second_raft.lua", "rb"))
+    source = file:read "*a":gsub("STAGE = 10\n", "STAGE = " .. stage .. "\n")
+    file:close()
+  end
   for i = 1, #(changes or {}), 2 do
     local from, to = source:find(changes[i], 1, true)
     assert(from and not source:find(changes[i], to, true), changes[i])

@@ -131,6 +131,19 @@ end
 ---@field small Schedule? nil: it was not shrunk
 ---@field later table? the violation of the whole run, if 'run' ends at the rule
 
+-- A scripted run is short already, and its timing is part of what it checks.
+local function reduced(scenario, first, progress)
+  local subject = subject_of(scenario, first)
+  if ends_at_rule(first) then
+    trim(first)
+  end
+  if first.memory.sent then
+    return (shrink_command.repeating(subject, first))
+  end
+  return (shrink_command.smallest(subject, first,
+    function() progress "making the run smaller" end, SHRINK_EVENTS))
+end
+
 local function examine(scenario, first, progress)
   local finding = check.finding(first)
   -- A storm is too slow to repeat, but a run that ends at a rule has none.
@@ -138,13 +151,11 @@ local function examine(scenario, first, progress)
   if first.violation.is_endless and not is_cut_short
      or finding and finding.is_final then
     return { seed = first.seed, result = first, finding = finding }
-  elseif rules[first.violation.name] then
+  elseif rules[first.violation.name] and not first.memory.sent then
     first = find_harm(scenario, first, progress)
   end
   first = scenario:run { seed = first.seed, record = true }
-  local small = first.violation and shrink_command.smallest(
-    subject_of(scenario, first), ends_at_rule(first) and trim(first) or first,
-    function() progress "making the run smaller" end, SHRINK_EVENTS)
+  local small = first.violation and reduced(scenario, first, progress)
   local result, run = watched(small and scenario:of_schedule(small) or scenario,
     not small and first.seed or nil)
   if not result.violation then

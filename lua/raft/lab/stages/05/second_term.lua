@@ -1,38 +1,35 @@
 -- SPDX-License-Identifier: MIT
 --
--- A follower acknowledges entries, but its answers take 6 s. Meanwhile the
+-- A follower acknowledges entries, but its answers are held up. Meanwhile the
 -- leader loses these entries to a successor, and is elected again.
 
 local lab = require "raft.lab"
 
-local function run(cluster)
-  local first = lab.await_leader(cluster, function() return true end) or 1
-  local slow = first % 5 + 1
-  local rest, ends = cluster:others(first, slow), cluster:now() + 6500000
-  cluster:sleep "100ms"
-  cluster:slow_link(slow, first, "6s")
-  cluster:partition({ first, slow }, rest)
-  lab.offer(cluster, first, 8)
-  cluster:cut(first, slow)
+local function script(s, cluster)
+  s:elect(1)
+  cluster:sleep "20ms"
+  cluster:partition({ 1, 2 }, { 3, 4, 5 })
+  local answers = s:hold { from = 2, type = "append_result" }
+  s:offer(1, 4)
+  s:await_log(2, 1)
+  cluster:sleep "10ms"
+  cluster:cut(1, 2)
 
-  local second = lab.await_leader(cluster, function(id)
-    return id ~= first and id ~= slow
-  end) or rest[1]
-  lab.offer(cluster, second, 1)
-  cluster:join({ first }, rest)
-  cluster:sleep "300ms"
+  s:elect(3)
+  s:offer(3)
+  cluster:join({ 1 }, { 3, 4, 5 })
+  s:await_log(1, 3)
 
-  cluster:pause(second) -- now only 'first' can reach a majority
-  cluster:partition({ rest[1] }, { rest[2] }, { rest[3] })
-  lab.await_leader(cluster, function(id) return id == first end)
-  cluster:partition({ first }, { rest[1] == second and rest[2] or rest[1] })
-  lab.offer(cluster, first, 1)
-  while cluster:now() < ends do
-    cluster:sleep "100ms"
-  end
+  cluster:partition({ 3 }, { 1, 4, 5 })
+  s:elect(1)
+  cluster:cut(1, 5)
+  s:offer(1)
+  s:await_log(4, 1)
+  cluster:sleep "10ms"
+  answers:deliver()
 end
 
 return lab.scenario(5, {
   program = "../../my_raft.lua",
-  members = 5, run = run,
+  members = 5, script = script,
 })

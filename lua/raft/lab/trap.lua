@@ -1,0 +1,135 @@
+-- SPDX-License-Identifier: MIT
+--
+-- trap.lua - catches the messages that a script holds, drops or watches.
+--
+-- A trap acts on the members' real messages, through actions of the simulator.
+-- So a recorded run has these actions, and replays without the script.
+
+--- Selects messages. Any other key must equal that field of the message.
+---@class LabFilter
+---@field from integer|integer[]|nil
+---@field to integer|integer[]|nil
+---@field when (fun(message: table): any)?
+---@field [string] any
+
+---@class LabSent a message that has left its sender
+---@field number integer counts the messages of the run
+---@field time integer
+---@field from integer
+---@field to integer
+---@field message table
+---@field is_taken boolean? whether a trap has held or dropped it
+
+---@class LabTrap the list of the messages that it has caught
+---@field [integer] LabSent
+---@field script LabScript
+---@field kind "hold"|"drop"|"watch"
+---@field filter LabFilter
+---@field next integer the number of the first message that it has not seen
+---@field is_stopped boolean?
+local Trap = {}
+Trap.__index = Trap
+
+local HELD_US = 3600 * 1000000 -- longer than any run
+
+local function is_among(id, wanted)
+  if type(wanted) ~= "table" then
+    return wanted == nil or wanted == id
+  end
+  for _, one in ipairs(wanted) do
+    if one == id then
+      return true
+    end
+  end
+  return false
+end
+
+local function matches(filter, sent)
+  for key, wanted in pairs(filter) do
+    if key == "from" or key == "to" then
+      if not is_among(sent[key], wanted) then
+        return false
+      end
+    elseif key ~= "when" and sent.message[key] ~= wanted then
+      return false
+    end
+  end
+  return not filter.when or filter.when(sent.message)
+end
+
+local function catch(self, sent)
+  local handle = self.script.handle
+  self[#self + 1] = sent
+  if self.kind == "hold" then
+    sent.is_taken = true
+    handle:delay_message(sent.number, HELD_US)
+  elseif self.kind == "drop" then
+    sent.is_taken = true
+    handle:drop_message(sent.number)
+  end
+end
+
+--- Looks at the messages that were sent since the last call.
+function Trap:look()
+  local all = self.script.sent
+  while all[self.next] and not self.is_stopped do
+    local sent = all[self.next]
+    self.next = self.next + 1
+    if (self.kind == "watch" or not sent.is_taken)
+       and matches(self.filter, sent) then
+      catch(self, sent)
+    end
+  end
+end
+
+--- Waits until the trap has caught a number of messages; see Script:await.
+---@param count integer? default: 1
+---@return LabSent last the last of them
+function Trap:await(count)
+  self.script:await(function() return self[count or 1] end)
+  return self[count or 1]
+end
+
+--- Lets later messages pass. Those that are held stay so.
+function Trap:stop()
+  self.is_stopped = true
+end
+
+local function pass_on(self, action, which)
+  local script = self.script
+  for i = which or 1, which or #self do
+    script.handle[action](script.handle, self[i].number)
+  end
+  script.cluster:sleep "1ms"
+end
+
+--- Makes held messages arrive now, unless their link is cut.
+---@param which integer? the Nth that was caught; default: all, in order
+function Trap:deliver(which)
+  pass_on(self, "deliver_message", which)
+end
+
+--- Like deliver, but only a copy arrives, and the message stays held.
+---@param which integer?
+function Trap:copy(which)
+  pass_on(self, "copy_message", which)
+end
+
+local trap = {}
+
+--- Creates a trap.
+---@param script LabScript
+---@param kind "hold"|"drop"|"watch"
+---@param filter LabFilter
+---@param since integer it also sees the messages that were sent after this time
+---@return LabTrap
+function trap.new(script, kind, filter, since)
+  local first = #script.sent + 1
+  while first > 1 and script.sent[first - 1].time > since do
+    first = first - 1
+  end
+  return setmetatable({ script = script, kind = kind, filter = filter,
+    next = first }, Trap)
+end
+
+return trap

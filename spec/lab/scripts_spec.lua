@@ -1,0 +1,57 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Each script of the course reaches its situation with every correct Raft that
+-- we have, and fails none of them.
+
+local course = require "raft.lab.course"
+local learner = require "spec.lab.learner"
+local ordered = require "raft.ordered"
+local variants = require "spec.lab.variants"
+
+describe("the course's scripts", function()
+  local own
+
+  lazy_setup(function() own = learner.new() end)
+  lazy_teardown(function() own:close() end)
+
+  local function run_scripts(stage, seeds)
+    for _, row in ipairs(course.stages[stage]) do
+      local text = course.read(course.folder(stage) .. row[1] .. ".lua")
+      for seed = 1, text:find "script = " and seeds or 0 do
+        local result = own:scenario(stage, row[1]):run { seed = seed }
+        local where = ("%s, seed %d"):format(row[1], seed)
+        assert.is_nil(result.violation and result.violation.text, where)
+        assert.is_nil(result.memory.missed, where)
+      end
+    end
+  end
+
+  for tag, seeds in ordered.pairs { ["#once"] = 2, ["#full #once"] = 30 } do
+    for _, raft in ipairs { "model", "second" } do
+      it(("pass the %s Raft as of each stage %s"):format(raft, tag), function()
+        for stage = 1, #course.stages do
+          own:write(stage, {}, raft)
+          run_scripts(stage, seeds)
+        end
+      end)
+    end
+
+    for name, changes in ordered.pairs(variants) do
+      it(("pass with %s %s"):format(name, tag), function()
+        own:write(8, changes)
+        for stage = 1, 8 do
+          run_scripts(stage, seeds)
+        end
+      end)
+    end
+  end
+
+  it("replay from the schedule alone", function()
+    own:write(5)
+    local scenario = own:scenario(2, "old_leader")
+    local first = scenario:run { seed = 1, record = true }
+    local again = scenario:of_schedule(first.schedule):run()
+    assert.same({ first.trace_hash, first.turns },
+      { again.trace_hash, again.turns })
+  end)
+end)
