@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- late_mistakes.lua - mistakes of stages 6 to 10, each with the scenario that
--- finds it whatever the seed, and the rules that may explain it.
+-- late_mistakes.lua - mistakes of stages 6 to 10, each with the numbered step
+-- that it omits, the scenario that finds it whatever the seed, and the rules
+-- that may explain it.
 --
 -- 'model' and 'second' plant it in the two Rafts: each lists texts, followed by
 -- their replacements.
@@ -9,51 +10,71 @@
 local mistakes = {}
 
 local function add(found, rule, name, model, second)
-  local stage, scenario = found:match "^(%d+) (%S+)$"
-  mistakes[#mistakes + 1] = { stage = tonumber(stage), scenario = scenario,
-    rule = rule, name = name, model = model, second = second }
+  local stage, step, scenario = found:match "^(%d+)%.(%d) (%S+)$"
+  mistakes[#mistakes + 1] = { stage = tonumber(stage), step = tonumber(step),
+    scenario = scenario, rule = rule, name = name, model = model,
+    second = second }
 end
 
-add("6 promises", "vote_survives_restart", "the vote is not stored",
+add("6.1 promises", "vote_survives_restart", "the vote is not stored",
   { "{ term = term, vote = vote }", "{ term = term }" },
   { "term = state.term, vote = state.vote }", "term = state.term }" })
-add("6 promises", "term_survives_restart", "a term is stored only with a vote",
+add("6.1 promises", "term_survives_restart",
+  "a term is stored only with a vote",
   { '  node:store("term",',
     '  if not vote then return end node:store("term",' },
   { "save_meta(); step_down()", "step_down()" })
-add("6 promises", "term_survives_restart", "a vote leaves before the sync",
+add("6.3 promises", "term_survives_restart", "a vote leaves before the sync",
   { "  node:sync()\n  node:send(peer, message)", "  if not message.granted then"
     .. " node:sync() end node:send(peer, message) node:sync()" },
   { "flush(); m.term", "if not m.granted then flush() end m.term" })
-add("6 own_copy", "log_survives_restart", "a leader counts an unsynced copy",
+add("6.4 own_copy", "log_survives_restart", "a leader counts an unsynced copy",
   { "  node:sync() -- the leader's", "  -- the leader's" },
   { "return end\n  flush()\n", "return end\n  durable = last()\n" })
-add("6 torn_writes", "vote_survives_restart", "term and vote have two keys",
+add("6.1 torn_writes", "vote_survives_restart", "term and vote have two keys",
   { 'node:store("term", { term = term, vote = vote })',
     'node:store("vote", vote) node:store("term", { term = term })',
     "stored.term.vote", "stored.vote" },
   { 'put("meta", { term = state.term, vote = state.vote })',
     'put("vote", state.vote) put("meta", { term = state.term })',
     "disk.meta.vote", "disk.vote" })
-add("6 torn_writes", "log_survives_restart", "the first entry is removed first",
+add("6.2 torn_writes", "log_survives_restart",
+  "the first entry is removed first",
   { "    node:store(last_index(), nil)\n", "", "  while last_index() >= index",
     "  for i = index, last_index() do node:store(i, nil) end\n"
       .. "  while last_index() >= index" },
   { "for i = last(), from, -1 do", "for i = from, last() do put(i, nil) end"
     .. " for i = last(), from, -1 do" })
+add("6.3 promises", "log_survives_restart term_survives_restart",
+  "an acknowledgement leaves before the sync",
+  { "  node:sync()\n  node:send(peer, message)", "  if not message.match then"
+    .. " node:sync() end node:send(peer, message) node:sync()" },
+  { "flush(); m.term", "if not m.match then flush() end m.term" })
+add("6.2 shorter_log", "log_survives_restart", "removed entries stay stored",
+  { "    node:store(last_index(), nil)\n", "" },
+  { "-1 do put(i, nil);", "-1 do" })
+add("6.5 promises", "log_survives_restart", "the log is not loaded",
+  { "while stored[last_index() + 1] do", "while false do" },
+  { "while disk[last() + 1] do", "while false do" })
 
-add("7 commands", "apply_in_order", "only the leader applies commands",
+add("7.1 commands", "apply_in_order", "only the leader applies commands",
   { "apply(entry_at(applied))",
     'state.role == "leader" and apply(entry_at(applied)) or false' },
   { "= execute(at(applied))",
     '= state.role == "leader" and execute(at(applied)) or false' })
-add("7 asked_again", "apply_once", "repeated commands are applied again",
+add("7.3 asked_again", "apply_once", "repeated commands are applied again",
   { "not last or entry.sequence > last.sequence", "true" },
   { "s and e.sequence <= s.sequence", "false" })
-add("7 asked_again", "apply_once", "a kept result of false becomes true",
+add("7.3 asked_again", "apply_once", "a kept result of false becomes true",
   { "  return last.result", "  last.n = (last.n or 0) + 1\n"
     .. "  return last.result or last.n > 1" },
   { "return s.result end", "return s.result or true end" })
+add("7.2 asked_again", "answer_after_commit", "an entry lacks its client",
+  { "client = request.client, sequence = request.sequence", "" },
+  { "e.client, e.sequence = r.client, r.sequence", "" })
+add("7.3 late_request", "apply_once", "only the latest command is a repeat",
+  { "entry.sequence > last.sequence", "entry.sequence ~= last.sequence" },
+  { "e.sequence <= s.sequence", "e.sequence == s.sequence" })
 
 local MODEL_READ, SECOND_READ = "  waiting[last_index()] = request\n",
   "    push(e); refresh()\n"
@@ -81,101 +102,152 @@ local function on_request(request)
   end
 ]] })
 end
-add("7 stale_read", "read_latest", "the leader reads its own state",
+add("7.4 stale_read", "read_latest", "the leader reads its own state",
   { MODEL_READ, "  if request.is_query then return node:reply(request, data.x)"
     .. " end\n" .. MODEL_READ },
   { SECOND_READ, "if r.is_query then return node:reply(r, kv.x) end\n"
     .. SECOND_READ })
 read_index("acknowledgements that are older than a read confirm it",
-  "term_at(state.commit) == state.term", "7 stale_read")
+  "term_at(state.commit) == state.term", "7.4 stale_read")
 read_index("a new leader reads before it has committed an entry", "true",
-  "7 early_read")
+  "7.4 early_read")
 
-add("8 handed_on", "snapshot_holds_state", "a snapshot shares the values",
+add("8.1 handed_on", "snapshot_holds_state", "a snapshot shares the values",
   { "data = copy(data)", "data = data" }, { "kv = copy(kv)", "kv = kv" })
-add("8 handed_on", "snapshot_holds_state", "a snapshot shares the clients",
+add("8.1 handed_on", "snapshot_holds_state", "a snapshot shares the clients",
   { "clients = copy(clients)", "clients = clients" },
   { "seen = copy(seen)", "seen = seen" })
-add("8 handed_on", "snapshot_holds_state", "an installed snapshot is the store",
+add("8.5 handed_on", "snapshot_holds_state",
+  "an installed snapshot is the store",
   { "copy(snapshot.data)", "snapshot.data" },
   { "state.commit = copy(snap.kv)", "state.commit = snap.kv" })
-add("8 clients_kept", "apply_once", "a snapshot lacks the table of clients",
+add("8.1 clients_kept", "apply_once", "a snapshot lacks the table of clients",
   { "clients = copy(clients)", "clients = {}" },
   { "seen = copy(seen)", "seen = {}" })
-add("8 snapshot_term", "describe_snapshot describe_own_log",
+add("8.1 snapshot_term", "describe_snapshot describe_own_log",
   "a snapshot has the current term",
   { "term = term_at(applied)", "term = state.term" },
   { "term = term_at(applied)", "term = state.term" })
-add("8 stale_suffix", "remove_conflicts", "a conflicting suffix is kept",
+add("8.5 stale_suffix", "remove_conflicts", "a conflicting suffix is kept",
   { "term_at(message.last_index) ~= message.last_term", "false" },
   { "term_at(m.last_index) ~= m.last_term", "false" })
-add("8 stale_suffix", "log_survives_restart", "the suffix stays on the disk",
+add("8.5 stale_suffix", "log_survives_restart", "the suffix stays on the disk",
   { "truncate(message.last_index)", "state.log = {}" },
   { "cut(m.last_index + 1)", "state.log = {}" })
-add("8 kept_suffix", "truncate_only_conflicts", "a matching suffix is removed",
+add("8.5 kept_suffix", "truncate_only_conflicts",
+  "a matching suffix is removed",
   { "term_at(message.last_index) ~= message.last_term", "true" },
   { "term_at(m.last_index) ~= m.last_term", "true" })
-add("8 kept_suffix", nil, "a late snapshot is installed",
+add("8.5 kept_suffix", nil, "a late snapshot is installed",
   { "message.last_index > state.commit", "true" },
   { "m.last_index > state.commit", "true" })
-add("8 old_snapshot", "reject_stale_term", "an old leader's snapshot counts",
+add("8.5 old_snapshot", "reject_stale_term", "an old leader's snapshot counts",
   { "on_snapshot(message, from)\n  if not follow(message, from) then",
     "on_snapshot(message, from)\n  if false then" },
   { 'on("snapshot", function(m, from)\n',
     'on("snapshot", function(m, from)\n  m.term = state.term\n' })
--- The model never steps back so far, so this would do no harm in it.
-add("8 short_snapshot", "acknowledge_only_matches",
-  "a snapshot is answered with the own last index", nil,
+-- This does harm only if a leader steps back for each rejection, which is
+-- correct. So the model is made to do that.
+add("8.5 short_snapshot", "acknowledge_only_matches",
+  "a snapshot is answered with the own last index",
+  { "match = message.last_index", "match = last_index()",
+    "message.retry >= follower.next or message.retry <= follower.match",
+    "follower.next == follower.match + 1",
+    "follower.next = message.retry", "follower.next = follower.next - 1" },
   { "match = m.last_index", "match = last()" })
-add("8 own_snapshot", "log_survives_restart", "entries go before the snapshot",
+add("8.2 own_snapshot", "log_survives_restart",
+  "entries go before the snapshot",
   { '  node:store("snapshot", new)\n', "",
     "  snapshot, state.base, state.log =",
     '  node:store("snapshot", new)\n  snapshot, state.base, state.log =' },
   { '  put("snap", s)\n', "", "  snap, state.log,",
     '  put("snap", s)\n  snap, state.log,' })
-add("8 own_snapshot", "discard_log", "replaced entries stay on the disk",
+add("8.2 own_snapshot", "discard_log", "replaced entries stay on the disk",
   { "      node:store(index, nil)\n", "" },
   { "math.min(s.index, last()) do", "0 do" })
+add("8.1 own_snapshot", "discard_log", "no snapshot is taken",
+  { "if every and applied", "if false and applied" },
+  { "if every and applied", "if false and applied" })
+add("8.3 handed_on", "snapshot_holds_state", "a start does not load the values",
+  { "\nrestore_snapshot()\n", "\nrestore_snapshot() data = {}\n" },
+  { "state.base = copy(snap.kv)", "state.base = {}" })
+add("8.4 handed_on", "send_snapshot", "the leader sends no snapshot",
+  { "  if previous < state.base then\n    send(peer",
+    "  previous = math.max(previous, state.base) if false then send(peer" },
+  { "  if pr.next <= snap.index then",
+    "  pr.next = math.max(pr.next, snap.index + 1) if false then",
+    "pr.next - 1)\n    replicate(from)", "pr.next - 1)" })
+add("8.6 below_base", "send_missing_entries", "an early append is rejected",
+  { "if previous < state.base then --", "if false then --" },
+  { "if m.prev_index < snap.index then", "if false then" })
+add("8.6 below_base", "append_new_entries",
+  "an early append is acknowledged, but not appended",
+  { "match = state.base", "match = previous + #message.entries" },
+  { "match = snap.index", "match = m.prev_index + #m.entries" })
 
-add("9 too_soon", "commit_before_change", "a new leader changes at once",
+add("9.2 too_soon", "commit_before_change", "a new leader changes at once",
   { "term_at(state.commit) == state.term", "true" },
   { " or term_at(state.commit) ~= state.term", "" })
-add("9 too_soon", "one_change_at_a_time", "changes overlap",
+add("9.2 too_soon", "one_change_at_a_time", "changes overlap",
   { "for index = state.commit + 1, last_index() do", "for index = 1, 0 do" },
   { "config_index > state.commit or ", "" })
-add("9 too_soon", "change_one_voter", "a voter is added twice",
+add("9.1 too_soon", "change_one_voter", "a voter is added twice",
   { "if voter ~= id then", 'if voter ~= id or verb == "add_voter" then' },
   { "if v ~= r.command[2] then",
     'if v ~= r.command[2] or op == "add_voter" then' })
-add("9 who_counts", "commit_by_majority", "all members count",
+add("9.4 who_counts", "commit_by_majority", "all members count",
   { "  for _, id in ipairs(state.voters) do",
     "  for _, id in ipairs(everyone) do" },
   { "ipairs(voters) do if has(v)", "ipairs(everyone) do if has(v)" })
-add("9 leader_leaves", "leave_when_removed", "a removal counts too early",
+add("9.5 leader_leaves", "leave_when_removed", "a removal counts too early",
   { "  if not may_lead() then\n    return",
     "  if not contains(state.voters, node.id) then\n    return" },
   { " and state.commit >= config_index then return end", " then return end" })
-add("9 leader_leaves", "leave_when_removed", "a removed leader stays",
+add("9.5 leader_leaves", "leave_when_removed", "a removed leader stays",
   { "  if not may_lead() then\n    become_follower()",
     "  if false then\n    become_follower()" },
   { "config_index then step_down() end", "config_index then return end" })
-add("9 leader_leaves", "leave_when_removed", "a removed member campaigns",
+add("9.5 leader_leaves", "leave_when_removed", "a removed member campaigns",
   { "  if not may_lead() then\n    return", "  if false then\n    return" },
   { "config_index then return end", "math.huge then return end" })
-add("9 snapshot_voters", "latest_configuration",
+add("9.3 snapshot_voters", "latest_configuration",
   "a snapshot has the latest voters",
   { "voters = voters_at(applied)", "voters = state.voters" },
   { "(voters_at(applied))", "voters" })
+add("9.3 too_soon", "latest_configuration", "a removed change stays in force",
+  { "  state.voters = voters_at(last_index()) -- a change", "  -- a change" },
+  { "  refresh()\n  local match", "  if select(2, voters_at(last())) >="
+    .. " config_index then refresh() end\n  local match" })
+add("9.3 snapshot_voters", "latest_configuration",
+  "an installed snapshot does not set the voters",
+  { "    restore_snapshot()\n",
+    "    local old = state.voters restore_snapshot() state.voters = old\n" },
+  { "snap.index\n    refresh()", "snap.index" })
+add("9.5 who_counts", "grant_first_vote", "only a voter votes",
+  { " and is_free", " and is_free and may_lead()" },
+  { "    and fresh", "    and fresh and is_voter(node.id)" })
 
-add("10 deposed", "only_leader_appends", "a deposed leader sends its batch",
+add("10.2 deposed", "only_leader_appends", "a deposed leader sends its batch",
   { '    if state.role == "leader" then\n      replicate()',
     "    if true then\n      replicate()" },
   { '  if state.role ~= "leader" then return end\n  flush()', "  flush()" })
-add("10 own_copy", "log_survives_restart", "a batch counts before its sync",
+add("10.2 own_copy", "log_survives_restart", "a batch counts before its sync",
   { "  node:sync() -- the leader's", "  -- the leader's" },
   { "return end\n  flush()\n", "return end\n  durable = last()\n" })
-add("10 crowd", "send_entries_once", "any answer frees a follower",
-  nil,
-  { "    if m.match <= pr.match then return end\n", "" })
+add("10.4 crowd", "send_entries_once", "any answer frees a follower",
+  { "message.match <= follower.match", "message.match < follower.match",
+    "BATCH = 16", "BATCH = 1000", "  follower.is_busy = false\n",
+    "  follower.is_busy = false\n"
+      .. "  if follower.next <= last_index() then send_entries(from) end\n" },
+  { "m.match <= pr.match", "false" })
+add("10.1 crowd", "share_syncs", "each request is synced",
+  { "= request\n", "= request node:sync()\n" },
+  { "    push(e); refresh()", "    push(e); refresh(); flush()" })
+add("10.3 crowd", "share_syncs send_entries_once", "no follower is busy",
+  { " and not followers[peer].is_busy", "" },
+  { "not progress[p].busy", "true" })
+add("10.5 crowd", "share_syncs", "a follower syncs each entry",
+  { "      append(entry)\n", "      append(entry) node:sync()\n" },
+  { "then push(e) end", "then push(e); flush() end" })
 
 return mistakes

@@ -256,6 +256,7 @@ on("append_result", function(m, from)
   if STAGE < 3 or state.role ~= "leader" or m.term ~= state.term then return end
   local pr = progress[from]
   if m.success then
+    if STAGE >= 10 and m.match <= pr.match and pr.next <= last() then return end
     pr.match = math.max(pr.match, m.match)
     pr.next = math.max(pr.next, pr.match + 1)
     pr.busy = false

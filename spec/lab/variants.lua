@@ -101,4 +101,37 @@ variants["a leader that steps down without a majority"] = {
   "  local follower = followers[from]\n  follower.heard_at = node:now()\n",
   "  heartbeat()\n  advance_commit()", "  advance_commit()\n  heartbeat()" }
 
+-- Each read starts a round of heartbeats, whose number the answers repeat.
+variants.ReadIndex = {
+  "local applied = 0", "local reads, round, echo = {}, 0\nlocal applied = 0",
+  "  waiting = {} -- their", "  reads, waiting = {}, {} -- their",
+  "  message.term = state.term\n",
+  "  message.term, message.round, message.echo = state.term, round, echo\n",
+  "local function on_request(request)\n", [[
+local function answer_reads()
+  while reads[1] and term_at(state.commit) == state.term
+        and is_majority(function(id)
+    return id == node.id or (followers[id].echo or 0) >= reads[1].round
+  end) do
+    local request = table.remove(reads, 1).request
+    node:reply(request, execute(request.command))
+  end
+end
+local function on_request(request)
+  if request.is_query and state.role == "leader" then
+    round = round + 1
+    reads[#reads + 1] = { request = request, round = round }
+    replicate()
+    return answer_reads()
+  end
+]], "    handler(message, from)\n", [[
+    echo = message.term == state.term and message.round or 0
+    handler(message, from)
+    if kind == "append_result" and state.role == "leader"
+       and message.term == state.term then
+      followers[from].echo = math.max(followers[from].echo or 0, message.echo)
+      answer_reads()
+    end
+]] }
+
 return variants
