@@ -134,4 +134,53 @@ local function on_request(request)
     end
 ]] }
 
+variants["followers that forward requests"] = {
+  "local campaign --", "local forwarded, is_taken = {}, {}\nlocal campaign --",
+  "      node:reply(waiting[applied], result)", [[
+      local request = waiting[applied]
+      if request.via then
+        send(request.via, { type = "forwarded", id = request.id,
+          result = result })
+      else
+        node:reply(request, result)
+      end]],
+  "    node:refuse(request, leader)", [[
+    if leader == nil then
+      return node:refuse(request)
+    end
+    local id = node.id .. " " .. node:random(2 ^ 50)
+    forwarded[id] = request
+    send(leader, { type = "forward", id = id, command = request.command,
+      client = request.client, sequence = request.sequence })]],
+  'node:on("request", on_request)', [[
+node:on("request", on_request)
+on("forward", function(message, from)
+  if state.role == "leader" and message.term == state.term
+     and not is_taken[message.id] then
+    is_taken[message.id], message.via = true, from
+    on_request(message)
+  end
+end)
+on("forwarded", function(message)
+  if forwarded[message.id] then
+    node:reply(forwarded[message.id], message.result)
+    forwarded[message.id] = nil
+  end
+end)]] }
+
+variants["election timeouts that count ticks"] = {
+  "local campaign --", "local ticks_left\nlocal campaign --",
+  '  node:after("timer", ELECTION_TIMEOUT, campaign)\nend', [[
+  node:cancel("timer")
+  ticks_left = 15 + node:random(15)
+end
+local function tick()
+  node:after("tick", "10ms", tick)
+  ticks_left = ticks_left - 1
+  if ticks_left == 0 and state.role ~= "leader" then
+    campaign()
+  end
+end
+node:after("tick", { "5ms", "10ms" }, tick)]] }
+
 return variants

@@ -67,10 +67,14 @@ function on.refuse(run, member, event)
   end
 end
 
-local function is_in_log(member, print)
-  for index = #member.log, 1, -1 do
-    if member.log[index].print == print then
-      return true
+-- The member that answers need not have the entry: it may have forwarded the
+-- request to its leader.
+local function is_appended(run, print)
+  for _, leader in pairs(run.leaders) do
+    for index = #leader.log, 1, -1 do
+      if leader.log[index].print == print then
+        return true
+      end
     end
   end
   return false
@@ -108,9 +112,9 @@ function on.reply(run, member, event)
   if request.is_query then
     return
   elseif run.stage < 5 then
-    if not is_in_log(member, call.key) then
+    if not is_appended(run, call.key) then
       run:report("append_commands", member, "answers the command %s, which is"
-        .. " not in its log", json.encode(command))
+        .. " in no leader's log", json.encode(command))
     end
   elseif not (calls.committed[call.key] or is_fulfilled(run, command)
               or is_outdated(calls, request)) then
