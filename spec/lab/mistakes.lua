@@ -3,7 +3,7 @@
 -- mistakes.lua - typical mistakes, as changes of the model solution.
 --
 -- Each has the stage that teaches it, the rule that must explain it, and the
--- scenario and seed at which luaraft lab check first fails.
+-- scenario and first seed that find it.
 
 local mistakes = {}
 

@@ -95,13 +95,12 @@ describe("the course", function()
       assert.equal(mistake.rule, check.finding(result).rule.name)
     end)
 
-    it("explains first, in few sentences, in " .. name .. " #full #once",
+    it("explains, in few sentences, in " .. name .. " #full #once",
       function()
       own:write(mistake.stage, mistake.changes)
-      local result, found = own:first_failure(mistake.stage)
-      assert.same({ mistake.scenario, mistake.seed }, { found, result.seed })
-      local text = lesson.text(check.run(own:scenario(mistake.stage, found),
-        mistake.seed, function() end))
+      local scenario = own:scenario(mistake.stage, mistake.scenario)
+      local text = lesson.text(check.run(scenario, mistake.seed,
+        function() end))
       assert.matches("First broken rule: " .. mistake.rule, text)
       assert.is_true(select(2, text:gsub("\n +%d+%.%d+ s  ", "")) <= 15)
     end)

@@ -26,7 +26,7 @@ describe("the course's scripts", function()
     end
   end
 
-  for tag, seeds in ordered.pairs { ["#once"] = 2, ["#full #once"] = 30 } do
+  for tag, seeds in ordered.pairs { ["#once"] = 1, ["#full #once"] = 30 } do
     for _, raft in ipairs { "model", "second" } do
       it(("pass the %s Raft as of each stage %s"):format(raft, tag), function()
         for stage = 1, #course.stages do

@@ -213,8 +213,9 @@ end
 ---@return LabFailure? failure
 ---@return { messages: integer, bytes: integer, syncs: integer }? costs of the
 --- first seed, if all pass
+---@return string? missed the line at which a script has waited in vain
 function check.run(scenario, seeds, progress)
-  local unknown, costs = 0, nil
+  local unknown, costs, missed = 0, nil, nil
   for seed = 1, seeds do
     progress(("seed %d of %d"):format(seed, seeds))
     local result
@@ -230,6 +231,7 @@ function check.run(scenario, seeds, progress)
       prints.mute(false)
       return failure
     end
+    missed = missed or result.memory and result.memory.missed
     if not result.ok then
       unknown = unknown + 1
     end
@@ -239,7 +241,7 @@ function check.run(scenario, seeds, progress)
       return { seed = seed, result = result }
     end
   end
-  return nil, costs
+  return nil, costs, missed
 end
 
 return check

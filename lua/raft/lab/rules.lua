@@ -42,11 +42,12 @@ add("progress", "majority_wins", "Figure 2, section 5.2",
   [[A candidate becomes leader as soon as a majority has voted for it. Its own
   vote counts.]])
 add("progress", "timeout_starts_election", "Figure 2, section 5.2",
-  [[A follower or candidate starts a new election whenever its election timeout
-  passes without a leader. So does a leader after it has stepped down.]])
+  [[A follower or candidate asks all peers for votes whenever its election
+  timeout passes without a leader. So does a leader after it has stepped down.
+  A vote that a member refuses does not restart its timeout.]])
 add("progress", "only_silence_starts_election", "Figure 2, section 5.2",
   [[A leader has no election timeout, and a follower restarts its timeout at
-  each append from the leader of its term.]])
+  each append from the leader of its term, and at each vote that it grants.]])
 
 stage = 2
 add("safety", "adopt_higher_term", "Figure 2, section 5.1",

@@ -109,9 +109,10 @@ local function run_scenario(job, line)
     return cannot_run(job, line, why)
   end
   local progress = job.console.progress or function(_) end
-  local failure, costs = check.run(scenario, line.seeds, function(text)
+  local function tell(text)
     progress(("  %s: %s"):format(file, text))
-  end)
+  end
+  local failure, costs, missed = check.run(scenario, line.seeds, tell)
   progress(nil)
   if failure then
     local violation = failure.later or failure.result.violation
@@ -127,6 +128,11 @@ local function run_scenario(job, line)
   job.say(("  %s passes %s (the first: %s, %s, %s)\n"):format(file,
     counted(line.seeds, "seed"), counted(costs.messages, "message"),
     counted(costs.bytes, "byte"), counted(costs.syncs, "sync")))
+  if missed then
+    line.missed = missed
+    job.say(("    but its situation did not come about: %s waited in vain\n")
+      :format(missed))
+  end
   return OK
 end
 
