@@ -14,6 +14,7 @@ local files = {}
 files.LIST = {
   { name = "manual", path = "docs" },
   { name = "examples", path = "docs/examples" },
+  { name = "clients", path = "docs/clients" },
   { name = "machines", path = "scripts/machines" },
   { name = "stories", path = "scripts/paper" },
   { name = "scenarios", path = "scripts/chaos" },

@@ -39,13 +39,20 @@ function rig.program(language, name)
   return web.read(("spec/real/clients/%s.%s"):format(name, language.ending))
 end
 
+-- Returns the folder from which users copy the clients.
+local function folder()
+  local code, printed = Cluster.sh(Cluster.COMMAND .. " files clients")
+  assert(code == 0, printed)
+  return printed:match "[^\n]*"
+end
+
 --- Starts a program beside a copy of the client, as a user would have it. Its
 -- output ends with "exit CODE". The proxy in its environment does not exist.
 -- @param change optional { old, new }: a text to replace in the client
 -- @return a pipe
 function rig.start(cluster, language, program, arguments, change)
   local name = "luaraft_client." .. language.ending
-  local text = web.read("clients/" .. name)
+  local text = web.read(folder() .. "/" .. name)
   if change then
     local from, to = text:find(change[1], 1, true)
     assert(from, change[1])
