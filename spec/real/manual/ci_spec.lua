@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Builds the project of docs/ci.md from the page's blocks, and runs its specs
--- and the tests of its CI job. Only the numbers of seeds and the time are cut.
+-- Adds the spec of docs/ci.md to the project of luaraft new, and runs it and
+-- the tests of its CI job. Only the numbers of seeds and the time are cut.
 
 local sim_command = require "spec.support.sim_command"
 
@@ -21,7 +21,7 @@ describe("the project of docs/ci.md #once", function()
 
   before_each(function()
     project = sim_command.open()
-    project:shell "mkdir -p tests/scenarios"
+    assert.equal(0, (project:shell "luaraft new new && cp -r new/. ."))
     for text, name in page:gmatch "```lua\n(%-%- (%S+)\n.-)```" do
       project:write(name, (text:gsub('"1%.%.%d+"', '"1..2"')))
     end
@@ -36,9 +36,17 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
     local code, out, err = project:shell("( set -e\n"
       .. job:gsub("lua5%.4", LUA):gsub("1min", "50ms") .. ")")
     assert.equal(0, code, out .. err)
-    assert.matches("2 successes / 0 failures", out)
-    assert.matches('tests="1" failures="0" errors="0"', project:read "sim.xml")
-    assert.matches('name="tests/scenarios/rush.lua, seed 1".*book: %d+ ok',
+    assert.matches("5 successes / 0 failures", out)
+    assert.matches('tests="2" failures="0" errors="0"', project:read "sim.xml")
+  end)
+
+  it("runs on real processes, without its expectation", function()
+    local path = "scenarios/failover.lua"
+    project:write(path, (project:read(path):gsub("  expect = [^\n]*\n", "")))
+    local code, out, err = project:shell(
+      (page:match "`(luaraft chaos [^`]*)`":gsub("FILE", path)))
+    assert.equal(0, code, out .. err)
+    assert.matches('name="scenarios/failover.lua, seed 1".*book: %d+ ok',
       project:read "chaos.xml")
   end)
 
@@ -57,17 +65,17 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
 
   it("reports its bug as the page says, with commands that work", function()
     project:write("seats.lua", (project:read "seats.lua"
-      :gsub("  if self.owners%[seat%][^\n]*\n", "")))
+      :gsub('self:refuse%("taken"[^\n]*', "")))
     local code, out = project:shell(BUSTED .. page:match "```sh\n(.-)\n```")
     assert.equal(1, code)
     for line in page:match "reports:\n\n```\n(.-)```":gmatch "[^\n]+" do
       assert.matches((line:gsub("…$", "")), out, 1, true)
     end
-    for _, command in ipairs { "luaraft sim failures/rush-1-small.lua",
+    for _, command in ipairs { "luaraft sim failures/failover-1-small.lua",
       out:match "repeat it: (luaraft [^\n]*)" } do
       local again, text = project:shell(command .. " --no-shrink")
       assert.equal(1, again)
-      assert.matches("was sold twice", text)
+      assert.matches("booked twice", text)
     end
     local command = out:match "repeat it: LUARAFT_SEEDS=1 ([^\n]*)"
     code, out = project:shell(BUSTED .. "export LUARAFT_SEEDS=77; " .. command

@@ -15,7 +15,6 @@ local COMMANDS = {
   KV = { { "set", "k", 1 } }, Bank = { { "transfer", 1, 2, 1 } },
   Queue = { { "enqueue", "q", 1 } }, Set = { { "add", "s", 1 } },
   Lists = { { "txn", { { "append", "x", 1 } } } },
-  Seats = { { "book", 1, "ann" } },
   Rooms = { { "set", { "add", "s", 1 } } },
 }
 
