@@ -50,7 +50,7 @@ add("6.3 promises", "log_survives_restart term_survives_restart",
   { "  node:sync()\n  node:send(peer, message)", "  if not message.match then"
     .. " node:sync() end node:send(peer, message) node:sync()" },
   { "flush(); m.term", "if not m.match then flush() end m.term" })
-add("6.2 shorter_log", "log_survives_restart", "removed entries stay stored",
+add("6.2 torn_writes", "log_survives_restart", "removed entries stay stored",
   { "    node:store(last_index(), nil)\n", "" },
   { "-1 do put(i, nil);", "-1 do" })
 add("6.5 promises", "log_survives_restart", "the log is not loaded",
@@ -141,6 +141,10 @@ add("8.5 kept_suffix", "truncate_only_conflicts",
 add("8.5 kept_suffix", nil, "a late snapshot is installed",
   { "message.last_index > state.commit", "true" },
   { "m.last_index > state.commit", "true" })
+add("8.5 late_snapshot", "commit_never_decreases",
+  "any snapshot beyond the own one is installed",
+  { "message.last_index > state.commit", "message.last_index > state.base" },
+  { "m.last_index > state.commit", "m.last_index > state.base" })
 add("8.5 old_snapshot", "reject_stale_term", "an old leader's snapshot counts",
   { "on_snapshot(message, from)\n  if not follow(message, from) then",
     "on_snapshot(message, from)\n  if false then" },

@@ -19,11 +19,11 @@ return lab.scenario(7, {
       "apply_in_order", 1, "does not answer a successful cas with true")
     moves.ask(s, 1, { "append", "x", "c" })
     cluster:sleep "100ms"
-    moves.reboot(s, { 1 })
-    s:elect(2)
-    moves.expect_x(s, 2, "bc", "apply_in_order")
-    moves.reboot(s, { 1, 2 })
-    s:elect(2)
-    moves.expect_x(s, 2, "bc", "apply_in_order")
+    for _, ids in ipairs { { 1 }, { 1, 2 } } do
+      moves.reboot(s, ids)
+      s:elect(2)
+      moves.ask(s, 2, { "set", "y", 1 }) -- early_read.lua reads before this
+      moves.expect_x(s, 2, "bc", "apply_in_order")
+    end
   end,
 })
