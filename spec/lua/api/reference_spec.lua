@@ -4,7 +4,8 @@
 -- others.
 --
 -- In each table of that page, the first header cell names an API such as
--- `raft.node`. The first column lists the API's options, functions or flags.
+-- `raft.node`. The first column lists the API's options or functions. A table
+-- with the header "name" or "command" has one row for each API instead.
 
 local arguments = require "raft.cli.arguments"
 local command_line = require "spec.support.command_line"
@@ -162,9 +163,9 @@ local function add_names(names, cell)
 end
 
 -- Parses the page's tables into a map from API name to the set of listed names.
--- A Lua API has a table of its own; a command has one row with its flags.
 local function tables()
   local found, current, last = {}, nil, nil
+  local has_rows = false
   local function new_set(name)
     assert.is_nil(found[name], name)
     found[name] = {}
@@ -175,12 +176,16 @@ local function tables()
     local command, flags = line:match "^| `(luaraft [%l-]+).-|(.-)|"
     if command then
       add_names(new_set(command), flags)
+    elseif line:find "^| name |" then
+      has_rows = true
     elseif line:find "^|%-" then
       current = last and new_set(last)
+    elseif has_rows and head then
+      add_names(new_set(head), line:match "^|.-|(.-)|")
     elseif current and line:find "^|" then
       add_names(current, line:match "^|(.-)|")
     else
-      current = nil
+      current, has_rows = nil, false
     end
     last = head
   end
