@@ -504,14 +504,6 @@ static void wait_for_resume (struct sim_member *member,
 
 /* ---- events ------------------------------------------------------------ */
 
-void sim_member_hold_timers (struct sim_member *member, bool is_held) {
-  bool is_released = member->are_timers_held && !is_held;
-  member->are_timers_held = is_held;
-  if (is_released && member->program.is_running) {
-    sim_program_wake (member, clock_now (&member->clock));
-  }
-}
-
 static void on_time (struct sim_member *member) {
   if (member->program.is_running) {
     sim_program_on_time (member);

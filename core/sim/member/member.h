@@ -160,9 +160,6 @@ static inline bool sim_member_is_up (const struct sim_member *member) {
   return member->state == SIM_MEMBER_UP;
 }
 
-/* Makes the timers of the member's program wait, or lets them expire again. */
-void sim_member_hold_timers (struct sim_member *member, bool is_held);
-
 RAFT_HIDDEN_END
 
 #endif

@@ -69,6 +69,14 @@ void sim_program_wake (struct sim_member *member, raft_time deadline) {
   sim_member_settle (member);
 }
 
+void sim_program_hold_timers (struct sim_member *member, bool is_held) {
+  bool is_released = member->are_timers_held && !is_held;
+  member->are_timers_held = is_held;
+  if (is_released && member->program.is_running) {
+    sim_program_wake (member, member->clock.now (&member->clock));
+  }
+}
+
 void sim_program_on_message (struct sim_member *member,
                              const struct sim_event *event) {
   add_input (member, SIM_INPUT_MESSAGE, event->source, event->bytes,

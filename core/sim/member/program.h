@@ -55,6 +55,8 @@ int sim_program_make_file (struct sim_member *member);
 void sim_program_start (struct sim_member *member);
 /* Ends the process. The disk must have dropped its pending requests. */
 void sim_program_end (struct sim_member *member);
+/* Makes the timers of the member's program wait, or lets them expire again. */
+void sim_program_hold_timers (struct sim_member *member, bool is_held);
 void sim_program_on_time (struct sim_member *member);
 void sim_program_on_message (struct sim_member *member,
                              const struct sim_event *event);

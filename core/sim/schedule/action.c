@@ -180,7 +180,7 @@ static void act_on_member (struct sim_member *member,
       member->machine.is_stalled = action->how == 1;
       break;
     case SIM_ACTION_HOLD_TIMERS:
-      sim_member_hold_timers (member, action->how == 1);
+      sim_program_hold_timers (member, action->how == 1);
       break;
     case SIM_ACTION_DRIFT:
       if (action->value <= SIM_DRIFT_MAX) {

@@ -70,7 +70,9 @@ end
 local function property_text(failure)
   local result, finding = failure.result, failure.finding
   local violation = failure.later or result.violation
-  if rules[violation.name] then
+  if rules[violation.name] and rules[violation.name].kind ~= "safety" then
+    return "" -- a script has expected it
+  elseif rules[violation.name] then
     return finding.is_final and "" or wrapped("", "No property broke in the"
       .. " runs that were tried, but a rule did. Its harm may be rare.") .. "\n"
   end
@@ -104,8 +106,9 @@ local function story_text(failure)
   local sentences, left_out = story.tell(result.memory.steps or {}, failure.run,
     finding, finding and (finding.rule.kind ~= "safety" or not kind)
       and finding.time or result.violation.time)
+  local is_smaller = failure.small and not result.memory.sent -- no script
   local parts = { ("The run%s, with %d member%s%s:\n"):format(
-    failure.small and ", made smaller" or "", result.nodes,
+    is_smaller and ", made smaller" or "", result.nodes,
     result.nodes == 1 and "" or "s",
     left_out > 0 and (" (%d lesser steps are left out)"):format(left_out)
       or "") }
