@@ -3,9 +3,13 @@
 -- Each script of the course reaches its situation with every correct Raft that
 -- we have, and fails none of them.
 
+local check = require "raft.lab.check"
 local course = require "raft.lab.course"
 local learner = require "spec.lab.learner"
 local ordered = require "raft.ordered"
+local replay = require "raft.play.replay"
+local schedule = require "raft.schedule"
+local subjects = require "raft.play.subjects"
 local variants = require "spec.lab.variants"
 
 describe("the course's scripts", function()
@@ -45,6 +49,35 @@ describe("the course's scripts", function()
       end)
     end
   end
+
+  it("say where they have waited in vain, and pass", function()
+    own:write(2, { 'send(peer, { type = "vote" })',
+      'if node.id > 1 then send(peer, { type = "vote" }) end' })
+    local failure, _, missed = check.run(own:scenario(2, "just_in_time"), 1,
+      function() end)
+    assert.is_nil(failure)
+    assert.matches("just_in_time.lua:%d+$", missed)
+  end)
+
+  it("leave a failure that replays and plays", function()
+    for name, changes in ordered.pairs {
+      rivals = { "state.vote == nil or state.vote == from", "true" },
+      just_in_time = { "from)\n    await_leader()", "from)" },
+    } do
+      own:write(2, changes)
+      local failure = check.run(own:scenario(2, name), 1, function() end)
+      failure.small.of = "stages/02/" .. name .. ".lua"
+      local file = assert(io.open(own.dir .. "failure.lua", "wb"))
+      file:write(schedule.text(failure.small))
+      file:close()
+      local play = replay.new(assert(subjects.of {
+        file = own.dir .. "failure.lua" }), function() end)
+      play:advance(math.huge)
+      play:close()
+      assert.equal(failure.finding.rule.name, play.violation.name)
+      assert.equal(failure.finding.time, play.violation.time)
+    end
+  end)
 
   it("replay from the schedule alone", function()
     own:write(5)
