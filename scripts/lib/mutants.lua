@@ -371,7 +371,7 @@ local function main(list)
       lengths[math.ceil(#lengths / 2)], lengths[#lengths]))
   end
   if given.page then
-    page.write(given.page, lines, core.bugs)
+    page.write(given.page, lines)
   end
   local is_sound = given.some or clean(given.clean)
   io.write(("mutants: %s\n"):format(missed > 0 and missed .. " not caught"

@@ -2,26 +2,32 @@
 --
 -- mutants_page.lua - writes docs/bugs.md from the output of scripts/mutants.
 
+local ordered = require "raft.ordered"
+
 local page = {}
 
 local HEAD = [[
 # Known bugs of Raft implementations
 
-Each of these bugs was in an implementation of Raft, or is a *deliberate*
-mistake in a part that only luaraft has. A patch in `spec/bugs` adds
-it to luaraft; `luaraft bugs show NAME` prints the patch. `scripts/bugs build`
-builds luaraft with all of them, and `--bug NAME` switches one on
-([an example](learning.md#break-it)).
+luaraft tests its checks with bugs that implementations of Raft have had, and
+with *deliberate* mistakes in the parts that only luaraft has. Each is a patch
+in `spec/bugs`:
 
-`scripts/mutants` runs random simulations with each bug until a check fails, and
-prints how many seeds that took. It uses the general fault profiles of
-[the simulator](simulator.md); none was written for a particular bug. With
-`--page docs/bugs.md` it writes this page. The last column names the
-[check](simulator.md#invariants) that failed, or the spec that finds a bug which
-these simulations do not reach.
+    luaraft bugs                        # what each does, and where it was seen
+    luaraft bugs show commit_old_term   # its patch
 
-| bug | seen in | what it does | caught by |
-|---|---|---|---|
+[A special build](contributing.md#a-build-with-known-bugs) has all of them, and
+`--bug NAME` switches one on ([an example](learning.md#break-it)).
+
+## What catches them
+
+`scripts/mutants` runs random simulations with each bug until a
+[check](simulator.md#invariants) fails; with `--page docs/bugs.md` it writes
+this page. None of its [fault profiles](simulator.md) was written for a
+particular bug. Bugs that these runs do not reach have a spec.
+
+| check or spec | bugs |
+|---|---|
 ]]
 
 local MIDDLE = [[
@@ -51,36 +57,31 @@ local function read(line)
   return nil, line:match "impossible by design: (.-)%s*$"
 end
 
---- Writes the Markdown page that lists each bug and the check that caught it.
+--- Writes the Markdown page that lists each check and the bugs that it caught.
 ---@param path string
 ---@param lines string[] the output of scripts/mutants
----@param bugs table[] core.bugs of the build with bugs
----@return integer count of bugs in the page
-function page.write(path, lines, bugs)
-  local rows, reasons, seen, count = {}, {}, {}, 0
+function page.write(path, lines)
+  local caught, reasons, seen = {}, {}, {}
   for _, line in ipairs(lines) do
     local bug, found = read(line)
     if bug then
-      rows[bug] = found
+      caught[found] = caught[found] or {}
+      table.insert(caught[found], bug)
     elseif found and not seen[found] then
       seen[found], reasons[#reasons + 1] = true, found
     end
   end
   local file = assert(io.open(path, "w"))
   file:write(HEAD)
-  for _, bug in ipairs(bugs) do
-    if rows[bug.name] then
-      count = count + 1
-      file:write(("| `%s` | %s | %s | `%s` |\n"):format(bug.name, bug.seen,
-        bug.text, rows[bug.name]))
-    end
+  for check, bugs in ordered.pairs(caught) do
+    table.sort(bugs)
+    file:write(("| `%s` | `%s` |\n"):format(check, table.concat(bugs, "`, `")))
   end
   file:write(MIDDLE)
   for _, reason in ipairs(reasons) do
     file:write("- ", reason, "\n")
   end
   file:close()
-  return count
 end
 
 return page

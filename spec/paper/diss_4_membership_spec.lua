@@ -357,7 +357,7 @@ describe("Diss. §4.3 joint consensus", function()
   end)
 
   -- A majority of the union of both voter sets is not sufficient. This was the
-  -- bug CCF#3837 (docs/bugs.md).
+  -- bug CCF#3837 (luaraft bugs).
   it("an election needs majorities of the old and the new voters", function()
     local t = changing()
     t:settle()

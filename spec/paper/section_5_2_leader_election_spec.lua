@@ -267,7 +267,7 @@ describe("§5.2 leader election", function()
 
   -- A defeated candidate becomes a follower in the same term, and must remember
   -- that it has voted for itself. Forgetting that vote was the bug CCF#5891
-  -- (docs/bugs.md).
+  -- (luaraft bugs).
   it("a candidate that has lost votes for nobody else in that term",
     function()
       local t = round_table.new { members = 3 }

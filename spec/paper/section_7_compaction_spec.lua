@@ -310,7 +310,7 @@ describe("§7 InstallSnapshot", function()
   end)
 
   -- A snapshot has the term of its last entry. Taking that for the member's
-  -- current term was the bug WRaft#118.4 (docs/bugs.md).
+  -- current term was the bug WRaft#118.4 (luaraft bugs).
   it("the current term stays what it was", function()
     local t = with_laggard()
     t:heal()

@@ -43,8 +43,8 @@ describe("sim: the kept schedule of a known bug", function ()
     local page = file:read "*a"
     file:close()
     for _, row in ipairs(core.bugs) do
-      assert.truthy(page:find(("| `%s` | %s | %s | `"):format(row.name,
-        row.seen, row.text), 1, true), row.name)
+      assert.truthy(page:find("\n| `[^`]+` | [^|]*`" .. row.name .. "`"),
+        row.name)
     end
   end)
 
