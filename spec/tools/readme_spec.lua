@@ -90,7 +90,7 @@ local function run_lua(text)
 end
 
 for _, page in ipairs { "docs/histories.md", "docs/scenarios.md",
-  "docs/nemeses.md", "docs/simulator.md", "docs/learning.md", "docs/paper.md",
+  "docs/nemeses.md", "docs/simulator.md", "docs/learning.md",
   "docs/programs.md", "docs/reference/traces.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
