@@ -3,8 +3,10 @@
 -- The model solution passes its stages, and so do other correct Rafts.
 
 local course = require "raft.lab.course"
+local lab = require "raft.lab"
 local languages = require "raft.lab.languages"
 local learner = require "spec.lab.learner"
+local moves = require "raft.lab.moves"
 local ordered = require "raft.ordered"
 local variants = require "spec.lab.variants"
 
@@ -47,6 +49,19 @@ describe("the model solution", function()
   it("may lose power in the sync of a turn that commits #once", function()
     own:write(8)
     assert.is_true(own:scenario(6, "alone"):run { seed = 3 }.ok)
+  end)
+
+  it("takes a given log only at the first start", function()
+    own:write(6)
+    local result = lab.scenario(6, { program = own.dir .. "my_raft.lua",
+      members = 1, program_options = { given = lab.given(2, { { 1, 2 } }) },
+      script = function(s)
+        s:elect(1)
+        moves.ask(s, 1, { "set", "x", 1 })
+        moves.reboot(s, { 1 })
+      end }):run()
+    assert.is_nil(result.violation)
+    assert.is_nil(result.memory.missed)
   end)
 
   for stage = 1, #course.stages do
