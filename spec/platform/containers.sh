@@ -128,15 +128,15 @@ step_second_boot() {
 
 # The project of luaraft new, whose limit of seats comes from a second file.
 step_machine() {
-  mkdir /run/home
-  podman run --rm -u root -v /run/home:/home -w /home luaraft new seats
-  project=/run/home/seats
+  mkdir -p /run/ann
+  podman run --rm -u root -v /run/ann:/new -w /new luaraft new seats
+  project=/run/ann/seats
   mkdir $project/rules
   echo "return 1" > $project/rules/limit.lua
   sed -i 's/^local LIMIT = .*/local LIMIT = require "rules.limit"/' \
     $project/seats.lua
   eval "$(block 2 | sed 1q)" # sets client
-  HOME=/run/home
+  HOME=/run/ann
   eval "$(block 3)"
   book() { $client propose --timeout 60s "[\"book\", \"$1\", \"ann\"]"; }
   book A4 2>&1 | grep "too many seats" || fail "expected a limit of one seat"
@@ -156,6 +156,7 @@ step_machine() {
   block 1 | sh
   $client query --timeout 60s '["owner", "A4"]' | grep ann ||
     fail "expected the members to take the machine from their logs"
+  echo "ok: a machine of two files, and its upgrade"
   compose down -v
 }
 
