@@ -183,4 +183,11 @@ local function tick()
 end
 node:after("tick", { "5ms", "10ms" }, tick)]] }
 
+variants["followers that help no candidate until they time out"] = {
+  "  node:on(kind, function(message, from)", [[
+  node:on(kind, function(message, from)
+    if kind == "vote" and leader ~= nil and leader ~= node.id then
+      return
+    end]] }
+
 return variants
