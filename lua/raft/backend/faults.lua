@@ -133,8 +133,8 @@ local ROWS = {
   -- Speeds up the monotonic clock by parts per million, or slows it.
   { name = "drift", action = "member signed", on = NO_SERVICE,
     sentence = "The clock of %d changes its speed" },
-  -- Timers of 5 ms or more wait until this is switched off.
-  { name = "hold_timers", action = "member ?switch", on = { program = true } },
+  -- A program's timers of 5 ms or more wait until this is switched off.
+  { name = "hold_timers", action = "member ?switch", on = SIMULATED },
 
   -- ---- machines and memory --------------------------------------------------
   { name = "machine", call = "member options" },

@@ -13,7 +13,7 @@ local user_line = require "raft.support.user_line"
 
 ---@class LabScript
 ---@field cluster Cluster
----@field handle ProgramHost
+---@field handle ProgramHost|raft.core.Sim a host has the methods of both
 ---@field monitor LabMonitor
 ---@field sent LabSent[] all messages of the run
 ---@field traps LabTrap[]
@@ -270,8 +270,9 @@ end
 ---@param cluster Cluster
 ---@param fn fun(script: LabScript, cluster: Cluster)
 function script.run(cluster, fn)
-  local memory = cluster.handle:observer_memory()
-  local self = setmetatable({ cluster = cluster, handle = cluster.handle,
+  local handle = cluster.handle --[[@as ProgramHost]]
+  local memory = handle:observer_memory()
+  local self = setmetatable({ cluster = cluster, handle = handle,
     monitor = memory.monitor, sent = memory.sent, traps = {}, timers = {},
     offered = 0 }, Script)
   self.process = cluster:spawn(fn, self, cluster)

@@ -19,6 +19,13 @@ local decode = core.decode
 ---@field client integer? with the option exactly_once, for commands
 ---@field sequence integer? counts the commands of that client
 
+---@class ProgramTimer
+---@field time integer when it expires
+---@field order integer
+---@field due integer? 'time' unless it is held; see held_timers.lua
+---@field can_wait boolean? whether it is long enough to be held
+---@field shown integer? see shown.lua
+
 ---@class ProgramProcess
 ---@field id integer the member
 ---@field now integer the member's clock in this turn, in microseconds
@@ -30,7 +37,7 @@ local decode = core.decode
 ---@field outputs table the outputs; those from 'next' on are not passed on yet
 ---@field handle raft.core.Sim
 ---@field observe fun(event: ProgramEvent)?
----@field timers table<any, { time: integer, order: integer }>
+---@field timers table<any, ProgramTimer>
 ---@field calls table<ProgramRequest, integer[]> connection and id of a request
 local Process = {}
 Process.__index = Process

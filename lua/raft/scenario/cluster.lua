@@ -193,7 +193,7 @@ function Cluster:sleep(duration)
 end
 
 --- Waits until 'condition' returns true, calling it once per millisecond.
----@param condition fun(): boolean
+---@param condition fun(): any
 ---@param timeout string? longest time to wait; default: "60s"
 ---@return boolean holds false: the timeout expired
 function Cluster:wait_until(condition, timeout)

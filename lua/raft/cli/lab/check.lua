@@ -109,10 +109,9 @@ local function run_scenario(job, line)
     return cannot_run(job, line, why)
   end
   local progress = job.console.progress or function(_) end
-  local function tell(text)
+  local failure, costs, missed = check.run(scenario, line.seeds, function(text)
     progress(("  %s: %s"):format(file, text))
-  end
-  local failure, costs, missed = check.run(scenario, line.seeds, tell)
+  end)
   progress(nil)
   if failure then
     local violation = failure.later or failure.result.violation
@@ -124,7 +123,8 @@ local function run_scenario(job, line)
     print_failure(job, line, file, failure)
     return FAILED
   end
-  line.costs = assert(costs)
+  costs = assert(costs)
+  line.costs = costs
   job.say(("  %s passes %s (the first: %s, %s, %s)\n"):format(file,
     counted(line.seeds, "seed"), counted(costs.messages, "message"),
     counted(costs.bytes, "byte"), counted(costs.syncs, "sync")))
