@@ -199,7 +199,7 @@ add("9.1 too_soon", "change_one_voter", "a voter is added twice",
   { "if voter ~= id then", 'if voter ~= id or verb == "add_voter" then' },
   { "if v ~= r.command[2] then",
     'if v ~= r.command[2] or op == "add_voter" then' })
-add("9.4 who_counts", "commit_by_majority", "all members count",
+add("9.4 who_counts", "commit_by_majority majority_elects", "all members count",
   { "  for _, id in ipairs(state.voters) do",
     "  for _, id in ipairs(everyone) do" },
   { "ipairs(voters) do if has(v)", "ipairs(everyone) do if has(v)" })

@@ -12,7 +12,7 @@ return lab.scenario(6, {
     s:drop { to = 4, type = "vote" } -- it learns the term from an append
     local votes = s:watch { from = 2, type = "vote_result", granted = true }
     cluster:spawn(function()
-      cluster:wait_until(function() return votes[1] end, "8s")
+      cluster:wait_until(function() return #votes > 0 end, "8s")
       moves.reboot(s, { 2 })
     end)
     s:elect(1)

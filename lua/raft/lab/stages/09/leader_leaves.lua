@@ -17,7 +17,7 @@ return lab.scenario(9, {
     moves.reboot(s, { 1 })
     lost:stop()
     s:free(1)
-    cluster:wait_until(function() return cluster:leader() end, "5s")
+    cluster:wait_until(function() return cluster:leader() ~= nil end, "5s")
     s:as_usual(1)
     s:free(2)
     s:expect(cluster:wait_until(function() return cluster:leader() == 2 end,

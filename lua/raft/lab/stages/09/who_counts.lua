@@ -24,7 +24,8 @@ return lab.scenario(9, {
     cluster:sleep "700ms" -- 2, 3 and 5 are no majority of 1, 2, 3 and 4
     lost:stop()
     s:free(3)
-    s:expect(cluster:wait_until(function() return cluster:leader() end, "5s"),
-      "grant_first_vote", 4, "is needed for a majority, but no leader emerges")
+    local function has_leader() return cluster:leader() ~= nil end
+    s:expect(cluster:wait_until(has_leader, "5s"), "grant_first_vote", 4,
+      "is needed for a majority, but no leader emerges")
   end,
 })
