@@ -164,8 +164,8 @@ local function save(machine)
 end
 
 -- Converts the final state to the new code and measures the time. Then takes
--- and restores a snapshot of the converted state, to check that a member could
--- restart afterwards.
+-- a snapshot of the converted state, which trial.run restores to check that a
+-- member could restart afterwards.
 ---@param one raft.upgrade.Player
 ---@param code string
 ---@param report raft.upgrade.Report
@@ -193,9 +193,6 @@ local function convert_last(one, code, report, given)
   settings.note(report, given, { old = one.stored.code, new = code }, fields)
   local pieces = save(one.machine)
   report.takes_snapshots = pieces ~= nil
-  if pieces then
-    need(one.machine:restore(pieces))
-  end
   return pieces
 end
 

@@ -194,6 +194,9 @@ function trial.run(new, pieces, commands, open_old)
     errors[#errors + 1] = { note = note, command = command }
   end
   local self = begin(new, pieces, time)
+  -- The new code must restore its own snapshot. That checks the invariants too,
+  -- so no command is blamed for one that the conversion has broken.
+  reset(self)
   try_commands(self, groups, note_error)
   local has_failed = errors[1] ~= nil
   if not self.is_halted then

@@ -240,7 +240,8 @@ describe("a real member #long", function ()
     assert.equal(1, (dry_run "--strict"))
     workshop.write(source:gsub("return S$", [[require("raft.service").invariant(
       S, "none", function (self) return not self.shows.a end) %0]]), path)
-    assert.matches('warning: [^\n]*"none" is broken', (select(2, dry_run "")))
+    assert.matches('warning: [^\n]*"none" is broken after a restore',
+      (select(2, dry_run ""))) -- no command is to blame
   end)
 
   it("says what differs, and which settings an upgrade loses", function ()
