@@ -123,7 +123,8 @@ describe("a machine's warnings", function ()
     local code, out = folder:shell "luaraft lint shop.lua --commands 20"
     assert.equal(0, code)
     assert.matches("warning: shop.lua:8: the command quote never succeeded: it"
-      .. " was never called\nshop.lua: nothing found, but not every handler was"
+      .. " was never called; add it to the generator, function S.commands\n"
+      .. "shop.lua: nothing found, but not every handler was"
       .. " tested, after .*; warnings: 1\n$", out)
     code, out = folder:shell "luaraft lint shop.lua --commands 20 --strict"
     assert.equal(1, code)

@@ -153,7 +153,7 @@ local function why_not(handler)
   elseif handler.count > 0 then
     return "it always had to wait"
   end
-  return "it was never called"
+  return "it was never called; add it to the generator, function S.commands"
 end
 
 -- Adds the first command, and the first question, that no handler has taken.
