@@ -114,7 +114,7 @@ local function run_scenario(job, line)
   end)
   progress(nil)
   if failure then
-    local violation = failure.later or failure.result.violation
+    local violation = assert(failure.later or failure.result.violation)
     line.failure = { name = violation.name, text = violation.text,
       seed = failure.seed }
     if failure.finding then
