@@ -122,7 +122,7 @@ describe("a simulated service", function()
     end, { machine = "raft.services.store" })
   end)
 
-  it("has freed the README's lock when it confirms a release", function()
+  it("has freed the example's lock when it confirms a release", function()
     story.check(true, function(cluster)
       local client = cluster:client()
       local token = client:propose { "acquire", "x", "a", "1h" }

@@ -131,27 +131,11 @@ for _, page in ipairs { "README.md", "docs/contributing.md" } do
   end)
 end
 
-describe("README.md #once", function ()
-  local text = read "README.md"
-  local example
-
-  for _, block in ipairs(blocks_of(text)) do
-    if block.language == "lua" then
-      example = block.text
-    end
-  end
-
-  it("has an example that prints what it says", function ()
-    local printed, promised = run_lua(example)
+describe("docs/examples/counter.lua #once", function ()
+  it("prints what it says", function ()
+    local printed, promised = run_lua(read "docs/examples/counter.lua")
     assert.equal(3, #promised)
     assert.same(promised, printed)
-  end)
-
-  it("has the example of docs/examples", function ()
-    local _, code = read("docs/examples/counter.lua"):match "^([^\n]*\n)(.*)$"
-    assert.equal(code, example)
-    assert.truthy(text:find(read("docs/examples/locks.lua"):match "\n.*", 1,
-      true))
   end)
 end)
 
@@ -177,9 +161,11 @@ describe("links #once", function ()
     return false
   end
 
-  it("lead from the README to every page of the manual", function ()
+  it("lead from the index to every page of the manual", function ()
     for page in pages "docs/*.md docs/reference/*.md" do
-      assert.truthy(read "README.md":find("(" .. page .. ")", 1, true), page)
+      local link = "(" .. page:match "^docs/(.*)" .. ")"
+      assert(link == "(README.md)" or read "docs/README.md":find(link, 1, true),
+        page)
     end
   end)
 

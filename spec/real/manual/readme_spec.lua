@@ -1,0 +1,48 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Follows "A first service" of README.md, with the project's file and with the
+-- README's own.
+
+local input = require "raft.support.input"
+local sim_command = require "spec.support.sim_command"
+
+describe("the README's first service #once", function()
+  local page = assert(input.read "README.md")
+  local shell, typed, shown = {}, {}, {}
+  for line in page:match "```console\n(.-)```":gmatch "[^\n]+" do
+    if line:find "^%$ " then
+      shell[#shell + 1] = line:sub(3)
+    else
+      shown[#shown + 1] = line:gsub("%p", "%%%0"):gsub("…", "%%d")
+    end
+    typed[#typed + 1] = line:match "^> (.*)"
+  end
+
+  local folder
+  before_each(function()
+    folder = sim_command.open()
+    folder:write("typed", table.concat(typed, "\n") .. "\n")
+  end)
+  after_each(function() folder:close() end)
+
+  local function check(commands)
+    local code, out, err = folder:shell("cat typed | (" .. commands .. ")")
+    assert.equal(0, code, out .. err)
+    assert.matches(table.concat(shown, "\n"), out)
+  end
+
+  it("runs with three commands", function()
+    assert.equal(3, #shell)
+    check(table.concat(shell, " && "))
+  end)
+
+  it("has ten lines, which answer alike and pass the simulator", function()
+    local source = page:match "```lua\n(.-)```"
+    assert.equal(10, select(2, source:gsub("\n", "")))
+    folder:write("seats.lua", source)
+    check "luaraft dev"
+    local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`")
+    assert.equal(0, code, out .. err)
+    assert.matches(" h simulated in ", out)
+  end)
+end)
