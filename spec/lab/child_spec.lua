@@ -3,11 +3,7 @@
 -- Programs that are child processes: in turns, in real time, and failing.
 
 local chaos = require "raft.chaos"
-local check = require "raft.lab.check"
 local core = require "raft.core"
-local course = require "raft.lab.course"
-local folder = require "raft.lab.folder"
-local languages = require "raft.lab.languages"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 
@@ -177,26 +173,4 @@ for line in sys.stdin:
       .. "sleep 100", timeout = "500ms" }, { duration = "20s",
       workload = raft.workload.register {} }), { dir = dir }))
   end)
-
-  local function passes(stage, scenarios, seeds)
-    local language = languages.all[2]
-    assert(folder.create(dir .. "/", language))
-    write(language.file, languages.solution(language, stage))
-    for i = 1, scenarios or #course.stages[stage] do
-      local one = course.stages[stage][i]
-      local failure = check.run(assert(check.load(("%s/%s%s.lua"):format(dir,
-        course.folder(stage), one[1]))), seeds or one[2], function() end)
-      assert(not failure, failure and failure.result.violation.text)
-    end
-  end
-
-  it("with the Python solution passes a seed of stage 7 #full", function()
-    passes(7, 1, 1)
-  end)
-
-  for stage = 1, 7 do
-    it("with the Python solution passes stage " .. stage .. " #full", function()
-      passes(stage)
-    end)
-  end
 end)

@@ -25,7 +25,7 @@ local languages = {}
 languages.all = {
   { name = "lua", file = "my_raft.lua", program = '"../../my_raft.lua"',
     stages = 10 },
-  { name = "python", file = "my_raft.py", stages = 7,
+  { name = "python", file = "my_raft.py", stages = 10,
     program = '{ "python3", "../../my_raft.py" }',
     files = { ["luaraft.py"] = "../program/python/luaraft.py" } },
   { name = "go", file = "my_raft.go", program = '"../../my_raft.go"',
