@@ -27,7 +27,6 @@ import (
 	"reflect"
 	"runtime"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -123,6 +122,7 @@ type Node struct {
 	Peers []int      // the other members
 	Rand  *rand.Rand // depends only on the seed of the run
 
+	names     []string // of the members, by ID-1
 	options   Value
 	stored    map[string]string
 	now       time.Duration
@@ -247,6 +247,12 @@ func (n *Node) Refuse(request *Request, leader int) {
 	n.answer(request, fields)
 }
 
+// Fail answers a client with one of Maelstrom's errors. The code says whether
+// the request may have had an effect.
+func (n *Node) Fail(request *Request, code int, text string) {
+	n.answer(request, fmt.Sprintf(`"type":"error","code":%d,"text":%s,"final":true`, code, encode(text)))
+}
+
 // Log adds a line to the trace of the run.
 func (n *Node) Log(format string, args ...any) {
 	n.write("sim", `{"type":"log","text":%s}`, encode(fmt.Sprintf(format, args...)))
@@ -261,17 +267,17 @@ func (n *Node) answer(request *Request, fields string) {
 }
 
 func (n *Node) member(id int) string {
-	if id < 1 || id > len(n.Peers)+1 {
-		fail("expected a member, 1 to %d, got %d", len(n.Peers)+1, id)
+	if id < 1 || id > len(n.names) {
+		fail("expected a member, 1 to %d, got %d", len(n.names), id)
 	}
-	return "n" + strconv.Itoa(id)
+	return n.names[id-1]
 }
 
 func (n *Node) write(to, format string, args ...any) {
 	if n.lines++; n.lines > turnLines {
 		fail("more than %d outputs in one turn: a loop without end?", turnLines)
 	}
-	fmt.Fprintf(&n.out, `{"src":"n%d","dest":"%s","body":`, n.ID, to)
+	fmt.Fprintf(&n.out, `{"src":"%s","dest":"%s","body":`, n.names[n.ID-1], to)
 	fmt.Fprintf(&n.out, format, args...)
 	n.out.WriteString("}\n")
 }
@@ -314,12 +320,13 @@ func Run(start func(*Node)) {
 
 func newNode(in input) *Node {
 	var body struct {
-		IDs []string `json:"node_ids"`
+		Names  []string `json:"node_ids"`
+		Number int      `json:"msg_id"`
 	}
 	decode(in.Body, &body)
 	n := &Node{
-		ID:       idOf(in.Dest),
 		Rand:     rand.New(rand.NewSource(in.Seed)),
+		names:    body.Names,
 		options:  in.Options,
 		stored:   map[string]string{},
 		now:      time.Duration(in.Now) * time.Microsecond,
@@ -327,21 +334,27 @@ func newNode(in input) *Node {
 		timers:   map[string]func(){},
 		shown:    map[string]shown{},
 	}
-	for _, name := range body.IDs {
+	n.ID = n.idOf(in.Dest)
+	for i, name := range n.names {
 		if name != in.Dest {
-			n.Peers = append(n.Peers, idOf(name))
+			n.Peers = append(n.Peers, i+1)
 		}
 	}
 	for _, pair := range in.Stored {
 		n.stored[pair[0]] = pair[1]
 	}
-	n.write("c0", `{"type":"init_ok","in_reply_to":0,"turns":true,"commands":true}`)
+	n.write("c0", `{"type":"init_ok","in_reply_to":%d,"turns":true,"commands":true}`, body.Number)
 	return n
 }
 
-func idOf(name string) int {
-	id, _ := strconv.Atoi(name[1:])
-	return id
+// idOf returns the position of a name, since names may count from n0 or n1.
+func (n *Node) idOf(name string) int {
+	for i, one := range n.names {
+		if one == name {
+			return i + 1
+		}
+	}
+	return 0
 }
 
 func (n *Node) take(in input) {
@@ -367,7 +380,7 @@ func (n *Node) take(in input) {
 	case n.handlers[head.Type] == nil:
 		fail("expected a handler for the message %q: call luaraft.On", head.Type)
 	default:
-		n.handlers[head.Type](in.Body, idOf(in.Src))
+		n.handlers[head.Type](in.Body, n.idOf(in.Src))
 	}
 }
 
