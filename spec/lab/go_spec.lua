@@ -2,6 +2,7 @@
 --
 -- The course in Go, and in the language of any command.
 
+local open_player = require "spec.lua.play.player"
 local sim_command = require "spec.support.sim_command"
 
 describe("luaraft lab #once", function()
@@ -24,6 +25,13 @@ describe("luaraft lab #once", function()
       .. select(2, lab "solution 1")))
   end)
 
+  it("has the adapters that luaraft files finds", function()
+    assert.equal(0, (command:shell [[
+      luaraft lab new go --go && luaraft lab new py --python &&
+      cmp go/luaraft/luaraft.go "$(luaraft files luaraft.go)" &&
+      cmp py/luaraft.py "$(luaraft files luaraft.py)"]]))
+  end)
+
   describe("in Go #all", function()
     -- Checks the solution of stage 1, with a statement in its first election.
     local function check_with(statement)
@@ -41,6 +49,14 @@ describe("luaraft lab #once", function()
       lab "solution 4 > my_raft.go"
       local code, text = lab "check 4 --seeds 1"
       assert.equal(0, code, text)
+    end)
+
+    it("can be played", function()
+      lab "solution 2 > my_raft.go"
+      local player = open_player { members = 3,
+        file = command.folder .. "/my raft/my_raft.go" }
+      player:await "becomes leader"
+      assert.is_true(player:replay().ok)
     end)
 
     it("names the line of a mistake", function()

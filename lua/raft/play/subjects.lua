@@ -230,7 +230,7 @@ local function of_options(choice, path, options)
 end
 
 local function of_file(choice, path)
-  if path:find "%.py$" then
+  if path:find "%.py$" or path:find "%.go$" then
     local text, message = source.read(path)
     if not text then
       error(message, 0)

@@ -9,8 +9,9 @@ local core = require "raft.core"
 
 local files = {}
 
---- In the order in which `luaraft files` prints them.
----@type { name: string, path: string? }[]
+--- In the order in which `luaraft files` prints them. A 'path' is that in a
+--- checkout; 'below' continues the directory of the modules.
+---@type { name: string, path: string?, below: string? }[]
 files.LIST = {
   { name = "manual", path = "docs" },
   { name = "examples", path = "docs/examples" },
@@ -23,7 +24,9 @@ files.LIST = {
   { name = "bugs", path = "spec/bugs" },
   { name = "readme", path = "README.md" },
   { name = "licence", path = "LICENSE" },
-  { name = "library" }, -- the modules, for an editor's language server
+  { name = "luaraft.go", below = "/raft/program/go/luaraft.go" },
+  { name = "luaraft.py", below = "/raft/program/python/luaraft.py" },
+  { name = "library", below = "" }, -- for an editor's language server
 }
 
 local SOURCE = debug.getinfo(1, "S").source:match "^@(.*)$" or ""
@@ -61,13 +64,14 @@ end
 ---@return string? path
 ---@return string? message
 function files.path(name)
-  if name == "library" then
-    return library()
-  end
-  for _, root in ipairs(candidates()) do
-    for _, one in ipairs(files.LIST) do
-      if one.name == name and core.file_look(root .. "/" .. one.path) then
-        return root .. "/" .. one.path
+  for _, one in ipairs(files.LIST) do
+    if one.name == name and one.below then
+      return library() .. one.below
+    elseif one.name == name then
+      for _, root in ipairs(candidates()) do
+        if core.file_look(root .. "/" .. one.path) then
+          return root .. "/" .. one.path
+        end
       end
     end
   end
