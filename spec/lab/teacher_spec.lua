@@ -69,6 +69,33 @@ describe("luaraft lab #once", function()
     assert.matches("VIOLATION", out)
   end)
 
+  it("needs no directory stages", function()
+    assert.equal(0, (shell("luaraft lab solution 1 > my_raft.lua;"
+      .. " rm -r stages; luaraft lab check 1 --installed")))
+  end)
+
+  it("checks the learner's file, not a solution beside it", function()
+    shell "luaraft lab solution 1 --python > my_raft.py"
+    shell "luaraft lab check 1 --installed"
+    assert.matches("my_raft%.lua", command:read "own/.stages/01/alone.lua")
+    command:shell "luaraft lab new other --program 'exit 3'"
+    assert.equal(1, (command:shell("cd other; luaraft lab solution 1 >"
+      .. " my_raft.lua; luaraft lab check 1 --installed")))
+  end)
+
+  it("shows a script that has waited in vain as no plain pass", function()
+    command:write("own/stages/01/no_winner.lua", [[
+      return require "raft.lab".scenario(1, { program = "../../my_raft.lua",
+        members = 1, script = function(s) s:watch {}:await() end })]])
+    local code, out, err = shell("luaraft lab solution 1 > my_raft.lua;"
+      .. " luaraft lab check 1 --json --junit a.xml")
+    local line = select(2, json.decode(sim_command.lines(out)[2]))
+    assert.same({ 0, true, "stages/01/no_winner.lua:2" },
+      { code, line.ok, line.missed })
+    assert.matches("no_winner.lua proves nothing.*passes, but 1 scenario", err)
+    assert.matches('skipped="1"', command:read "own/a.xml")
+  end)
+
   it("names the causes of log[0] and of a nil prev_term", function()
     for change, cause in pairs {
       ["s/^state.log = {}/state.log = { [0] = {} }/"] = "log%[0%] is set",

@@ -81,16 +81,29 @@ function folder.create(dir, language, command)
   return ok or nil, not ok and tostring(message):match "[^\n]*" or nil
 end
 
---- Returns the language of a learner's directory.
+local function has_further_files(dir, language)
+  for name in pairs(language.files or {}) do
+    if not core.file_look(dir .. name) then
+      return false
+    end
+  end
+  return true
+end
+
+--- Returns the language of a learner's directory. It may also hold a solution
+--- in another language, or the my_raft.py that my_raft.sh starts. So the last
+--- language wins that has all its files.
 ---@param dir string with a slash at the end, or ""
 ---@return LabLanguage? language nil: it is no such directory
 function folder.language(dir)
+  local found
   for _, language in ipairs(languages.all) do
     if core.file_look(dir .. language.file)
-       and core.file_look(dir .. "stages") then
-      return language
+       and (not found or has_further_files(dir, language)) then
+      found = language
     end
   end
+  return found
 end
 
 return folder

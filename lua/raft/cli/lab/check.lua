@@ -5,6 +5,7 @@
 local check = require "raft.lab.check"
 local core = require "raft.core"
 local course = require "raft.lab.course"
+local folder = require "raft.lab.folder"
 local json = require "raft.support.json"
 local lesson = require "raft.lab.lesson"
 local output = require "raft.support.output"
@@ -19,18 +20,13 @@ local FAILURE_FILE = "failure.lua"
 
 -- ---- the installed stage files ----------------------------------------------
 
-local function installed_text(language, name)
-  return (course.read(name):gsub('program = "%.%./%.%./my_raft%.lua"',
-    function() return "program = " .. language.program end))
-end
-
 -- Writes an installed scenario to .stages/, in place of whatever is there. It
 -- lies as deep as those in stages/, so it names the program alike, and it
 -- stays, since failure.lua refers to it. No link of a learner is followed.
 local function install(dir, language, name)
   local path = dir .. "." .. name
-  local folder = path:match "^(.*)/"
-  for _, step in ipairs { dir .. ".stages", folder } do
+  local parent = path:match "^(.*)/"
+  for _, step in ipairs { dir .. ".stages", parent } do
     if core.file_link(step) and not os.remove(step) then
       return nil, "cannot remove the link " .. step
     end
@@ -39,8 +35,8 @@ local function install(dir, language, name)
   if core.file_link(path) then
     return nil, "cannot remove the link " .. path
   end
-  shell.finish("mkdir -p -- %s", folder) -- writing reports a failure
-  return output.write(path, "own", { installed_text(language, name) })
+  shell.finish("mkdir -p -- %s", parent) -- writing reports a failure
+  return output.write(path, "own", { folder.stage_text(language, name) })
 end
 
 -- Returns the file that stands for a scenario, relative to the directory.
@@ -125,18 +121,30 @@ local function run_scenario(job, line)
   end
   costs = assert(costs)
   line.costs = costs
+  if missed then
+    line.missed, job.missed = missed, job.missed + 1
+    job.say(("  %s proves nothing: its situation did not come about\n"
+      .. "    %s waited in vain\n"):format(file, missed))
+    return OK
+  end
   job.say(("  %s passes %s (the first: %s, %s, %s)\n"):format(file,
     counted(line.seeds, "seed"), counted(costs.messages, "message"),
     counted(costs.bytes, "byte"), counted(costs.syncs, "sync")))
-  if missed then
-    line.missed = missed
-    job.say(("    but its situation did not come about: %s waited in vain\n")
-      :format(missed))
-  end
   return OK
 end
 
 -- ---- stages -----------------------------------------------------------------
+
+local function add_case(job, line)
+  if line.failure then
+    job.suite:add(line.scenario, line.failure.name, line.failure.text)
+  elseif line.missed then
+    job.suite:add(line.scenario, "not applicable",
+      line.missed .. " waited in vain")
+  else
+    job.suite:add(line.scenario)
+  end
+end
 
 local function run_stages(job, first, last)
   local worst = OK
@@ -146,9 +154,8 @@ local function run_stages(job, first, last)
       local line = { stage = number, seeds = job.given.seeds or row[2],
         scenario = course.folder(number) .. row[1] .. ".lua" }
       local code = run_scenario(job, line)
-      local failure = line.failure or {}
       line.ok, worst = code == OK, math.max(worst, code)
-      job.suite:add(line.scenario, failure.name, failure.text)
+      add_case(job, line)
       if job.given.json then
         job.console.out(json.encode(line) .. "\n")
       elseif code ~= OK and not job.given.junit then
@@ -159,14 +166,20 @@ local function run_stages(job, first, last)
   return worst
 end
 
-local function praise(dir, only)
-  if not only then
-    return "All stages pass.\n"
-  elseif only == #course.stages then
-    return ("Stage %d passes.\n"):format(only)
+local function praise(job, only)
+  local text = "All stages pass"
+  if only then
+    text = ("Stage %d passes"):format(only)
   end
-  return ("Stage %d passes. Next: %s%sREADME.md\n"):format(only, dir,
-    course.folder(only + 1))
+  if job.missed > 0 then
+    text = ("%s, but %s proved nothing"):format(text,
+      counted(job.missed, "scenario"))
+  end
+  if only and only < #course.stages then
+    return ("%s. Next: %s%sREADME.md\n"):format(text, job.dir,
+      course.folder(only + 1))
+  end
+  return text .. ".\n"
 end
 
 --- Runs one stage, or all.
@@ -193,12 +206,12 @@ function check_command.run(console, given, dir, language, only)
   if given.json or given.junit and output.is_stdout(given.junit) then
     say = console.err
   end
-  local job = { console = console, given = given, dir = dir,
+  local job = { console = console, given = given, dir = dir, missed = 0,
     language = language, suite = reports, say = reports:tee(say),
     complain = reports:tee(console.err) }
   local code = run_stages(job, only or 1, only or #course.stages)
   if code == OK then
-    say(praise(dir, only))
+    say(praise(job, only))
   end
   return reports:close(console, code)
 end
