@@ -2,8 +2,10 @@
 --
 -- luaraft lab: diffs, reports, and the installed stage files.
 
+local check = require "raft.lab.check"
 local course = require "raft.lab.course"
 local json = require "raft.support.json"
+local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 
 describe("luaraft lab #once", function()
@@ -31,6 +33,24 @@ describe("luaraft lab #once", function()
     local _, out = shell("luaraft lab solution 6 > my_raft.lua;"
       .. " luaraft lab check 3 --seeds 1")
     assert.matches("[1-9]%d* messages, [1-9]%d* bytes, [1-9]%d* syncs", out)
+  end)
+
+  it("counts the same bytes in each language", function()
+    command:write("own/my_raft.lua", [[local node = ...
+      node:on("hi", function() end)
+      node:send(1, { type = "hi" })]])
+    command:write("own/hi.sh", [[read -r line
+      echo '{"dest":"c0","body":{"type":"init_ok","turns":true}}'
+      echo '{"dest":"n1","body":{"type":"hi"}}'
+      while echo '{"dest":"sim","body":{"type":"done"}}'; do
+        read -r line || exit
+      done]])
+    for _, program in ipairs { command.folder .. "/own/my_raft.lua",
+        { "sh", command.folder .. "/own/hi.sh" } } do
+      local _, costs = check.run(raft.scenario { program = program,
+        members = 1, duration = "10ms" }, 1, function() end)
+      assert.same({ messages = 1, bytes = #'{"type":"hi"}', syncs = 0 }, costs)
+    end
   end)
 
   for source, wanted in pairs { ["if"] = 2, ["while true do end"] = 1,

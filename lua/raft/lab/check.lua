@@ -4,6 +4,7 @@
 -- that shows it best.
 
 local json = require "raft.support.json"
+local outputs = require "raft.program.child.outputs"
 local processes = require "raft.scenario.processes"
 local prints = require "raft.support.prints"
 local program = require "raft.program"
@@ -185,15 +186,25 @@ function check.load(path)
   return scenario
 end
 
--- Runs seed 1, and counts its costs. Bytes are those of the members' messages
--- as JSON, so that all languages are measured alike.
+-- Measures a message as JSON, so that all languages are measured alike.
+local function bytes_of(message)
+  local fields = {}
+  for name, value in pairs(message) do
+    if name ~= outputs.LINE then -- a child's message has itself there again
+      fields[name] = value
+    end
+  end
+  return #json.encode(fields)
+end
+
+-- Runs seed 1, and counts its costs.
 local function run_counted(scenario)
   local costs = { messages = 0, bytes = 0, syncs = 0 }
   local observer = scenario.options.observer
   scenario.options.observer = function(event, memory)
     if event.kind == "send" then
       costs.messages = costs.messages + 1
-      costs.bytes = costs.bytes + #json.encode(event.message)
+      costs.bytes = costs.bytes + bytes_of(event.message)
     elseif event.kind == "sync" then
       costs.syncs = costs.syncs + 1
     end
