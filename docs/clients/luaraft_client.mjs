@@ -184,6 +184,19 @@ function readTls(path) {
   };
 }
 
+/** Throws if a service has refused. A member of 0.1.0 says so, and when to try
+ *  again, only in the text.
+ *  @param {RaftError} error */
+function throwRefusal(error) {
+  const found = /^refused\((\w+)\): (.*?)(?: \[retry_ms=(\d+)\])?$/s
+    .exec(error.message);
+  if (error.code !== "apply_failed" || !found) return;
+  const [, code, text, retry] = found;
+  if (retry) error.detail.retry_ms = Number(retry);
+  const Kind = code === "position_lost" ? PositionLost : Refused;
+  throw new Kind(code, text, error.detail);
+}
+
 /**
  * A command or question. A command without a key is safe to repeat.
  * @typedef {object} Call
@@ -343,12 +356,8 @@ class Members {
       if (["apply_failed", "conflict"].includes(answer.error)) {
         call.sent = undefined; // earlier requests have had the same fate
       }
-      if (answer.refused) {
-        throw new (answer.refused === "position_lost" ? PositionLost : Refused)(
-          answer.refused, answer.message.replace(/^.*?\): /, ""),
-          answer.detail);
-      }
       const error = new Failed(answer.error, answer.message, answer.detail);
+      throwRefusal(error);
       if (status < 500 && status !== 307 && status !== 408) throw judged(error);
       if (signal && signal.aborted) continue;
       errors.set(address, error);
@@ -468,12 +477,17 @@ export class Hold {
     if (!question || members.watchers >= SPARE_MAX) {
       return pause(idle, signal, false);
     }
+    const ends = now() + idle;
     members.watchers++;
     const answer = await members.send(
       { path: "/query", body: encode(question), isBackground: true },
       Math.min(this._ttl / 6, this._client.timeout), signal, idle,
     ).finally(() => members.watchers--);
-    if (!isKept(answer)) this._ends = 0;
+    if (!isKept(answer)) {
+      this._ends = 0;
+    } else if (now() < ends) { // a user's own question may not wait
+      await pause(Math.min(PAUSE, ends - now()), signal, false);
+    }
   }
 
   /** @param {AbortSignal} signal */

@@ -148,6 +148,20 @@ def _read_tls(path: Path) -> tuple[ssl.SSLContext, str]:
     return context, unquote(cluster[0].decode()) + "member:"
 
 
+def _raise_refusal(error: Error) -> None:
+    """Raises if a service has refused. A member of 0.1.0 says so, and when to
+    try again, only in the text."""
+    found = re.fullmatch(r"refused\((\w+)\): (.*?)(?: \[retry_ms=(\d+)\])?",
+                         error.message, re.DOTALL)
+    if error.code != "apply_failed" or not found:
+        return
+    code, text, retry_ms = found.groups()
+    if retry_ms:
+        error.detail["retry_ms"] = int(retry_ms)
+    kind = PositionLost if code == "position_lost" else Refused
+    raise kind(code, text, error.detail)
+
+
 class _Call:
     """A command or question. A command without a key is safe to repeat."""
 
@@ -234,8 +248,10 @@ class _Members:
                 "latin-1")
         connection = http.client.HTTPConnection(address)
         connection.sock = link
-        connection.request("POST", f"{call.path}?{urlencode(parameters)}",
-                           call.body, headers)
+        # A member that has closed the connection may have said why.
+        with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
+            connection.request("POST", f"{call.path}?{urlencode(parameters)}",
+                               call.body, headers)
         with connection.getresponse() as response:
             text = response.read()
         answer = None
@@ -306,11 +322,7 @@ class _Members:
                           answer.get("detail"))
             if error.code in ("apply_failed", "conflict"):
                 call.sent = None  # earlier requests have had the same fate
-            if "refused" in answer:
-                code = answer["refused"]
-                kind = PositionLost if code == "position_lost" else Refused
-                raise kind(code, error.message.partition("): ")[2],
-                           error.detail)
+            _raise_refusal(error)
             if status < 500 and status not in (307, 408):
                 raise call.error(*error.args)
             if stop.is_set():
@@ -422,6 +434,7 @@ class Hold:
         if not (self._question and self._members.watchers.acquire(False)):
             self.ended.wait(idle)
             return
+        ends = monotonic() + idle
         try:
             answer = self._members.send(
                 _Call("/query", _encode(self._question)),
@@ -430,6 +443,8 @@ class Hold:
             self._members.watchers.release()
         if not self._is_kept(answer):
             self._ends = 0
+        else:  # a user's own question may not wait
+            self.ended.wait(min(_PAUSE, ends - monotonic()))
 
     def _keep(self) -> None:
         while self.held:
@@ -591,7 +606,7 @@ class Client:
             path = Path(tls).absolute()
             _read_tls(path)
         self.timeout, self._members = timeout, _Members(listed, path)
-        self._in_line = 0
+        self._in_line: list[int] = []  # the threads that close waits for
 
     def close(self) -> None:
         """Ends all calls and watches. Locks, leases and jobs are no longer
@@ -601,7 +616,10 @@ class Client:
             members.cancel(*members.stops)
             while members.idle:
                 members.idle.pop()[2].close()
-            members.guard.wait_for(lambda: self._in_line == 0, 2 * _FAREWELL)
+            # A handler of a signal may have interrupted this thread's own wait.
+            own = {threading.get_ident()}
+            members.guard.wait_for(lambda: own.issuperset(self._in_line),
+                                   2 * _FAREWELL)
 
     def __enter__(self) -> Client:
         return self
@@ -710,7 +728,7 @@ class Client:
         stem = hashlib.sha256(key.encode()).hexdigest()
         ticket, call = None, None
         with self._members.guard:
-            self._in_line += 1
+            self._in_line.append(threading.get_ident())
         try:
             for attempt in itertools.count(2):
                 call = _Call("/propose", b'["line.try",%s,%s]'
@@ -731,7 +749,7 @@ class Client:
             raise
         finally:
             with self._members.guard:
-                self._in_line -= 1
+                self._in_line.remove(threading.get_ident())
                 self._members.guard.notify_all()
 
     def _try(self, call: _Call, ends: float,

@@ -1,37 +1,58 @@
 # SPDX-License-Identifier: MIT
 """relay.py HOST:PORT,...: stands before each member, and prints its addresses.
 
-It loses every seventh answer. For the lock "late" it delays each attempt's
-answer by a second, and passes no renewal on. It loses all answers for the key
-"void". It ends when its standard output is closed.
+It words refusals as a member of 0.1.0 does, and loses every seventh answer. It
+ends when its standard output is closed. Some names get more:
+
+late   each attempt's answer is delayed by a second, and no renewal passes
+mute   the first answer to each command with a key is withheld
+turn   answers to attempts with a ticket are lost
+void   all answers are lost
+eager  the question "holder" does not wait, and says "free" after 40 answers
 """
 
 import http.client
 import http.server
 import itertools
+import re
 import select
 import sys
 import threading
 import time
 
-answers = itertools.count(1)
+answers, questions, muted = itertools.count(1), itertools.count(1), set()
+
+
+def as_of_old(text):
+    text = re.sub(rb',"refused":"\w+"', b"", text)
+    return re.sub(rb'","detail":{"retry_ms":(\d+)}', rb' [retry_ms=\1]"', text)
 
 
 class Relay(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
         is_late = b'"late"' in body
+        is_void = b'"void"' in body or (
+            b'"turn"' in body and not body.endswith(b"null]"))
         if is_late and (b'"renew"' in body or b'"holder"' in body):
             return
         member = http.client.HTTPConnection(self.server.member)
-        member.request("POST", self.path, body, dict(self.headers))
+        is_eager = b'"eager"' in body and b'"holder"' in body
+        member.request("POST", "/query" if is_eager else self.path, body,
+                       dict(self.headers))
         response = member.getresponse()
-        text = response.read()
+        text = as_of_old(response.read())
         member.close()
+        if is_eager and next(questions) > 40:
+            text = b'{"result":{"token":0}}'
+        if (b'"mute' in body and "Idempotency-Key" in self.headers
+                and body not in muted):
+            muted.add(body)
+            time.sleep(60)
         if response.status == 200:
             if is_late and b'"acquire"' in body:
                 time.sleep(1)
-            elif b'"void"' in body or next(answers) % 7 == 0:
+            elif is_void or next(answers) % 7 == 0:
                 return
         self.send_response_only(response.status)
         if response.status == 307:
