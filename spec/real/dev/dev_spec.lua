@@ -61,6 +61,7 @@ describe("luaraft dev #long", function ()
     assert.equal('"ann"', dev:type "state owners.A3")
     Runner.edit(seats, "= 7, {}", "= 8, {}")
     dev:expect "warning: the new init would make"
+    assert.matches("did you mean :reset?", dev:type "reset", 1, true)
     dev:type ":reset"
     assert.equal('["one",8]', dev:type "word")
     assert.equal("null", dev:type "owner A3")
@@ -111,6 +112,20 @@ describe("luaraft dev #long", function ()
     assert.equal("2", dev:type "two")
     assert.same({ 2, 2, 1 }, { dev:count "print: before",
       dev:count "print: meanwhile", dev:count "attempt to index" }, dev.out)
+  end)
+
+  it("names the line of an endless loop, and the way out", function ()
+    add "function Seats.command:spin() while true do end end"
+    local dev = start { "--keep", "data" }
+    dev:type "book A3 ann"
+    dev.child:write "spin\n"
+    dev:expect "has stopped: seats.lua:%d+: [^\n]*a loop without end"
+    dev:expect "erase the state"
+    dev.child:write "quit\n"
+    dev:wait()
+    local code, out = start { "--keep", "data" }:wait()
+    assert.equal(1, code)
+    assert.matches("without its state, remove data", out)
   end)
 
   it("goes on while a command waits, and ends with its input", function ()

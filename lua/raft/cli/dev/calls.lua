@@ -13,6 +13,7 @@ local calls = {}
 local WAIT = "24h" -- of a command that is not ready
 local LOG_US = 30 * 1000 -- for what a call has printed to reach the logs
 local NOUNS = { ["!"] = "command", ["?"] = "question" }
+local MEANT = { exit = "quit", reset = ":reset", restart = "start" }
 
 ---@param session raft.dev.Session
 ---@param name any
@@ -76,7 +77,7 @@ local function unknown(session, name)
       names[#names + 1] = handler.name
     end
   end
-  local near = messages.nearest(name, names)
+  local near = MEANT[name] or messages.nearest(name, names)
   session.terminal:say("error: there is no %s; %s", name,
     near and ("did you mean %s?"):format(near) or "type help")
 end

@@ -24,8 +24,13 @@ Members.__index = Members
 
 local COUNT, HOST = 3, "127.0.0.1"
 local PATIENCE_US, PAUSE_US = 30 * 1000 * 1000, 20 * 1000
+-- Ends a handler's endless loop within a second, and names its line. This is
+-- ten times what the simulator allows a call.
+local INSTRUCTIONS = 100 * 1000 * 1000
 -- This file has the ports of the last start, and marks the directory as ours.
 local PORTS = "/dev-ports"
+local ALL_STOPPED = "a command that stops the members stays in their log: mend"
+  .. " the file, and erase the state (:reset)"
 
 ---@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,
 --- messages: raft.dev.Messages } the logs go to 'scratch'
@@ -140,6 +145,9 @@ function Members:look()
     if has_ended and member:has_ended() then
       self.terminal:say("member %d has stopped: %s", id,
         member.detail or "its process has ended")
+      if #self:running() == 0 then
+        self.terminal:say("%s", ALL_STOPPED)
+      end
     end
   end
 end
@@ -196,6 +204,7 @@ end
 function Members:start(list, options)
   for _, member in ipairs(list) do
     member.options = options or {}
+    member.options.instructions = INSTRUCTIONS
     member:start()
   end
   self:await(function()

@@ -134,7 +134,10 @@ function Session:start()
     self:ask_version()
     return self.in_force and have_code(members)
   end)
-  if not self.in_force then
+  if not self.in_force and last > 0 then
+    return nil, "the cluster has not started; to start without its state,"
+      .. " remove " .. members.dir
+  elseif not self.in_force then
     return nil, "the cluster has not started"
   end
   self.client = assert(client.new { members.addresses[1], members.addresses[2],
