@@ -27,19 +27,38 @@ files.LIST = {
   { name = "luaraft.go", below = "/raft/program/go/luaraft.go" },
   { name = "luaraft.py", below = "/raft/program/python/luaraft.py" },
   { name = "library", below = "" }, -- for an editor's language server
+  { name = "core" }, -- the directory that has raft/core.so
+  { name = "lua" }, -- the interpreter
 }
 
 local SOURCE = debug.getinfo(1, "S").source:match "^@(.*)$" or ""
+
+---@param dir string
+---@return string
+local function absolute(dir)
+  if not dir:find "^/" then
+    dir = (core.file_link "/proc/self/cwd" or ".") .. "/" .. dir
+  end
+  return (dir:gsub("/%./", "/"):gsub("/scripts/%.%./", "/"))
+end
 
 --- Returns the directory of the modules: ROOT/lua of a checkout, or
 --- TREE/share/lua/VERSION.
 ---@return string
 local function library()
-  local modules = SOURCE:match "^(.-)/*raft/support/files%.lua$" or "."
-  if not modules:find "^/" then
-    modules = (core.file_link "/proc/self/cwd" or ".") .. "/" .. modules
+  return absolute(SOURCE:match "^(.-)/*raft/support/files%.lua$" or ".")
+end
+
+--- Returns the directory in which require finds raft/core.so.
+---@return string? path
+---@return string? message
+local function core_directory()
+  for dir in (package.cpath .. ";"):gmatch "([^;]*)/%?%.so;" do
+    if core.file_look(dir .. "/raft/core.so") then
+      return absolute(dir)
+    end
   end
-  return (modules:gsub("/%./", "/"):gsub("/scripts/%.%./", "/"))
+  return nil, "expected raft/core.so in " .. package.cpath .. ", found none"
 end
 
 --- Returns the directories that may hold the other files.
@@ -64,6 +83,11 @@ end
 ---@return string? path
 ---@return string? message
 function files.path(name)
+  if name == "lua" then
+    return core.file_link "/proc/self/exe"
+  elseif name == "core" then
+    return core_directory()
+  end
   for _, one in ipairs(files.LIST) do
     if one.name == name and one.below then
       return library() .. one.below

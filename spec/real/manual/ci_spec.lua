@@ -5,8 +5,8 @@
 
 local sim_command = require "spec.support.sim_command"
 
-local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
-local BUSTED = ('busted() { %s "$(which busted)" "$@"; }; '):format(LUA)
+-- As for a user, only the PATH leads to luaraft.
+local PATH = "PATH=$PWD/bin:$PATH; unset -f luaraft; unset LUA_PATH LUA_CPATH; "
 
 local function read(path)
   local file = assert(io.open(path, "rb"))
@@ -22,6 +22,10 @@ describe("the project of docs/ci.md #once", function()
   before_each(function()
     project = sim_command.open()
     assert.equal(0, (project:shell "luaraft new new && cp -r new/. ."))
+    local _, cpath = project:shell 'printf %s "$LUA_CPATH"'
+    project:write("luaraft", ("#!/bin/sh\nLUA_CPATH='%s' exec %s \"$@\"\n")
+      :format(cpath, project:words()))
+    project:shell "mkdir bin; chmod +x luaraft; mv luaraft bin"
     for text, name in page:gmatch "```lua\n(%-%- (%S+)\n.-)```" do
       project:write(name, (text:gsub('"1%.%.%d+"', '"1..2"')))
     end
@@ -33,16 +37,15 @@ describe("the project of docs/ci.md #once", function()
     local _, job = project:shell [[/usr/bin/python3 -c 'import yaml
 steps = yaml.safe_load(open("test.yml"))["jobs"]["test"]["steps"]
 print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
-    local code, out, err = project:shell("( set -e\n"
-      .. job:gsub("lua5%.4", LUA):gsub("1min", "50ms") .. ")")
+    local code, out, err = project:shell(PATH .. "( set -e\n"
+      .. job:gsub("1min", "50ms") .. ")")
     assert.equal(0, code, out .. err)
     assert.matches("5 successes / 0 failures", out)
     assert.matches('tests="2" failures="0" errors="0"', project:read "sim.xml")
   end)
 
-  it("runs on real processes, without its expectation", function()
+  it("runs on real processes", function()
     local path = "scenarios/failover.lua"
-    project:write(path, (project:read(path):gsub("  expect = [^\n]*\n", "")))
     local code, out, err = project:shell(
       (page:match "`(luaraft chaos [^`]*)`":gsub("FILE", path)))
     assert.equal(0, code, out .. err)
@@ -66,7 +69,7 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
   it("reports its bug as the page says, with commands that work", function()
     project:write("seats.lua", (project:read "seats.lua"
       :gsub('self:refuse%("taken"[^\n]*', "")))
-    local code, out = project:shell(BUSTED .. page:match "```sh\n(.-)\n```")
+    local code, out = project:shell(PATH .. page:match "```sh\n(.-)\n```")
     assert.equal(1, code)
     for line in page:match "reports:\n\n```\n(.-)```":gmatch "[^\n]+" do
       assert.matches((line:gsub("…$", "")), out, 1, true)
@@ -78,7 +81,7 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
       assert.matches("booked twice", text)
     end
     local command = out:match "repeat it: LUARAFT_SEEDS=1 ([^\n]*)"
-    code, out = project:shell(BUSTED .. "export LUARAFT_SEEDS=77; " .. command
+    code, out = project:shell(PATH .. "export LUARAFT_SEEDS=77; " .. command
       .. " --filter=power")
     assert.equal(1, code)
     assert.matches("power loss: seed 77: ", out)

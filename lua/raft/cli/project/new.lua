@@ -6,7 +6,6 @@ local core = require "raft.core"
 local files = require "raft.support.files"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
-local machine_files = require "raft.machine.files"
 local shell = require "raft.support.shell"
 
 local cli_new = {}
@@ -23,30 +22,12 @@ local FILES = {
   { ".luarc.json", "luarc.txt" },
 }
 
--- Returns the absolute directory in whose subdirectory raft a module is.
----@param module string
----@param templates string as in package.path
----@return string
-local function root_of(module, templates)
-  local path = assert(machine_files.search(module, templates))
-  return (select(2, shell.finish('CDPATH= cd -- %s; pwd',
-    path:match "^(.*)raft/" .. ".")))
-end
-
 -- Returns the values for ${name} in the template: where this luaraft is.
 ---@return table<string, string>
 local function settings()
-  local modules = root_of("raft.init", package.path)
-  local lua, runtime = "lua" .. _VERSION:match "%d.%d", _VERSION
-  if rawget(_G, "jit") then
-    lua, runtime = "luajit", "LuaJIT"
-  end
   return {
-    lua = ("%q"):format(lua),
-    lpath = ("%q"):format(modules .. "/?.lua;" .. modules .. "/?/init.lua"),
-    cpath = ("%q"):format(root_of("raft.core", package.cpath) .. "/?.so"),
-    runtime = json.encode(runtime),
-    library = json.encode(files.path "library" or modules),
+    runtime = json.encode(rawget(_G, "jit") and "LuaJIT" or _VERSION),
+    library = json.encode((files.path "library")),
   }
 end
 
