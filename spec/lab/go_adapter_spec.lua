@@ -51,6 +51,7 @@ func start(node *luaraft.Node) {
 			node.Store("items", body.Items)
 			node.Sync()
 		case "forget":
+			node.Sync() // so that only Delete makes the next one necessary
 			node.Delete("items")
 			node.Sync()
 		case "ring":
@@ -148,6 +149,7 @@ describe("a program in Go #all #once", function()
   end)
 
   it("keeps what it has stored, until it deletes it", function()
+    local syncs = 0
     passes(function(client, cluster)
       for _, row in ipairs { { "keep", { 4 } }, { "forget", {} } } do
         client:propose { type = row[1], items = { 4 } }
@@ -156,7 +158,12 @@ describe("a program in Go #all #once", function()
         cluster:sleep "50ms"
         assert.same(row[2], cluster:status(2).program.items)
       end
-    end)
+    end, { observer = function(event)
+      if event.kind == "sync" then
+        syncs = syncs + 1
+      end
+    end })
+    assert.equal(2, syncs)
   end)
 
   it("cancels a timer", function()

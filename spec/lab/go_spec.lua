@@ -51,6 +51,35 @@ describe("luaraft lab #once", function()
       assert.equal(0, code, text)
     end)
 
+    it("inspects each package, and tells variables from packages", function()
+      command:shell "mkdir 'my raft/dice'"
+      command:write("my raft/dice/dice.go", [[
+        package dice
+        import chance "math/rand"
+        var Own = chance.New(chance.NewSource(1))
+        func Fair(chance *chance.Rand) int { return chance.Intn(6) }
+        func Loaded() int { return chance.Intn(6) }]])
+      local module = command:read "my raft/go.mod":match "module (%S+)"
+      command:write("my raft/more.go", ('package main\nimport _ "%s/dice"')
+        :format(module))
+      local code, text = lab "check 1"
+      assert.equal(2, code)
+      assert.matches("my_raft.go: dice.go:5: chance.Intn does not follow", text)
+    end)
+
+    it("says so if Go is missing", function()
+      local _, _, err = command:shell(("mkdir bin && ln -s $(command -v sh)"
+        .. " $(command -v %s) bin && PATH=$PWD/bin && luaraft lab check 1"
+        .. " --dir 'my raft'"):format(command:words():match "%S+"))
+      assert.matches("expected the command go", err)
+    end)
+
+    it("builds for this machine, and without Go's cache", function()
+      local code, _, err = command:shell [[cd 'my raft' && cp model my_raft.go
+        export GOOS=plan9 GOCACHE=/dev/null/cache; luaraft lab check 1]]
+      assert.equal(0, code, err)
+    end)
+
     it("can be played", function()
       lab "solution 2 > my_raft.go"
       local player = open_player { members = 3,
@@ -64,6 +93,7 @@ describe("luaraft lab #once", function()
         { "_ = r.Log[3]", "panic: runtime error: index out of range" },
         { "go r.resetTimeout()", "a goroutine" },
         { "_ = time.Now()", "time.Now reads the real clock" },
+        { "time.Sleep(1)", "time.Sleep waits in real time" },
         { "type M struct{ n int }; r.node.Send(1, M{})",
           "panic: M.n is not exported" } } do
         assert.matches("my_raft.go:[%d:]+ " .. row[2],

@@ -89,6 +89,24 @@ describe("luaraft lab #once", function()
     assert.matches("VIOLATION", out)
   end)
 
+  it("writes no installed file through a link", function()
+    for _, link in ipairs { "ln -s ../kept .stages",
+        "mkdir .stages; ln -s ../../kept .stages/01",
+        "mkdir -p .stages/01; ln -s ../../../kept/a .stages/01/alone.lua" } do
+      local code, out = shell("rm -rf .stages; mkdir -p ../kept; " .. link
+        .. "; luaraft lab solution 1 > my_raft.lua;"
+        .. " luaraft lab check 1 --installed >&2 && ls ../kept")
+      assert.same({ 0, "" }, { code, out })
+    end
+  end)
+
+  it("keeps the first failure in failure.lua", function()
+    command:write("own/my_raft.lua", 'error "at once"')
+    local _, _, err = shell "luaraft lab check 1 --json"
+    assert.equal(1, select(2, err:gsub("play failure%.lua", "")))
+    assert.matches("alone%.lua", command:read "own/failure.lua")
+  end)
+
   it("needs no directory stages", function()
     assert.equal(0, (shell("luaraft lab solution 1 > my_raft.lua;"
       .. " rm -r stages; luaraft lab check 1 --installed")))
