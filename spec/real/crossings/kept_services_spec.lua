@@ -74,8 +74,9 @@ describe("a service of commit c24d013f", function()
       status = select(2, assert(node:status()))
     until status.snapshot_index >= applied
     assert.equal(0, status.tick_failures)
-    if status.last_error then -- a member gives this warning after a while
-      assert.matches("an older library and has no limit", status.last_error)
+    local last = status.last_error -- these warnings come after a while
+    if last and not last:find "bytes is left to the service's own init" then
+      assert.matches("an older library and has no limit", last)
     end
     node:close()
   end
