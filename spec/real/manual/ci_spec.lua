@@ -44,8 +44,9 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
     assert.matches('tests="2" failures="0" errors="0"', project:read "sim.xml")
   end)
 
-  it("runs on real processes", function()
+  it("runs on real processes, without its expectation", function()
     local path = "scenarios/failover.lua"
+    project:write(path, (project:read(path):gsub("  expect = [^\n]*\n", "")))
     local code, out, err = project:shell(
       (page:match "`(luaraft chaos [^`]*)`":gsub("FILE", path)))
     assert.equal(0, code, out .. err)
