@@ -36,7 +36,7 @@ func start(node *luaraft.Node) {
 			Type  string
 			Code  int
 			Items []int
-			A, B  luaraft.Value
+			A, B, C, D luaraft.Value
 		}
 		request.Command.Decode(&body)
 		var result any = node.ID
@@ -59,7 +59,10 @@ func start(node *luaraft.Node) {
 			node.After("b", time.Millisecond, func() { state.Rang += "b" })
 			node.Cancel("a")
 		case "same":
-			result = body.A == luaraft.ValueOf("<é>") && body.B == luaraft.ValueOf(nil)
+			result = []bool{body.A == luaraft.ValueOf("<é>"),
+				body.B == luaraft.ValueOf([]any{"&", 1<<53 - 1}),
+				body.C == luaraft.ValueOf(struct{ Y, X int }{2, 1}),
+				body.D == luaraft.ValueOf(nil)}
 		case "twice":
 			fmt.Println("no message")
 			node.Reply(request, 1)
@@ -176,7 +179,8 @@ describe("a program in Go #all #once", function()
 
   it("compares values, however JSON has written them", function()
     passes(function(client)
-      assert.is_true(client:propose { type = "same", a = "<é>" })
+      assert.same({ true, true, true, true }, client:propose { type = "same",
+        a = "<é>", b = { "&", 9007199254740991 }, c = { X = 1, Y = 2 } })
     end)
   end)
 

@@ -90,10 +90,15 @@ func (v Value) MarshalJSON() ([]byte, error) { return []byte(v.String()), nil }
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (v *Value) UnmarshalJSON(text []byte) error {
-	// Equal strings must have equal texts, however they were escaped.
-	if text[0] == '"' {
-		var plain string
-		decode(text, &plain)
+	// Equal values must have equal texts, whatever their escapes and the order
+	// of their keys. Most texts have neither.
+	if bytes.ContainsAny(text, "{\\<>&\u2028\u2029") {
+		var plain any
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber()
+		if err := decoder.Decode(&plain); err != nil {
+			return err
+		}
 		text = encode(plain)
 	}
 	v.text = string(text)
