@@ -198,7 +198,7 @@ local function run_once(self, given)
     return { ok = false, now = START_US, events = 0, seed = asked.seed or 1,
       not_applicable = "the simulator runs only members of luaraft: use"
         .. " luaraft chaos for a scenario with a driver" }
-  elseif read.program and type(read.program) ~= "table" and new_runtime then
+  elseif new_runtime and run.is_lua_program(read.program) then
     return { ok = false, now = START_US, events = 0, seed = asked.seed or 1,
       not_applicable = "a program in Lua runs only in the simulator: use"
         .. " luaraft sim" }

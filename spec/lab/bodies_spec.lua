@@ -171,6 +171,13 @@ describe("the command #once", function()
     assert.matches("conflict", out)
   end)
 
+  it("runs no program in Lua in real time", function()
+    command:write("it.lua", [[return require "raft".scenario { members = 1,
+      program = function() end, duration = "1ms" }]])
+    assert.matches("runs only in the simulator",
+      (select(2, command:shell "luaraft chaos it.lua")))
+  end)
+
   it("passes the manual's broadcast only with its retries", function()
     local code, out = command:shell(("cp %s/docs/examples/broadcast.* .;"
       .. " luaraft chaos broadcast.lua"):format(command.root))

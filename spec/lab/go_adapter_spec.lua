@@ -169,6 +169,15 @@ describe("a program in Go #all #once", function()
     assert.equal(2, syncs)
   end)
 
+  it("is built for luaraft chaos too", function()
+    command:write("it.lua", [[return require "raft".scenario { members = 2,
+      program = "it.go", run = function(cluster)
+        assert(cluster:client(2, { timeout = "20s" }):propose { type = "x" })
+      end }]])
+    local code, out, err = command:shell "luaraft chaos it.lua"
+    assert.equal(0, code, out .. err)
+  end)
+
   it("cancels a timer", function()
     passes(function(client, cluster)
       client:propose { type = "ring" }

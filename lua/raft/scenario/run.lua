@@ -74,8 +74,19 @@ end
 
 local built = setmetatable({}, { __mode = "k" }) -- commands, by scenario
 
+local function is_go(program)
+  return type(program) == "string" and program:find "%.go$" ~= nil
+end
+
+--- Returns whether the option 'program' is given, and starts no child process.
+---@param program string|function|table|nil
+---@return boolean
+function run.is_lua_program(program)
+  return program ~= nil and type(program) ~= "table" and not is_go(program)
+end
+
 local function prepare(source, setup)
-  if type(setup.program) == "string" and setup.program:find "%.go$" then
+  if is_go(setup.program) then
     built[source] = built[source]
       or require("raft.program.go").command(setup.folder, setup.program)
     setup.program = built[source]
