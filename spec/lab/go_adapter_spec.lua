@@ -9,76 +9,76 @@ local PROGRAM = [[
 package main
 
 import (
-	"fmt"
-	"time"
+  "fmt"
+  "time"
 
-	"it/luaraft"
+  "it/luaraft"
 )
 
 type Note struct {
-	Count int   `json:"count,omitempty"`
-	Items []int `json:"items"`
+  Count int   `json:"count,omitempty"`
+  Items []int `json:"items"`
 }
 
 func main() { luaraft.Run(start) }
 
 func start(node *luaraft.Node) {
-	var state struct {
-		From  int    `json:"from"`
-		Items []int  `json:"items"`
-		Rang  string `json:"rang"`
-	}
-	node.Show(&state)
-	node.Load("items", &state.Items)
-	luaraft.On(node, func(_ Note, from int) { state.From = from })
-	node.OnRequest(func(request *luaraft.Request) {
-		var body struct {
-			Type  string
-			Code  int
-			Items []int
-			A, B, C, D luaraft.Value
-		}
-		request.Command.Decode(&body)
-		var result any = node.ID
-		switch body.Type {
-		case "fail":
-			node.Fail(request, body.Code, "no")
-			return
-		case "greet":
-			node.Send(node.Peers[0], Note{})
-		case "keep":
-			state.Items = body.Items
-			node.Store("items", body.Items)
-			node.Sync()
-		case "forget":
-			node.Sync() // so that only Delete makes the next one necessary
-			node.Delete("items")
-			node.Sync()
-		case "ring":
-			node.After("a", time.Millisecond, func() { state.Rang += "a" })
-			node.After("b", time.Millisecond, func() { state.Rang += "b" })
-			node.Cancel("a")
-		case "same":
-			result = []bool{body.A == luaraft.ValueOf("<é>"),
-				body.B == luaraft.ValueOf([]any{"&", 1<<53 - 1}),
-				body.C == luaraft.ValueOf(struct{ Y, X int }{2, 1}),
-				body.D == luaraft.ValueOf(nil)}
-		case "twice":
-			fmt.Println("no message")
-			node.Reply(request, 1)
-		case "stranger":
-			node.Send(3, Note{})
-		case "number":
-			node.After("a", 50, func() {})
-		case "any":
-			node.Store("items", []any{1})
-		case "flood":
-			for {
-				node.Log("again")
-			}
-		}
-		node.Reply(request, result)
-	})
+  var state struct {
+    From  int    `json:"from"`
+    Items []int  `json:"items"`
+    Rang  string `json:"rang"`
+  }
+  node.Show(&state)
+  node.Load("items", &state.Items)
+  luaraft.On(node, func(_ Note, from int) { state.From = from })
+  node.OnRequest(func(request *luaraft.Request) {
+    var body struct {
+      Type string
+      Code int
+      Items []int
+      A, B, C, D luaraft.Value
+    }
+    request.Command.Decode(&body)
+    var result any = node.ID
+    switch body.Type {
+    case "fail":
+      node.Fail(request, body.Code, "no")
+      return
+    case "greet":
+      node.Send(node.Peers[0], Note{})
+    case "keep":
+      state.Items = body.Items
+      node.Store("items", body.Items)
+      node.Sync()
+    case "forget":
+      node.Sync() // so that only Delete makes the next one necessary
+      node.Delete("items")
+      node.Sync()
+    case "ring":
+      node.After("a", time.Millisecond, func() { state.Rang += "a" })
+      node.After("b", time.Millisecond, func() { state.Rang += "b" })
+      node.Cancel("a")
+    case "same":
+      result = []bool{body.A == luaraft.ValueOf("<é>"),
+        body.B == luaraft.ValueOf([]any{"&", 1<<53 - 1}),
+        body.C == luaraft.ValueOf(struct{ Y, X int }{2, 1}),
+        body.D == luaraft.ValueOf(nil)}
+    case "twice":
+      fmt.Println("no message")
+      node.Reply(request, 1)
+    case "stranger":
+      node.Send(3, Note{})
+    case "number":
+      node.After("a", 50, func() {})
+    case "any":
+      node.Store("items", []any{1})
+    case "flood":
+      for {
+        node.Log("again")
+      }
+    }
+    node.Reply(request, result)
+  })
 }
 ]]
 
