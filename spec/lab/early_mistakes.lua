@@ -98,6 +98,10 @@ add("2.6", "2 old_leader", "reject_stale_term", "an old leader is followed",
 add("2.6", "2 rivals", "candidate_yields", "a candidate ignores the winner",
   { '  state.role = "follower"\n  await_leader()', "  await_leader()" },
   { "step_down(); hint = from; arm()\n  if STAGE", "arm()\n  if STAGE" })
+add("2.6", "2 rivals", "one_vote_per_term", "an append clears the vote",
+  { '  state.role = "follower"\n  await_leader()',
+    '  state.role, state.vote = "follower", nil\n  await_leader()' },
+  { "hint = from; arm()\n  if STAGE", "state.vote = nil; arm()\n  if STAGE" })
 add("2.6", "2 just_in_time", "only_silence_starts_election",
   "an append restarts no timeout",
   { "  await_leader()\n  return true", "  return true" },
@@ -132,6 +136,10 @@ add("3.4", "3 late_append", "truncate_only_conflicts",
     "  for i = #state.log, previous + 1, -1 do state.log[i] = nil end\n"
       .. "  for i, entry in ipairs(message.entries) do" },
   { "  for i, e in ipairs(m", "  cut(m.prev_index + 1) for i, e in ipairs(m" })
+add("3.5", "3 quiet", "send_missing_entries", "an answer does not raise next",
+  { "follower.match, follower.next = message.match, message.match + 1", "" },
+  { "pr.next = math.max(pr.next, pr.match + 1)",
+    "if pr.next <= last() then replicate(from) end" })
 
 add("4.1", "4 stale_tail", "check_previous_entry", "prev_term is not compared",
   { "term_at(previous) ~= message.prev_term", "previous > last_index()" },
@@ -158,6 +166,11 @@ add("4.2", "4 stale_tail", "remove_conflicts",
 add("4.2", "4 stale_tail", "remove_conflicts", "a conflict is not noticed",
   { "term_at(previous + i) ~= entry.term", "previous + i > last_index()" },
   { "      cut(index)", "" })
+add("4.2", "4 stale_tail", "remove_conflicts", "the first conflict stays",
+  { "      truncate(previous + i)\n      append(entry)",
+    "      truncate(previous + i + 1)\n"
+    .. "      if previous + i > last_index() then append(entry) end" },
+  { "      cut(index)", "      cut(index + 1)" })
 add("3.5,4.3", "4 stale_tail", "retry_rejected", "the leader never steps back",
   { "follower.next = message.retry", "do return end" },
   { "pr.next = math.max(1, pr.next - 1)\n    replicate(from)", "" })
@@ -167,6 +180,11 @@ add("4.4", "4 who_may_win", "up_to_date_vote", "the longer log wins",
 add("4.4", "4 who_may_win", "up_to_date_vote", "a log that is one shorter wins",
   { "last_index >= last_index()", "last_index >= last_index() - 1" },
   { "m.last_index >= last()", "m.last_index >= last() - 1" })
+add("2.3,4.4", "4 refused_vote", "grant_first_vote", "a refused vote is noted",
+  { "  if granted then", "  if is_free and message.term == state.term then"
+    .. " state.vote = from end\n  if granted then" },
+  { "  if ok then", "  if m.term == state.term then"
+    .. " state.vote = state.vote or from end\n  if ok then" })
 add("4.4", "4 two_members", "grant_first_vote",
   "a later term needs the longer log",
   { "return candidate.last_term > last_term", "return candidate.last_term"
@@ -191,6 +209,13 @@ add("5.1", "5 second_term", "commit_by_majority",
   "answers of earlier terms count",
   { '"leader" or message.term < state.term', '"leader"' },
   { '"leader" or m.term ~= state.term', '"leader"' })
+add("3.2,5.1", "5 second_term", "commit_by_majority",
+  "a leader keeps the matches of its earlier term",
+  { '"leader", node.id, {}', '"leader", node.id, followers or {}',
+    "match = 0,", "match = followers[peer] and followers[peer].match or 0,",
+    "message.match <= follower.match", "message.match < follower.next - 1",
+    " or message.retry <= follower.match", "" },
+  { "match = 0 }", "match = progress[p] and progress[p].match or 0 }" })
 add("5.1", "5 alone", "commit_when_replicated", "only an answer commits",
   { "  advance_commit()\nend\n\n-- A heart", "end\n\n-- A heart" },
   { "  end\n  advance()\nend\nif", "  end\nend\nif" })

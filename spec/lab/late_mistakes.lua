@@ -24,6 +24,16 @@ add("6.1 promises", "term_survives_restart",
   { '  node:store("term",',
     '  if not vote then return end node:store("term",' },
   { "save_meta(); step_down()", "step_down()" })
+add("6.1 known_term", "vote_survives_restart",
+  "a vote is stored only with a new term",
+  { "    set_term(state.term, from)\n",
+    "    state.vote = from\n    if is_new then set_term(state.term, from) end\n",
+    "local campaign --", "local is_new\nlocal campaign --",
+    "    if message.term > state.term then",
+    "    is_new = message.term > state.term\n    if is_new then" },
+  { "from; save_meta();", "from; if m.is_new then save_meta() end",
+    "    if m.term > state.term then",
+    "    m.is_new = m.term > state.term\n    if m.is_new then" })
 add("6.3 promises", "term_survives_restart", "a vote leaves before the sync",
   { "  node:sync()\n  node:send(peer, message)", "  if not message.granted then"
     .. " node:sync() end node:send(peer, message) node:sync()" },

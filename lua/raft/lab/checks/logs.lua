@@ -48,6 +48,12 @@ local function check_follower(run, member, message, led)
   if unchecked then
     return run:report("check_previous_entry", member, "accepts %s", unchecked)
   end
+  if is_append and first - 1 > math.max(message.prev_index, member.base)
+     and not run.is_same(log[first - 1], led[first - 1]) then
+    return run:report("remove_conflicts", member, "stores entry %d, but keeps"
+      .. " its old entry %d of term %d before it", first, first - 1,
+      log[first - 1].term)
+  end
   for index = first, #log do
     if run.is_same(log[index], led[index]) then -- luacheck: ignore
     elseif index <= member.before.last and not member.removed[index] then

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Members 1 and 2 are candidates of one term. Member 3 votes for the first, and
--- must time out although the second keeps asking. Then the loser hears from the
--- winner.
+-- gets one append from it. It must keep that vote, and time out although the
+-- second keeps asking. Then the loser hears from the winner.
 
 local lab = require "raft.lab"
 
@@ -13,9 +13,12 @@ local function script(s, cluster)
   requests:await(1)
   s:time_out(2)
   requests:await(2)
-  local appends = s:drop { type = "append", to = 3 }
+  local appends = s:hold { type = "append", to = 3 }
   requests:deliver(1)
   appends:await()
+  requests:copy(2)
+  appends:deliver(1)
+  cluster:sleep "10ms"
 
   s:drop { from = 3 }
   local asks = s:watch { from = 3, when = function(message)

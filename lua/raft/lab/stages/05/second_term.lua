@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A follower acknowledges entries, but its answers are held up. Meanwhile the
--- leader loses these entries to a successor, and is elected again.
+-- A follower acknowledges entries, and its last answers are held up. Meanwhile
+-- the leader loses these entries to a successor, and is elected again. Neither
+-- the answers that it had then nor the late ones count in its new term.
 
 local lab = require "raft.lab"
 
@@ -9,8 +10,11 @@ local function script(s, cluster)
   s:elect(1)
   cluster:sleep "20ms"
   cluster:partition({ 1, 2 }, { 3, 4, 5 })
-  local answers = s:hold { from = 2, type = "append_result" }
   s:offer(1, 4)
+  s:await_log(2, 1)
+  cluster:sleep "10ms"
+  local answers = s:hold { from = 2, type = "append_result" }
+  s:offer(1)
   s:await_log(2, 1)
   cluster:sleep "10ms"
   cluster:cut(1, 2)
