@@ -16,7 +16,6 @@ local function script(s, cluster)
   local appends = s:hold { type = "append", to = 3 }
   requests:deliver(1)
   appends:await()
-  requests:copy(2)
   appends:deliver(1)
   cluster:sleep "10ms"
 

@@ -1,21 +1,27 @@
 -- SPDX-License-Identifier: MIT
 --
--- One command, and then none. A leader that forgets the answers may repeat the
--- entry after each of them, and each heartbeat then adds an endless exchange.
+-- The followers miss more commands than most leaders send at once. A leader
+-- that forgets their answers repeats the first entries after each answer, and
+-- each heartbeat starts another such exchange.
 
 local lab = require "raft.lab"
 
 local function script(s, cluster)
   s:elect(1)
-  s:offer(1)
-  s:await_log(2, 1)
-  cluster:sleep "400ms"
-  local repeats = s:watch { type = "append", to = 2,
-    when = function(message) return #message.entries > 0 end }
+  cluster:sleep "20ms"
+  local lost = s:drop { type = "append" }
+  lab.offer(cluster, 1, 60)
+  lost:stop()
+  s:await(function() return s:member(2).last > 1 end)
+  local known = s:member(2).last
+  cluster:sleep "300ms"
+  local repeats = s:watch { type = "append", to = 2, when = function(message)
+    return message.prev_index < known
+  end }
   cluster:sleep "100ms"
-  s:expect(#repeats <= 50, "send_missing_entries", 1, ("sends member 2 an"
-    .. " acknowledged entry %d times in 100 ms: an answer must raise match and"
-    .. " next"):format(#repeats))
+  s:expect(#repeats <= 50, "send_missing_entries", 1, ("sends member 2"
+    .. " acknowledged entries %d times in 100 ms: an answer must raise match"
+    .. " and next"):format(#repeats))
 end
 
 return lab.scenario(3, {
