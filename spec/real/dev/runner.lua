@@ -28,6 +28,7 @@ function Runner.start(dir, flags, how)
   core.file_directory(dir .. "/tmp")
   local build = os.getenv "RAFT_BUILD":gsub("^[^/]", ROOT .. "/%0")
   local words = { "/bin/sh", "-c", "exec 2>&1; " .. (how or 'exec "$@"'), "sh",
+    "env", "--default-signal=HUP,INT", -- the suite may run under nohup
     chaos_process.interpreter(), ROOT .. "/scripts/luaraft", "dev",
     dir = dir, has_pipes = true,
     environment = { "TMPDIR=" .. dir .. "/tmp", "RAFT_BUILD=" .. build } }
