@@ -248,7 +248,9 @@ add("10.2 deposed", "only_leader_appends", "a deposed leader sends its batch",
 add("10.2 own_copy", "log_survives_restart", "a batch counts before its sync",
   { "  node:sync() -- the leader's", "  -- the leader's" },
   { "return end\n  flush()\n", "return end\n  durable = last()\n" })
-add("10.4 crowd", "send_entries_once", "any answer frees a follower",
+-- With a few seeds, its small batches exceed the bound on syncs too.
+add("10.4 crowd", "send_entries_once share_syncs",
+  "any answer frees a follower",
   { "message.match <= follower.match", "message.match < follower.match",
     "BATCH = 16", "BATCH = 1000", "  follower.is_busy = false\n",
     "  follower.is_busy = false\n"

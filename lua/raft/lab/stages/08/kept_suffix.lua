@@ -36,6 +36,7 @@ return lab.scenario(8, {
     moves.ask(s, 1, { "set", "x", "last" })
     s:await(function() return s:member(3).commit == s:member(1).commit end)
     early:deliver()
+    cluster:sleep "20ms" -- or the snapshot waits behind a sync, until the crash
     late:copy()
     moves.reboot(s, { 3 })
     late:deliver()
