@@ -181,6 +181,10 @@ local function campaign(self, id, condition)
       self:free(other)
     end
     self.cluster:sleep "700ms"
+    for _, other in ipairs(others) do
+      self:freeze(other)
+    end
+    self.cluster:sleep "10ms" -- a last request for votes may wait for a sync
     unheard:stop()
     if not run_alone(self, id, condition, "4s") then
       miss(self)
