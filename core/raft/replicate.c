@@ -340,11 +340,15 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
 }
 
 /* After a reconnect, searches again for the follower's last matching entry
-** (PROBE mode), since messages sent on the old connection are probably lost. */
+** (PROBE mode), since messages sent on the old connection are probably lost.
+** A search that has begun keeps its guess: 'match' is 0 for a follower that was
+** down during the election, which would get the whole log or a snapshot. */
 void raft_on_link_up (struct raft *raft, raft_id member) {
   struct raft_progress *progress = raft_find_progress (raft, member);
   if (progress != NULL && progress->mode != RAFT_SNAPSHOT) {
-    raft_progress_become_probe (progress, progress->match + 1);
+    raft_progress_become_probe (progress, progress->mode == RAFT_PROBE
+                                            ? progress->next
+                                            : progress->match + 1);
     replicate_send (raft, progress, 0, 0);
     raft_replicate_to (raft, progress);
   }
