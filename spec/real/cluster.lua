@@ -415,7 +415,8 @@ function Cluster:settle()
   self:wait("all members to apply the same index", function ()
     rows = {}
     for id = 1, self.count do
-      rows[id] = self:status(id, { state_hash = true })
+      -- Hashing a large state takes longer than the watcher's usual timeout.
+      rows[id] = self:status(id, { state_hash = true, timeout = WAIT .. "s" })
       if not rows[id] or rows[id].state_hash_index ~= rows[id].last
          or rows[id].last ~= rows[1].last then
         return false

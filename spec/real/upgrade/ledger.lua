@@ -80,6 +80,10 @@ function ledger.await(cluster, number)
   end
 end
 
+-- So many commands after an 'advance', the clients slow down. Otherwise a slow
+-- computer would get a larger state, and so become slower still.
+local BURST = 300
+
 local Load = {}
 Load.__index = Load
 
@@ -87,7 +91,7 @@ Load.__index = Load
 -- only during cluster:wait.
 function ledger.load(cluster)
   local self = setmetatable({ cluster = cluster, answers = {}, sent = 0,
-    client = cluster:client { timeout = "60s" } }, Load)
+    slow_from = BURST, client = cluster:client { timeout = "60s" } }, Load)
   function cluster.wait(_, what, fn)
     return getmetatable(cluster).wait(cluster, what, fn, self.client)
   end
@@ -98,6 +102,9 @@ function ledger.load(cluster)
         local ok, answer = self.client:propose(self.sent)
         self.answers[#self.answers + 1] = ok and answer or nil
         self.failure = self.failure or not ok and answer or nil
+        if self.sent > self.slow_from then
+          self.client:sleep "100ms"
+        end
       end
     end)
   end
@@ -107,6 +114,7 @@ end
 --- Waits until the clients have received 'count' more answers.
 function Load:advance(count)
   local wanted = #self.answers + count
+  self.slow_from = self.sent + count + BURST
   self.cluster:wait("answers", function ()
     return #self.answers >= wanted
   end)

@@ -132,8 +132,9 @@ describe("a follower #long", function ()
 
   it("does not interrupt the leader's upgrade #full", function ()
     local cluster, command = start_endless_upgrade(1)
+    -- A backup may have to wait until the first upgrade has timed out.
     local _, _, code = raft.admin(cluster:dir_of(2))
-      :upgrade { machine = "raft.kv" }
+      :upgrade { machine = "raft.kv", backup = false }
     cluster:kill(1)
     command:close()
     assert.equal("busy", code)
