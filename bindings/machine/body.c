@@ -59,9 +59,23 @@ void machine_encode_top (lua_State *L, struct machine_job *job) {
   }
 }
 
+/* Returns whether the value on top of the stack is a field of the state that
+** has the name of an optional method, such as a counter 'opened'. */
+static bool is_data (lua_State *L, enum machine_method method) {
+  int top = lua_gettop (L);
+  bool is_callable;
+  if (method != METHOD_DIGEST && method != METHOD_OPENED
+      && method != METHOD_CLOSE) {
+    return false;
+  }
+  is_callable = lua_isfunction (L, top) || luaL_getmetafield (L, top, "__call");
+  lua_settop (L, top);
+  return !is_callable;
+}
+
 bool machine_push_method (lua_State *L, enum machine_method method) {
   lua_getfield (L, MACHINE_SLOT_INSTANCE, machine_method_name (method));
-  if (lua_isnil (L, -1)) {
+  if (lua_isnil (L, -1) || is_data (L, method)) {
     lua_pop (L, 1);
     return false;
   }

@@ -14,7 +14,7 @@ local machine_error = require "raft.machine.error_text"
 
 local machine = {}
 
-local error, ipairs, next, type = error, ipairs, next, type
+local error, ipairs, next, rawget, type = error, ipairs, next, rawget, type
 local table_concat, table_sort = table.concat, table.sort
 
 -- Raises an error without a position, since the message already names the file.
@@ -57,8 +57,12 @@ local function check_instance(path, instance, tostring, reserved)
     refuse("machine: ", path, ": expected new() to return a table, got ",
       tostring(instance))
   end
+  local is_service = rawget(instance, "_service") ~= nil
   for _, name in ipairs(reserved) do
     local method = instance[name]
+    if is_service and (name == "digest" or name == "opened") then
+      method = nil -- a service may have fields with these names
+    end
     if type(method) ~= "function" and (method ~= nil or name == "apply") then
       refuse("machine: ", path, ": expected a method '", name, "', got ",
         tostring(method))
