@@ -77,6 +77,24 @@ describe("an upgrade", function()
       (INIT:gsub("options.ttl", "nil"))) })
   end)
 
+  it("names a renamed field, unless migrate moves its data", function()
+    local renamed = INIT:gsub("self.count", "self.total")
+    local with = noted({}, {}, renamed)
+    assert.same({ left_fields = { "count" } }, with)
+    assert.matches("in their place: count%. ", settings.warnings(with)[1])
+    assert.same({}, (noted({}, {}, renamed .. [[;
+      function S:migrate(image)
+        self:restore(image)
+        self.total = image.count
+      end]])))
+  end)
+
+  it("names no field that has no successor, or no data", function()
+    assert.same({}, (noted({}, {},
+      (INIT:gsub("ttl, self.count = options.ttl, 0", "ttl = options.ttl")))))
+    assert.same({}, (noted({}, {}, (INIT:gsub("self.rules", "self.laws")))))
+  end)
+
   it("names no field that migrate sets", function()
     assert.same({}, (noted({ ttl = 1 }, { ttl = 2 }, INIT .. [[;
       function S:migrate(image) image.ttl = 5 self:restore(image) end]])))

@@ -57,6 +57,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 --- conversion splits, and metatables and constants that it drops
 ---@field dropped_options string[]? see settings.lua
 ---@field kept_fields string[]? likewise
+---@field left_fields string[]? likewise
 ---@field migrate_repeats boolean? only with the option repeats_migrate
 ---@field pause_us integer? how long the new code took to convert the final
 --- state

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- settings.lua - finds the settings that an upgrade loses: options that the new
--- version lacks, and fields of a service that keep their value although the new
--- init would have made them differently.
+-- version lacks, fields of a service that keep their value although the new
+-- init would have made them differently, and fields that seem renamed.
 
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
@@ -129,18 +129,12 @@ local function paths_of(name, first, state)
   return #paths > PATHS_MAX and { name } or paths
 end
 
----@param old_code string
----@param new_code string
+---@param first { old: table, new: table }
+---@param has_new_options boolean
 ---@param state raft.upgrade.Fields?
 ---@return string[] paths
-local function kept_fields(old_code, new_code, state)
-  local first = { old = first_fields(old_code), new = first_fields(new_code) }
+local function kept_fields(first, has_new_options, state)
   local kept = {}
-  if not first.old or not first.new then
-    return kept
-  end
-  local has_new_options = not is_same(version.decode(old_code).options,
-    version.decode(new_code).options)
   for _, name in ipairs(sorted_keys(first.old, first.new)) do
     -- With the same options, a field that init omits is one that nobody reads.
     if name ~= "_service" and first.old[name] ~= first.new[name]
@@ -153,23 +147,51 @@ local function kept_fields(old_code, new_code, state)
   return kept
 end
 
+-- Lists the fields whose data stays behind, if the new init makes other fields
+-- in their place, which the conversion has left as they begin.
+---@param first { old: table, new: table }
+---@param converted table<string, string> the fields after the conversion
+---@return string[] names
+local function left_fields(first, converted)
+  local left, has_unfilled = {}, false
+  for _, name in ipairs(sorted_keys(first.old, first.new)) do
+    if not first.old[name] then
+      has_unfilled = has_unfilled or converted[name] == first.new[name]
+    elseif not first.new[name] and converted[name]
+       and converted[name] ~= first.old[name] then
+      left[#left + 1] = name
+    end
+  end
+  return has_unfilled and left or {}
+end
+
 -- ---- results ----------------------------------------------------------------
 
---- Adds 'dropped_options' and 'kept_fields' to the result of an upgrade or a
---- dry run, unless they are empty.
+--- Adds 'dropped_options', 'kept_fields' and 'left_fields' to the result of an
+--- upgrade or a dry run, unless they are empty.
 ---@param result table
 ---@param given table the options of the upgrade
 ---@param codes { old: string, new: string }
 ---@param state raft.upgrade.Fields? nil: the state is not at hand
 function settings.note(result, given, codes, state)
-  local dropped = settings.dropped(version.decode(codes.old),
-    version.decode(codes.new))
+  local old, new = version.decode(codes.old), version.decode(codes.new)
+  local dropped = settings.dropped(old, new)
   if dropped[1] and given.machine_options ~= nil then
     result.dropped_options = dropped
   end
-  local kept = kept_fields(codes.old, codes.new, state)
+  local first = { old = first_fields(codes.old), new = first_fields(codes.new) }
+  if not first.old or not first.new then
+    return
+  end
+  local kept = kept_fields(first, not is_same(old.options, new.options), state)
   if kept[1] then
     result.kept_fields = kept
+  end
+  if state and state.new then
+    local left = left_fields(first, state.new)
+    if left[1] then
+      result.left_fields = left
+    end
   end
 end
 
@@ -188,6 +210,11 @@ function settings.warnings(result)
       .. " an upgrade keeps their values: %s. Set them in migrate, or read"
       .. " options with service.option"):format(
       table.concat(result.kept_fields, ", "))
+  end
+  if result.left_fields then
+    texts[#texts + 1] = ("these fields keep their data, but the new init makes"
+      .. " others in their place: %s. If you have renamed them, move the data"
+      .. " in migrate"):format(table.concat(result.left_fields, ", "))
   end
   return texts
 end
