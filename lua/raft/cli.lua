@@ -238,7 +238,7 @@ function commands.play(_, console, given)
 end
 
 function commands.lint(_, console, given)
-  if given.replay or given.machine_options or given.memory then
+  if given.replay or given.memory then
     return require("raft.cli.upgrade").replay(console, given, failed)
   end
   return require("raft.cli.lint").run(console, given)

@@ -26,6 +26,7 @@ local lint = {}
 
 ---@class raft.lint.Options
 ---@field machine string a module name or the path of a Lua file
+---@field machine_options any what the machine's new() receives
 ---@field commands integer? default 500
 ---@field seed integer? default 1
 ---@field time string? processor time for all tests; default "10s"
@@ -34,6 +35,7 @@ local lint = {}
 
 local SCHEMA = {
   machine = { "string", required = true },
+  machine_options = { "any" },
   commands = { "whole", min = 1, default = 500 },
   seed = { "whole", min = 0, default = 1 },
   time = { "duration", default = "10s" },
@@ -91,7 +93,7 @@ local function test_cluster(drive, path, given, commands, has_time)
   local progress = { count = 0 }
   local made = require("raft.scenario") {
     name = "lint", nodes = 3, machine = path, sandbox = given.sandbox,
-    options = { apply_us = 2000 },
+    machine_options = given.machine_options, options = { apply_us = 2000 },
     run = new_run(commands, random.new(given.seed + 1), has_time, progress),
   }
   local result = made:run { seed = given.seed }

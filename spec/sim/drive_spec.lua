@@ -54,7 +54,46 @@ describe("luaraft sim on a machine #once", function()
     assert.matches("nemeses: crash %d+, .*partition isolate %d+, pause %d+,"
       .. " snapshot %d+\n", out)
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
-      .. "  questions: %d%d+ of %d+ answered\n2 seeds ran", out)
+      .. "  questions: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
+      .. "2 seeds ran", out)
+  end)
+
+  it("fails --strict if a timer was never due", function()
+    command:write("pager.lua", [[
+      local service = require "raft.service"
+      local S = service.new()
+      function S.command:open()
+        self:after(service.option(self, "delay") or "2d", "escalate")
+      end
+      function S.timer.escalate() end
+      return S]])
+    local shorter = [[ --machine-options '{"delay": "1s"}']]
+    for _, line in ipairs { "luaraft sim pager.lua --seed 1 --strict",
+      "luaraft lint pager.lua --commands 20 --strict" } do
+      local code, out = command:shell(line)
+      assert.equal(1, code, out)
+      assert.matches("pager.lua:6: the timer escalate never succeeded: it was"
+        .. " never due", out)
+      code, out = command:shell(line .. shorter)
+      assert.equal(0, code, out)
+    end
+  end)
+
+  it("gives a machine its options, as lint does", function()
+    command:write("pager.lua", [[
+      local S = require("raft.service").new()
+      function S:init(options) self.team = options.team end
+      function S.command:page(who) assert(who == "on call" and self.team) end
+      function S.commands() return { "page", "on call" } end
+      return S]])
+    for _, tool in ipairs { "sim --seed 1", "lint --commands 20" } do
+      local code, out, err = command:shell("luaraft " .. tool
+        .. [[ pager.lua --strict --machine-options '{"team": "ops"}']])
+      assert.equal(0, code, out .. err)
+    end
+    local _, out = command:shell(
+      [[luaraft lint pager.lua --machine-options '{"other":1}']])
+    assert.matches([[again: .* %-%-machine%-options '{"other":1}']], out)
   end)
 
   it("shrinks a failure to steps that pass once it is mended", function()

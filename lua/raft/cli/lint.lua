@@ -24,7 +24,7 @@ function cli_lint.add(parser, read)
   command:option("--commands", "How many random commands to apply.")
     :args(1):argname("N"):convert(named("--commands", read.number))
     :default("500")
-  command:option("--seed", "Seed of the random commands; default 1.")
+  command:option("--seed", "Seed of the random commands.")
     :args(1):argname("N"):convert(named("--seed", read.number)):default("1")
   command:option("--limit-time", "Time limit for all tests.")
     :hidden_name("--time"):args(1):argname("TIME")
@@ -32,7 +32,8 @@ function cli_lint.add(parser, read)
   command:option("--replay", "Instead: try the file on the state and the latest"
     .. " commands in a member's directory.")
     :args(1):argname("DIR"):convert(named("--replay", parsers.directory))
-  require("raft.cli.upgrade").add_shared(command)
+  require("raft.cli.upgrade").add_shared(command):description("Options for the"
+    .. " machine's new(), as JSON; default for a replay: the stored ones.")
   command:flag("--no-sandbox", "Run the machine with all of Lua's libraries.")
   command:flag("--strict", "Count a warning as a failure.")
   command:flag("--json", "Print JSON.")
@@ -48,9 +49,14 @@ local function finding_line(report, given)
     text = ("%s [entry %d, command %s]"):format(text, finding.index,
       finding.shown)
   end
-  return ("%s: %s\n%s  again: luaraft lint %s --seed %d --commands %d%s%s\n")
+  local options = ""
+  if given.machine_options then
+    options = " --machine-options "
+      .. shell.typed(json.encode(given.machine_options.value))
+  end
+  return ("%s: %s\n%s  again: luaraft lint %s --seed %d --commands %d%s%s%s\n")
     :format(finding.kind, text, warnings.indented(finding.traceback),
-      shell.typed(given.machine), given.seed, given.commands,
+      shell.typed(given.machine), given.seed, given.commands, options,
       given.no_sandbox and " --no-sandbox" or "",
       given.strict and " --strict" or "")
 end
@@ -130,6 +136,7 @@ function cli_lint.run(console, given)
     machine = given.machine, commands = given.commands, seed = given.seed,
     time = given.limit_time, sandbox = not given.no_sandbox,
     strict = given.strict,
+    machine_options = given.machine_options and given.machine_options.value,
   }
   progress(nil)
   if not report then

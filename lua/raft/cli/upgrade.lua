@@ -226,7 +226,7 @@ function cli_upgrade.replay(console, given, failed)
     package.path)
   if not path or not given.replay then
     console.err(("luaraft lint: %s\n"):format(message
-      or "--machine-options and --memory need --replay"))
+      or "--memory needs --replay"))
     return 2
   end
   local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,

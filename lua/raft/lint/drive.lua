@@ -79,6 +79,7 @@ function Drive:open(code, number)
   self.opened = self.opened + 1
   local handle, message = core.machine_open({
     machine = self.path, sandbox = self.options.sandbox,
+    options = self.options.machine_options,
     instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
     unsteady = self.options.seed * 1000 + self.opened,
   }, code, number)

@@ -63,6 +63,7 @@ local function fire(self, kind, key)
   local ok, raised = false, "this version has no handler for the timer"
   running.is_timer, running.caller = true, nil
   if handler then
+    running.fired[#running.fired + 1] = kind
     ok, raised = pcall(handler, self, key or nil)
   end
   if not ok then

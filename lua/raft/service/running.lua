@@ -20,6 +20,7 @@ local running = {
   dropped_bytes = 0, -- of the old events that the entry has dropped
   warnings = {}, ---@type table[] see running.warn
   caught = {}, ---@type { noun: string, name: string, error: any }[]
+  fired = {}, ---@type string[] the kind of each timer that the entry has run
   NO_TIME = "time: there is none yet in init",
 }
 
@@ -39,6 +40,9 @@ function running.begin(entry, view)
   end
   if running.caught[1] then
     running.caught = {}
+  end
+  if running.fired[1] then
+    running.fired = {}
   end
 end
 

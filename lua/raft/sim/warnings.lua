@@ -125,8 +125,8 @@ local function handlers_of(notes)
       local name = note.noun .. " " .. note.name
       local handler = by_name[name]
       if not handler then
-        handler = { name = name, noun = note.noun, file = note.file,
-          line = note.line, count = 0 }
+        handler = { name = name, noun = note.noun, kind = note.name,
+          file = note.file, line = note.line, count = 0 }
         list[#list + 1], by_name[name] = handler, handler
       end
       handler.count = handler.count + note.count
@@ -147,11 +147,27 @@ local function handlers_of(notes)
   return list
 end
 
+--- Returns how often each timer of the user's files has run.
+---@param notes table[]
+---@return table<string, integer> counts by kind
+function warnings.timers_of(notes)
+  local counts = {}
+  for _, handler in ipairs(handlers_of(notes)) do
+    if handler.noun == "timer" then
+      counts[handler.kind] = handler.count
+    end
+  end
+  return counts
+end
+
 local function why_not(handler)
   if handler.failure then
     return handler.failure.text
   elseif handler.count > 0 then
     return "it always had to wait"
+  elseif handler.noun == "timer" then
+    return "it was never due; set it from a command of the generator, and"
+      .. " shorten one of over an hour with --machine-options"
   end
   return "it was never called; add it to the generator, function S.commands"
 end

@@ -126,7 +126,18 @@ local function plural(count, word)
   return ("%d %s%s"):format(count, word, count == 1 and "" or "s")
 end
 
-local function driven_lines(driven)
+local function timers_line(notes)
+  local parts = {}
+  for kind, count in ordered.pairs(warnings.timers_of(notes)) do
+    parts[#parts + 1] = ("%s %d"):format(kind, count)
+  end
+  if not parts[1] then
+    return ""
+  end
+  return ("  timers: %s\n"):format(table.concat(parts, ", "))
+end
+
+local function driven_lines(driven, notes)
   local counts, parts = driven.counts, {}
   for name, count in ordered.pairs(driven.handlers) do
     parts[#parts + 1] = ("%s %d"):format(printable.line(name), count)
@@ -140,8 +151,8 @@ local function driven_lines(driven)
     text = ("%s, %d of them with the answer false"):format(text,
       counts.declined)
   end
-  text = ("%s\n  questions: %d of %d answered\n"):format(text, counts.answered,
-    counts.questions)
+  text = ("%s\n  questions: %d of %d answered\n%s"):format(text,
+    counts.answered, counts.questions, timers_line(notes))
   if driven.is_guessed then
     return text .. "  the commands were guessed; for better ones, give the"
       .. " machine a function commands(random, earlier)\n"
@@ -150,7 +161,7 @@ local function driven_lines(driven)
 end
 
 local function commands_lines(self)
-  local text = self.driven and driven_lines(self.driven) or ""
+  local text = self.driven and driven_lines(self.driven, self.notes) or ""
   if self.commands_failed == 0 or self.driven and self.commands_raised == 0 then
     return text
   end

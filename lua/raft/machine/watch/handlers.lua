@@ -8,7 +8,7 @@
 
 local handlers = {}
 
-local NOUNS = { "command", "question" }
+local NOUNS = { "command", "question", "timer" }
 local SHOWN_BYTES = 200
 
 local function count(watcher, noun, name, handler, outcome)
@@ -47,6 +47,14 @@ local function declare(watcher)
     for _, name in ipairs(names) do
       count(watcher, noun, name, rawget(watcher.class[noun], name), "defined")
     end
+  end
+end
+
+-- A timer that raises an error has a warning of its own, so it counts too. The
+-- library of an earlier version may not list the timers.
+local function count_timers(watcher)
+  for _, kind in ipairs(watcher.library.running.fired or {}) do
+    count(watcher, "timer", kind, watcher.class.timer[kind], "ok")
   end
 end
 
@@ -101,6 +109,7 @@ function handlers.new(watcher)
       count(watcher, call.kind, call.name, call.handler, outcome_of(call))
     end
     if counts then
+      count_timers(watcher)
       pass_on(watcher, counts)
     end
   end
