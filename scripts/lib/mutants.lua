@@ -146,7 +146,7 @@ local HINTS = {
   accept_gap = "disks",
   wiped_accepted = "everything", first_append_unchecked = "swarm",
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
-  snapshot_drops_joint = "everything", stale_ack = "contested",
+  snapshot_drops_joint = "members", stale_ack = "contested",
   format_2_too_early = "swarm", skip_message_checksum = "swarm",
 }
 
@@ -158,7 +158,7 @@ local FIRST_SEEDS = {
   believe_page_cache = 626, learner_refuses = 619, lease_forgotten = 202,
   lease_ignores_drift = 82, position_without_start = 207, read_old_round = 438,
   refused_in_doubt = 211, stable_by_index = 54, transfer_refused = 434,
-  snapshot_drops_joint = 11, stale_ack = 12, stale_vote = 35,
+  snapshot_drops_joint = 185, stale_ack = 12, stale_vote = 35,
   lease_before_noop = 33,
   position_of_earlier_start = 17, awaited_cuts_log = 127,
 }

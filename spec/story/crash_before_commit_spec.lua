@@ -32,7 +32,7 @@ describe("story: the leader crashes before it can commit #recorded", function()
         cluster:status(id).result_hash)
     end
     story.told(cluster, "^raft%.truncate", [[
-      2984.311 ms 1 t3 truncate from=5 last=5
+      2978.555 ms 1 t3 truncate from=5 last=5
     ]])
   end)
 end)
