@@ -27,6 +27,9 @@ describe("the sandbox", function()
       end
       if LUA == "jit" and rawget(_G, "jit").arch == "arm64" then
         read "1/jit-arm64" -- see docs/install.md
+        if number >= 4 then
+          read "4/jit-arm64"
+        end
       end
       local lines = calls.run(core, number)
       assert.is_true(#lines > 500)
