@@ -148,15 +148,17 @@ local function kept_fields(first, has_new_options, state)
 end
 
 -- Lists the fields whose data stays behind, if the new init makes other fields
--- in their place, which the conversion has left as they begin.
+-- in their place, which the conversion has not filled. After an undo, these are
+-- still in the state.
 ---@param first { old: table, new: table }
----@param converted table<string, string> the fields after the conversion
+---@param state { old: table, new: table }
 ---@return string[] names
-local function left_fields(first, converted)
-  local left, has_unfilled = {}, false
+local function left_fields(first, state)
+  local left, has_unfilled, converted = {}, false, state.new
   for _, name in ipairs(sorted_keys(first.old, first.new)) do
     if not first.old[name] then
-      has_unfilled = has_unfilled or converted[name] == first.new[name]
+      has_unfilled = has_unfilled
+        or converted[name] == (state.old[name] or first.new[name])
     elseif not first.new[name] and converted[name]
        and converted[name] ~= first.old[name] then
       left[#left + 1] = name
@@ -187,8 +189,8 @@ function settings.note(result, given, codes, state)
   if kept[1] then
     result.kept_fields = kept
   end
-  if state and state.new then
-    local left = left_fields(first, state.new)
+  if state and state.old and state.new then
+    local left = left_fields(first, { old = state.old, new = state.new })
     if left[1] then
       result.left_fields = left
     end
