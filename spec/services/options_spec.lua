@@ -35,6 +35,11 @@ describe("service.option", function()
     assert.same({ 1 }, rig:ask("get", "list"))
   end)
 
+  it("cannot be named keep, and says so", function()
+    assert.matches("the option keep says how many events a topic keeps",
+      (select(2, Rig.new(SOURCE, { keep = "7min" }))))
+  end)
+
   it("works in init, and keeps an empty map a map", function()
     local rig = Rig.new("function S:init() self.all = service.option(self) end",
       { map = core.map {} })
@@ -87,6 +92,18 @@ describe("an upgrade", function()
         self:restore(image)
         self.total = image.count
       end]])))
+  end)
+
+  it("names the field that an undo of a renaming leaves", function()
+    local rig = Rig.new(INIT, {})
+    rig:run "add"
+    local codes = { old = rig:upgrade((INIT:gsub("f.count", "f.total")), {}) }
+    rig:run "add"
+    local fields, result = { old = emptied.fields(rig.machine) }, {}
+    codes.new = rig:upgrade(INIT, {})
+    fields.new = emptied.fields(rig.machine)
+    settings.note(result, {}, codes, fields)
+    assert.same({ "total" }, result.left_fields)
   end)
 
   it("names no field that has no successor, or no data", function()

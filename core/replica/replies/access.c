@@ -44,8 +44,8 @@ void replica_answer_denied (struct replica *replica,
   struct raft_detail why;
   if (client->access == RAFT_ACCESS_OPEN) {
     (void)raft_fail (&why, RAFT_EDENIED, "expected a connection through "
-                     "admin.sock in the member's directory, or TLS and the "
-                     "role admin");
+                     "admin.sock in the member's directory (--dir), or TLS "
+                     "and the role admin");
   } else if (client->access == RAFT_ACCESS_NONE) {
     (void)raft_fail (&why, RAFT_EDENIED, "%s: expected TLS with a client "
                      "certificate (--tls DIR), got no certificate", method);

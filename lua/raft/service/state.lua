@@ -99,6 +99,10 @@ end
 ---@return raft.service.Limits
 local function limits_of(class, options)
   options = type(options) == "table" and options or {}
+  if options.keep ~= nil and type(options.keep) ~= "table" then
+    error("the option keep says how many events a topic keeps, and must be a"
+      .. " table; give an option of your own another name", 0)
+  end
   local keep = values.options(options.keep, { events = true, bytes = true })
   local bytes, names = bytes_option(class, options), {}
   for i, account in ipairs(accounts_in(class)) do

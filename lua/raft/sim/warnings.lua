@@ -166,8 +166,9 @@ local function why_not(handler)
   elseif handler.count > 0 then
     return "it always had to wait"
   elseif handler.noun == "timer" then
-    return "it was never due; set it from a command of the generator, and"
-      .. " shorten one of over an hour with --machine-options"
+    return "it was never due; no command has set it, or it lasts over an hour."
+      .. " Then read its duration with service.option(self, NAME), and shorten"
+      .. " it with --machine-options"
   end
   return "it was never called; add it to the generator, function S.commands"
 end
