@@ -101,8 +101,12 @@ local EVENTS = {
       cluster.addresses = next_addresses
       cluster.watcher:close()
       cluster.watcher = cluster:client { timeout = "1s", session = false }
-      cluster.steady_count = 3
-      cluster:start_all()
+      -- The leader may have sent an entry that it had not yet written, so both
+      -- voters stand for election. Neither can depose the other afterwards.
+      local options = Cluster.make_steady { election_spread = "200ms" }
+      for id = 1, 3 do
+        cluster:start(id, nil, options)
+      end
       cluster:wait("the new addresses to be committed", function ()
         return not raft.core.file_look(cluster:dir_of(1) .. "/moved.json")
       end)
