@@ -54,7 +54,7 @@ local function check_time(random)
 end
 
 -- Each client has a name to itself, and sleeps as long as it is told.
-local function storm(nemesis, is_steady)
+local function storm(nemesis, is_steady, seed)
   local workload = { judge = function() return true end, retries = 0 }
   function workload.client(_, cluster, process)
     local client, sent = cluster:client { timeout = "1h" }, {}
@@ -78,14 +78,21 @@ local function storm(nemesis, is_steady)
   end
   local result = raft.scenario { machine = "raft.services.rate",
     workload = workload, concurrency = 3, duration = "10s", nemesis = nemesis,
-  }:run { seed = 1, keep_traces = 0 }
+  }:run { seed = seed, keep_traces = 0 }
   return result.ok and workload.retries > 3
     or result.violation and result.violation.text or result.unknown
 end
 
-local function jumps()
-  return raft.nemesis.clock { kind = "jump", by = "9s",
-    every = { "100ms", "400ms" } }
+-- Only about every second seed shows a time that follows the wall clock.
+local function storms_of_jumps()
+  for seed = 1, 8 do
+    local verdict = storm(raft.nemesis.clock { kind = "jump", by = "9s",
+      every = { "100ms", "400ms" } }, true, seed)
+    if verdict ~= true then
+      return verdict
+    end
+  end
+  return true
 end
 
 describe("the time in the refusal of a permit", function()
@@ -113,8 +120,8 @@ describe("the time in the refusal of a permit", function()
   end)
 
   it("holds while clocks jump; the rate holds under all faults", function()
-    assert.equal(true, storm(jumps(), true))
-    assert.equal(true, storm(raft.nemesis.everything {}, false))
+    assert.equal(true, storms_of_jumps())
+    assert.equal(true, storm(raft.nemesis.everything {}, false, 1))
   end)
 
   it("is missing for permits of the first library", function()
@@ -156,7 +163,6 @@ describe("the checks of that time #once", function()
   it("find a time that follows the wall clock", function()
     assert.matches("too early", mistakes.in_machine("services/rate.lua",
       "math.max(longest, left)", "math.max(longest, left - self:time()"
-        .. " + self._service.timers.wall)",
-      function() return storm(jumps(), true) end))
+        .. " + self._service.timers.wall)", storms_of_jumps))
   end)
 end)
