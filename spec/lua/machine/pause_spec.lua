@@ -262,6 +262,13 @@ describe("the pages that a child has shared #once", function()
     return tonumber(count)
   end
 
+  -- The spec's own heap is copy-on-write too, and Lua writes to all of it when
+  -- it collects garbage or enlarges its table of strings.
+  local function quieten_own_heap()
+    collectgarbage()
+    collectgarbage "stop"
+  end
+
   for _, size in ipairs { 20, 200 } do
     it("cause no faults later, with tables of " .. size .. " items", function()
       local machine = open(nil, [[
@@ -273,7 +280,7 @@ describe("the pages that a child has shared #once", function()
       apply(machine, "tables", size)
       fork(machine)
       finish(machine)
-      collectgarbage "stop"
+      quieten_own_heap()
       local before = page_faults()
       apply(machine, "write") -- writes to at least 800 pages
       local faults = page_faults() - before
@@ -293,7 +300,7 @@ describe("the pages that a child has shared #once", function()
     until bytes > 14 * MIB
     fork(machine) -- the spec omits machine:pull, which also copies pages
     local most, bytes, most_faults = 0, machine:status().bytes, 0
-    collectgarbage "stop" -- the spec's own heap is also copy-on-write
+    quieten_own_heap()
     repeat
       local bytes_before, faults_before = bytes, page_faults()
       apply(machine, "litter", 8)
