@@ -50,21 +50,6 @@ static bool is_reported_full (const struct raft_status *leading, raft_id id) {
   return false;
 }
 
-/* Returns whether the member, on reconnecting, will depose the leader: the
-** member's links keep going up and down ("flapping"), and its term is higher
-** than the leader's. 'leading' is the leader's status. */
-static bool will_end_term (struct simulation *sim,
-                           const struct sim_member *member,
-                           const struct raft_status *leading) {
-  struct raft_status status;
-  if (sim->partial_heal.heal != SIM_HEAL_FLAPPING
-      || !sim_is_unhealed (sim, member->id) || !sim_member_is_up (member)) {
-    return false;
-  }
-  raft_get_status (replica_raft (member->replica), &status);
-  return status.term > leading->term;
-}
-
 /* Returns whether no partition separates the two members. The leader's status
 ** cannot tell, because the leader notices a partition only after a timeout. */
 static bool are_connected (const struct simulation *sim, raft_id one,
@@ -72,6 +57,25 @@ static bool are_connected (const struct simulation *sim, raft_id one,
   return one == other
          || (!sim_net_is_blocked (sim->net, one, other)
              && !sim_net_is_blocked (sim->net, other, one));
+}
+
+/* Returns whether a member that need not have the leader's log will depose the
+** leader: its term is higher, and the two will connect. That happens if its
+** links keep going up and down ("flapping"), or if a bridge or a ring has left
+** the link between them. 'leading' is the leader's status. */
+static bool will_end_term (struct simulation *sim,
+                           const struct sim_member *member,
+                           const struct raft_status *leading) {
+  bool is_flapping = sim->partial_heal.heal == SIM_HEAL_FLAPPING
+                     && sim_is_unhealed (sim, member->id);
+  bool has_link = sim_unhealed_may_lead (sim) && sim_member_must_return (member)
+                  && are_connected (sim, leading->leader, member->id);
+  struct raft_status status;
+  if (!(is_flapping || has_link) || !sim_member_is_up (member)) {
+    return false;
+  }
+  raft_get_status (replica_raft (member->replica), &status);
+  return status.term > leading->term;
 }
 
 bool sim_check_waits_for_old_leader (const struct sim_member *member,
@@ -186,6 +190,8 @@ static bool is_settled (struct simulation *sim) {
   }
   raft_get_status (replica_raft (leader->replica), &leading);
   return is_sole_leader (sim, leader)
+         /* A transfer may outlast the fault that caused it. */
+         && leading.transferee == RAFT_ID_NONE
          && have_log (sim, leader, &leading)
          && leading.commit >= settled_index (sim, &leading)
          /* not in a joint configuration */
