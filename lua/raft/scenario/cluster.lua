@@ -40,6 +40,8 @@ local user_line = require "raft.support.user_line"
 ---@field errors table why commands have failed, see scenario/evidence.lua
 ---@field has_rare_fault table<integer, boolean> members that were given clock
 --- drift or a disk that skips syncs; heal_all resets both
+---@field may_fail table<string, table<integer, boolean>> for "disk" and
+--- "machine", the members with a failure that has not been cancelled
 ---@field was_left_out table<integer, boolean> members that some call of
 --- set_members has not listed
 ---@field is_on table<string, boolean> the switches, by fault and member
@@ -357,6 +359,7 @@ function scenario_cluster.new(given)
     clients = {},
     recorded = given.history, counts = {}, initial = given.options,
     notes = {}, has_rare_fault = {}, is_on = {}, skews = {}, errors = {},
+    may_fail = { disk = {}, machine = {} },
     counted = given.counts_calls and {} or false, was_left_out = {},
     is_stopping = false, is_settled = false,
     keep_traces = given.keep_traces, ties = given.ties or false,

@@ -123,6 +123,7 @@ function Cluster:disk(id, given)
   if given.fail ~= nil then
     self.handle:fail(id, "disk",
       given.fail and read_nth(where, "fail", given.fail) or 0)
+    self.may_fail.disk[id] = given.fail ~= false
   end
   if given.lies ~= nil then
     self.has_rare_fault[id] = true
@@ -143,6 +144,7 @@ function Cluster:machine(id, given)
   given = switches.apply(self, "machine", id, given, { "fail" })
   if given.fail ~= nil then
     self.handle:fail(id, "machine", read_nth(where, "fail", given.fail))
+    self.may_fail.machine[id] = true
   end
 end
 

@@ -18,9 +18,17 @@ function Cluster:heal()
   self.handle:heal()
 end
 
+-- A failure that is still to come would stop the member after the healing.
+local function cancel_failure(cluster, id, part)
+  if cluster.may_fail[part][id] then
+    cluster.handle:fail(id, part, 0)
+    cluster.may_fail[part][id] = false
+  end
+end
+
 --- Ends network faults and clock drift, and repairs disks that are slow, are
---- full or skip syncs. Resumes or restarts all members and their machines. A
---- wall clock that a fault has moved forwards or backwards keeps that offset.
+--- full, skip syncs or are about to fail. Resumes or restarts all members and
+--- their machines. A wall clock that a fault has moved keeps its offset.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do
@@ -35,6 +43,8 @@ function Cluster:heal_all()
       self.handle:drift(id, 0)
       self.handle:lie(id)
     end
+    cancel_failure(self, id, "disk")
+    cancel_failure(self, id, "machine")
     switches.end_all(self, id)
     self.handle:start(id)
   end

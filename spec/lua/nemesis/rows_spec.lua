@@ -50,6 +50,18 @@ describe("a fault that is on or off", function()
     end }:run().violation)
   end)
 
+  for _, part in ipairs { "disk", "machine" } do
+    it("ends with heal_all before the " .. part .. " has failed", function()
+      assert.is_nil(raft.scenario { members = 1, run = function(cluster)
+        local client = cluster:client()
+        client:propose { "set", "x", 1 }
+        cluster[part](cluster, 1, { fail = 1 })
+        cluster:heal_all()
+        client:propose { "set", "x", 2 }
+      end }:run().violation)
+    end)
+  end
+
   it("is refused in the words of its row", function()
     assert.matches(faults.row("stall").refusal, raft.scenario {
       program = function() end,

@@ -70,6 +70,10 @@ local function link_to(cluster, process)
   local function call(verb, value)
     local number = history:invoke(process, value[1], nil, nil, cluster:now())
     local ok, result, code = client:try(verb, value)
+    while code == "disk_full" do -- the command has had no effect
+      cluster:sleep "50ms"
+      ok, result, code = client:try(verb, value)
+    end
     history:ok(number, ok and "ok" or code, cluster:now())
     if ok then
       return result
@@ -104,7 +108,12 @@ describe("the queue", function()
     local scenario = raft.scenario { machine = path, workload = workload,
       concurrency = 3, duration = "10s", nemesis = raft.nemesis.everything {},
       sim_options = { limits = { snapshot_bytes = 8192 } } }
-    for seed = helper.seed, helper.seed + (helper.full and 30 or 1) do
+    -- With these, a disk is about to fail when the faults end, and one is full.
+    local seeds = { 2147720902, 2147720905 }
+    for seed = helper.seed, helper.seed + (helper.full and 30 or 0) do
+      table.insert(seeds, seed)
+    end
+    for _, seed in ipairs(seeds) do
       local result = scenario:run { seed = seed, keep_traces = 0 }
       assert(result.ok, result.violation and result.violation.text
         or result.unknown)
