@@ -141,6 +141,36 @@ describe("a run of scripts/test #once", function ()
       file "logs/specs-a.durations")
   end)
 
+  describe("with several jobs in a stage", function ()
+    local stages
+
+    before_each(function ()
+      stages = { stage("specs-a", { "echo 1 >> ran; " .. GOOD,
+        "echo 2 >> ran; test -e mended && " .. GOOD .. " || " .. counts(1, 1),
+        "echo 3 >> ran; " .. GOOD .. "; test -e mended" }) }
+      assert.equal("81 passed, 2 failed", (test(stages)))
+      Cluster.sh("touch " .. dir .. "/mended")
+    end)
+
+    it("resumes with the jobs that have not passed", function ()
+      local last, _, ran = test(stages, { resume = true })
+      assert.same({ "120 passed, 0 failed", "specs-a 2 specs-a 3 " },
+        { last, ran })
+    end)
+
+    it("repeats a job that has passed with another seed", function ()
+      local _, _, ran = test(stages, { resume = true, seed = "9" })
+      assert.equal("specs-a 1 specs-a 2 specs-a 3 ", ran)
+    end)
+
+    it("forgets that a job passed if it fails later", function ()
+      test(stages, { "specs-a" })
+      Cluster.sh("rm " .. dir .. "/mended")
+      test(stages, { "specs-a" })
+      assert.equal("81 passed, 2 failed", (test(stages, { resume = true })))
+    end)
+  end)
+
   describe("after a failure", function ()
     local stages
 

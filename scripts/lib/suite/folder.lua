@@ -7,6 +7,7 @@
 --   NAME.N.log      the output of its job number N, while that runs
 --   NAME.durations  the seconds that each spec file took, the longest first
 --   NAME.passed     the stage has passed; holds the number of its specs
+--   NAME.N.passed   its job number N has passed; holds the command and output
 
 local input = require "raft.support.input"
 local shell = require "raft.support.shell"
@@ -56,7 +57,36 @@ function Folder:passed(name)
   return tonumber(input.read(self:file(name, "passed")) or "")
 end
 
---- Deletes what an earlier run of a stage has left.
+--- Records that a job has passed.
+---@param name string of the stage
+---@param number integer of the job
+---@param command string
+---@param log string its output
+function Folder:keep_job(name, number, command, log)
+  write(self:file(name, number .. ".passed"), "w", command .. "\n" .. log)
+end
+
+--- Returns the output of a job, or nil unless it has passed with this command.
+---@param name string of the stage
+---@param number integer of the job
+---@param command string
+---@return string?
+function Folder:kept_job(name, number, command)
+  local kept = input.read(self:file(name, number .. ".passed")) or ""
+  if kept:sub(1, #command + 1) == command .. "\n" then
+    return kept:sub(#command + 2)
+  end
+  return nil
+end
+
+--- Deletes the record that a job has passed.
+---@param name string of the stage
+---@param number integer of the job
+function Folder:forget_job(name, number)
+  os.remove(self:file(name, number .. ".passed"))
+end
+
+--- Deletes what an earlier run of a stage has left, apart from its jobs.
 ---@param name string
 function Folder:forget(name)
   for _, suffix in ipairs { "passed", "log", "durations" } do

@@ -26,6 +26,14 @@ local function last_counts(log)
   return counts
 end
 
+--- Returns whether a job has run specs to their end, and nothing has failed.
+---@param ended suite.Ended
+---@return boolean
+function result.has_passed_specs(ended)
+  local counts = last_counts(ended.log)
+  return counts ~= nil and counts.failed == 0 and ended.status == 0
+end
+
 --- Returns a result without any job.
 ---@return suite.Result
 function result.new()

@@ -14,7 +14,7 @@ local run = {}
 ---@field folder string for logs and results
 ---@field command string the command that runs this level, for messages
 ---@field is_whole boolean whether the stages are all those of the level
----@field resume boolean? whether stages that have passed are left out
+---@field resume boolean? whether what has passed is left out
 ---@field seed string? the seed that the user asks for
 ---@field new_seed integer the seed otherwise, unless an earlier run continues
 ---@field is_full boolean? whether specs may take long
@@ -128,9 +128,9 @@ local function advance(self, state)
     finish(self, state, result.of(stage.name, state.ended))
   else
     for i, job in ipairs(stage.jobs) do
+      local base = self.folder:file(stage.name, i)
       if not state.started[i]
-         and self.workers:start(job, self.folder:file(stage.name, i), state)
-      then
+         and self.workers:start(job, base, { state = state, number = i }) then
         state.started[i] = true
         state.began = state.began or os.time()
       end
@@ -149,6 +149,13 @@ local function advance_all(self)
   until self.left == left
 end
 
+local function add_ended(self, state, ended)
+  table.insert(state.ended, ended)
+  self.folder:log(state.stage.name, ("$ %s\n%s\nexit code %d, %.1f s CPU\n\n")
+    :format(self.workers:command_of(ended.job), ended.log, ended.status,
+      ended.cpu))
+end
+
 -- Runs all stages. Returns false after Ctrl-C.
 local function work(self)
   advance_all(self)
@@ -157,11 +164,12 @@ local function work(self)
     if not ended then
       return false
     end
-    local state = ended.owner
-    table.insert(state.ended, ended)
-    self.folder:log(state.stage.name, ("$ %s\n%s\nexit code %d, %.1f s CPU\n\n")
-      :format(self.workers:command_of(ended.job), ended.log, ended.status,
-        ended.cpu))
+    local state = ended.owner.state
+    add_ended(self, state, ended)
+    if result.has_passed_specs(ended) then
+      self.folder:keep_job(state.stage.name, ended.owner.number,
+        self.workers:command_of(ended.job), ended.log)
+    end
     advance_all(self)
   end
   return true
@@ -190,6 +198,24 @@ local function remaining(stages, folder, print)
   return chosen, passed
 end
 
+-- Returns the state of a stage that is about to run. A resumed run counts the
+-- jobs whose specs have passed, and does not start them again.
+local function open_stage(self, stage)
+  local state = { stage = stage, started = {}, ended = {} }
+  self.folder:forget(stage.name)
+  for i, job in ipairs(stage.jobs) do
+    local log = self.options.resume
+      and self.folder:kept_job(stage.name, i, self.workers:command_of(job))
+    if log then
+      state.started[i] = true
+      add_ended(self, state, { job = job, status = 0, log = log, cpu = 0 })
+    else
+      self.folder:forget_job(stage.name, i)
+    end
+  end
+  return state
+end
+
 --- Runs stages. Prints a line for each, and then "N passed, N failed".
 ---@param stages suite.Stage[] including all that they need
 ---@param options suite.Options
@@ -212,8 +238,7 @@ function run.stages(stages, options)
   local self = { options = options, folder = folder, states = {}, by_name = {},
     left = #stages, workers = Workers.new(options.cores, variables) }
   for i, stage in ipairs(stages) do
-    folder:forget(stage.name)
-    self.states[i] = { stage = stage, started = {}, ended = {} }
+    self.states[i] = open_stage(self, stage)
     self.by_name[stage.name] = self.states[i]
   end
   if not work(self) then

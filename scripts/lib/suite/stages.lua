@@ -18,7 +18,8 @@ local stages = {}
 ---@field after string[]? stages that must end first, if they run at all
 
 -- Starting busted takes about as long as a typical file that is not in
--- spec/real, so a job has several of those.
+-- spec/real, so a job has several of those. At the level "full" a file can take
+-- an hour, so each is a job of its own, which --resume need not repeat.
 local FILES_PER_JOB = 8
 
 local HANDLER = { "-o", "scripts.lib.suite.handler" }
@@ -39,10 +40,10 @@ local function real_job(...)
 end
 
 -- Divides files among jobs. A file with real members gets a job of its own.
-local function batches_of(paths)
+local function batches_of(paths, level)
   local batches, open = {}, nil
   for _, path in ipairs(paths) do
-    if selection.is_real(path) then
+    if selection.is_real(path) or level == "full" then
       batches[#batches + 1] = { path }
     elseif open and #open < FILES_PER_JOB then
       open[#open + 1] = path
@@ -86,7 +87,7 @@ local function specs(context, how)
   end
 
   local jobs = {}
-  for i, batch in ipairs(batches_of(paths)) do
+  for i, batch in ipairs(batches_of(paths, context.level)) do
     jobs[i] = { command = shell.line("%s %s", words, batch),
       is_real = selection.is_real(batch[1]) }
   end
