@@ -141,6 +141,27 @@ describe("a run of scripts/test #once", function ()
       file "logs/specs-a.durations")
   end)
 
+  it("runs each spec of a divided file in exactly one part", function ()
+    local path = dir .. "/long_spec.lua"
+    local source = assert(io.open(path, "w"))
+    source:write(([[
+      describe("a file", function ()
+        for i = 1, 9 do
+          it("spec " .. i, function () os.execute("echo " .. i .. " >>%s") end)
+        end
+      end)]]):format(dir .. "/specs"))
+    source:close()
+    local divided = { name = "specs-a", jobs = {} }
+    for i = 1, 3 do
+      divided.jobs[i] = { command = shell.line(
+        "SPEC_PART=%d/3 scripts/spec 5.4 -o scripts.lib.suite.handler %s", i,
+        path) }
+    end
+    assert.equal("9 passed, 0 failed", (test { divided }))
+    assert.equal("1\n2\n3\n4\n5\n6\n7\n8\n9\n",
+      (select(2, Cluster.sh("sort " .. dir .. "/specs"))))
+  end)
+
   describe("with several jobs in a stage", function ()
     local stages
 

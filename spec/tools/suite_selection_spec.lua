@@ -29,7 +29,9 @@ local function stages_by_file(level)
   local found = {}
   for _, stage in ipairs(stages.of(level, true)) do
     for _, job in ipairs(stage.jobs) do
-      for path in job.command.text:gmatch "spec/%S+_spec%.lua" do
+      local text = job.command.text
+      local is_first = (text:match "^SPEC_PART=(%d+)" or "1") == "1"
+      for path in (is_first and text or ""):gmatch "spec/%S+_spec%.lua" do
         found[path] = (found[path] or "") .. stage.name:match "%-(.*)" .. " "
       end
     end
@@ -48,6 +50,17 @@ describe("the specs of scripts/test #once", function ()
         assert.equal(1, select(2, names:gsub(" " .. first, "")), path)
       end
     end
+  end)
+
+  it("include every part of a divided file", function ()
+    local parts = {}
+    for _, job in ipairs(stage_of("full", "specs-asan").jobs) do
+      if job.command.text:find "spec/sim/seeds_spec" then
+        table.insert(parts, job.command.text:match "^SPEC_PART=(%d+)/16 ")
+      end
+    end
+    assert.equal("1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16",
+      table.concat(parts, " "))
   end)
 
   it("include a new directory in every variant", function ()

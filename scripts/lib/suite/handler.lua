@@ -12,6 +12,7 @@
 -- it is the number of failures, so 256 failures give 0.
 
 local busted = require "busted"
+local part = require "scripts.lib.suite.part"
 local plain = require "busted.outputHandlers.plainTerminal"
 
 local SLOW = 1 -- seconds; slower specs are listed
@@ -58,6 +59,10 @@ return function (options)
     return nil, true
   end
 
+  local wanted = os.getenv "SPEC_PART"
+  if wanted then
+    part.select(busted, wanted)
+  end
   busted.subscribe({ "test", "end" }, test_end)
   busted.subscribe({ "file", "start" }, file_start)
   busted.subscribe({ "file", "end" }, file_end)

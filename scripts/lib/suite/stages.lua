@@ -2,6 +2,7 @@
 --
 -- stages.lua - the stages of each level of scripts/test, and their commands.
 
+local part = require "scripts.lib.suite.part"
 local selection = require "scripts.lib.suite.selection"
 local shell = require "raft.support.shell"
 
@@ -18,8 +19,8 @@ local stages = {}
 ---@field after string[]? stages that must end first, if they run at all
 
 -- Starting busted takes about as long as a typical file that is not in
--- spec/real, so a job has several of those. At the level "full" a file can take
--- an hour, so each is a job of its own, which --resume need not repeat.
+-- spec/real, so a job has several of those. At the level "full" files take much
+-- longer, so each is a job of its own, which --resume need not repeat.
 local FILES_PER_JOB = 8
 
 local HANDLER = { "-o", "scripts.lib.suite.handler" }
@@ -87,9 +88,16 @@ local function specs(context, how)
   end
 
   local jobs = {}
-  for i, batch in ipairs(batches_of(paths, context.level)) do
-    jobs[i] = { command = shell.line("%s %s", words, batch),
-      is_real = selection.is_real(batch[1]) }
+  for _, batch in ipairs(batches_of(paths, context.level)) do
+    local count = part.count(batch[1], context.level)
+    for number = 1, count do
+      local command = shell.line("%s %s", words, batch)
+      if count > 1 then
+        command = shell.line("SPEC_PART=%d/%d %s", number, count, command)
+      end
+      table.insert(jobs, { command = command,
+        is_real = selection.is_real(batch[1]) })
+    end
   end
   return jobs
 end
