@@ -11,12 +11,20 @@ local Cluster = require "spec.real.cluster"
 local Rig = require "spec.services.rig"
 local inspect = require "raft.inspect"
 local player = require "raft.upgrade.player"
+local probe = require "raft.probe"
 local raft = require "raft"
 local stories = require "spec.services.kept_stories"
 
 local FOLDER, LIMITS = "spec/fixture/services/", { segment_bytes = 32768 }
 local MACHINES = { services = "raft.services", mail = FOLDER .. "mail.lua",
   seats = FOLDER .. "seats.lua" }
+
+-- Another thread may hold a lock of AddressSanitizer's malloc during a fork. A
+-- member gives up such a child after 20 s; a child that crashes ends at once.
+local function has_hung(message, began)
+  return probe.is_sanitized() and Cluster.now() - began > 20
+    and message:find "the process that encodes the snapshot"
+end
 
 describe("a service of commit c24d013f", function()
   local dir, node, rig
@@ -56,6 +64,7 @@ describe("a service of commit c24d013f", function()
 
   -- Serves a directory, upgrades it to 'machine' if given, and saves it.
   local function serve(data, machine)
+    local began = Cluster.now()
     node = assert(raft.node { dir = data, limits = LIMITS,
       listen = Cluster.host() .. ":7101" })
     local client = assert(raft.client { node:address(), timeout = "60s" })
@@ -75,7 +84,8 @@ describe("a service of commit c24d013f", function()
     until status.snapshot_index >= applied
     assert.equal(0, status.tick_failures)
     local last = status.last_error -- these warnings come after a while
-    if last and not last:find "bytes is left to the service's own init" then
+    if last and not last:find "bytes is left to the service's own init"
+       and not has_hung(last, began) then
       assert.matches("an older library and has no limit", last)
     end
     node:close()
