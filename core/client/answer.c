@@ -226,12 +226,14 @@ static void session_expired (struct client *client,
 ** the same error. */
 static void open_failed (struct client *client, struct client_call *open,
                          const struct wire_rpc *rpc) {
-  struct client_call *request = client_first (client, CLIENT_WAITING);
+  struct client_call *request;
   struct raft_detail why;
   (void)raft_fail (&why, rpc->error, "%.*s",
                    rpc->message.size > 250 ? 250 : (int)rpc->message.size,
                    (const char *)rpc->message.data);
+  /* 'open' is itself in the list if it waits for another attempt. */
   client_finish (client, open, rpc->error, why.text);
+  request = client_first (client, CLIENT_WAITING);
   while (request != NULL) {
     struct client_call *next = client_next (client, request);
     if (client_uses_session (client, request) && request->session == 0) {

@@ -98,6 +98,20 @@ describe("client: session", function ()
     assert.same({}, runtime:did())
   end)
 
+  it("fails them also if the refusal comes while a retry waits", function ()
+    local runtime = new {}
+    runtime.client:propose(encode "x", 1)
+    local endpoint = runtime:did_one "connect"
+    runtime.client:connected(endpoint)
+    local _, open = runtime:did_one "send"
+    runtime:refuse(endpoint, open.id, "overloaded")
+    runtime.client:propose(encode "y")
+    runtime.client:advance(1) -- "x" ends, so the retry is the first that waits
+    runtime:completed_one()
+    runtime:refuse(endpoint, open.id, "disk_full")
+    assert.equal("disk_full", runtime:completed_one().code)
+  end)
+
   it("is no longer requested when no call waits for it", function ()
     local runtime = new {}
     runtime.client:propose(encode "x", 300000)
