@@ -14,6 +14,7 @@ local LONG = {
   ["spec/lab/solution_spec.lua"] = true,
   ["spec/sim/chaos_spec.lua"] = true,
   ["spec/sim/liveness_spec.lua"] = true,
+  ["spec/sim/replay_spec.lua"] = true,
   ["spec/sim/seeds_spec.lua"] = true,
 }
 
