@@ -37,7 +37,21 @@ local FAILED = {
   { "contested_five", 216, "two log segments closed at once", FULL },
 }
 
+-- The same, for seeds that failed with their profile's own settings.
+local FAILED_AS_IS = {
+  { "everything", 214772089301725,
+    "a snapshot was restored with the code of a discarded version 1" },
+  { "swarm", 214772089300011, "an older process's greeting arrived late" },
+}
+
 describe("a seed that failed once", function ()
+  for _, row in ipairs(FAILED_AS_IS) do
+    it(("%s %.0f: %s"):format(row[1], row[2], row[3]), function ()
+      local result = sim.run(sim.mix(sim.profiles[row[1]], { seed = row[2] }))
+      assert(result.ok, result.violation and result.violation.text)
+    end)
+  end
+
   for _, row in ipairs(FAILED) do
     it(("%s %d: %s"):format(row[1], row[2], row[3]), function ()
       local options = sim.mix(sim.profiles[row[1]], row[4] or {})

@@ -161,6 +161,11 @@ static bool process_waiting (struct replica *replica) {
   if (!replica_upgrade_yield (replica) || !replica_has_applied (replica)) {
     return false;
   }
+  if (!replica->snapshots->receive.keeps_log) {
+    /* A version 1 in the discarded log may never have been committed. If the
+    ** snapshot has no version, the restore would open the machine with it. */
+    replica_first_version_cut (replica, 0);
+  }
   replica_claim (replica, ACTIVITY_RESTORE);
   replica->snapshots->receive.state = INSTALL_RESTORING;
   replica_restore_start (replica, replica->snapshots->receive.what.index,
@@ -178,7 +183,6 @@ static void adopt_log (struct replica *replica, raft_index index) {
                                  meta->configuration_index);
   replica_connect_members (replica);
   replica_fail_calls (replica);
-  replica_first_version_cut (replica, 0);
   replica_log_restart (replica, index);
 }
 

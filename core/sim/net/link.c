@@ -189,13 +189,17 @@ static bool is_removed (const struct simulation *sim, int status) {
 
 /* Returns whether 'member' was right to refuse the greeting with 'status'
 ** because the sender lacks a feature that the cluster has already enabled. Only
-** a sender that was not in the first configuration may lack such a feature. */
+** a sender that was not in the first configuration may lack such a feature, or
+** an older process whose greeting arrives after the member was upgraded. */
 static bool is_outdated (const struct sim_member *member,
                          const struct wire_greeting *greeting, int status) {
+  const struct simulation *sim = member->sim;
   struct replica_status own;
   replica_get_status (member->replica, &own);
   return status == RAFT_EUNSUPPORTED
-         && sim_member_may_lack_features (member->sim, greeting->member)
+         && (sim_member_may_lack_features (sim, greeting->member)
+             || sim_member_build (sim->members[greeting->member]).features
+                  != greeting->features)
          && (own.features_agreed & ~greeting->features) != 0;
 }
 
