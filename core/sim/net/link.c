@@ -189,8 +189,8 @@ static bool is_removed (const struct simulation *sim, int status) {
 
 /* Returns whether 'member' was right to refuse the greeting with 'status'
 ** because the sender lacks a feature that the cluster has already enabled. Only
-** a sender that was not in the first configuration may lack such a feature, or
-** an older process whose greeting arrives after the member was upgraded. */
+** a sender that was not in the first configuration may lack such a feature.
+** The exception is a delayed greeting that was sent before an upgrade. */
 static bool is_outdated (const struct sim_member *member,
                          const struct wire_greeting *greeting, int status) {
   const struct simulation *sim = member->sim;
