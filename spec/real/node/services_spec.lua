@@ -308,14 +308,18 @@ describe("10,000 commands that wait #once", function ()
         return cluster:status(1).waiting_reads == #calls
       end, clients[i])
     end
-    local client, last = clients[1], cluster:status(1).last
+    local function entries() -- but for the ticks, which save the time
+      local status = cluster:status(1)
+      return status.applied - status.ticks
+    end
+    local client, before = clients[1], entries()
     assert.equal("too_many_waiters",
       (select(3, client:propose(take, { wait = "1h" }))))
     local refused = web.post(cluster.addresses[1] .. "/query?wait=1min",
       '["ready", ["take", "q", "1h"]]')
     assert.equal("503 overloaded", web.outcome(refused))
     assert.matches("the limit waits", refused.json.message)
-    assert.equal(last + 1, cluster:status(1).last)
+    assert.equal(before + 1, entries())
     assert(client:propose { "put", "q", "job" })
     assert.equal("job", select(2, assert(calls[1]:wait())).value)
     assert.equal(9999, cluster:status(1).waiting_reads)
