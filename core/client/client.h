@@ -121,6 +121,8 @@ unsigned client_lane_limit (enum client_lane lane);
 unsigned client_outstanding (const struct client *client);
 /* Returns how many of them are queries with a wait that a member has got. */
 unsigned client_waiting_queries (const struct client *client);
+/* Returns whether a member has been silent, so that calls prefer the others. */
+bool client_avoids_member (const struct client *client);
 
 RAFT_HIDDEN_END
 

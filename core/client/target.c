@@ -134,6 +134,15 @@ static bool is_avoided (const struct client *client, unsigned endpoint) {
   return false;
 }
 
+bool client_avoids_member (const struct client *client) {
+  for (unsigned i = 0; i < client->endpoint_count; i++) {
+    if (client->endpoints[i].silent_until > client->now) {
+      return true;
+    }
+  }
+  return false;
+}
+
 /* Returns the next endpoint that is not paused after a failure. If all are
 ** paused, returns the endpoint whose pause ends first. */
 static unsigned choose (const struct client *client, unsigned *next) {

@@ -42,6 +42,7 @@ local FAILED_AS_IS = {
   { "everything", 214772089301725,
     "a snapshot was restored with the code of a discarded version 1" },
   { "swarm", 214772089300011, "an older process's greeting arrived late" },
+  { "swarm", 214772089300824, "a client still skipped the only voter" },
 }
 
 describe("a seed that failed once", function ()

@@ -11,8 +11,9 @@
 #include "wire/value.h"
 
 /* Timeout of the operations that test the cluster at the end of a run. It is
-** used only if the faults of some members never end. It is long because the
-** client may then have to try several members. */
+** used only if the faults of some members never end, or if the client still
+** skips a member because of a fault. It is long because the client may then
+** have to try several members. */
 #define PROBE_US (10 * RAFT_SECOND)
 
 #define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */
@@ -113,7 +114,9 @@ static enum sim_operation_kind draw_kind (const struct sim_client *client) {
 }
 
 unsigned sim_workload_probe (struct sim_client *client) {
-  raft_time deadline = client->sim->partial_heal.members != 0 ? PROBE_US : 0;
+  bool is_hindered = client->sim->partial_heal.members != 0
+                     || client_avoids_member (client->client);
+  raft_time deadline = is_hindered ? PROBE_US : 0;
   bool may_write = client->has_session;
   client->is_probing = true;
   /* A client without a session only reads. A write could be lost on a broken
