@@ -97,11 +97,13 @@ static void allow_file (struct replica *replica) {
 ** right, because all members were already running it. If none were applied, the
 ** truncated version may use a newer revision of the sandbox than the other
 ** members do. The result is then false, so that the member reloads its local
-** source file. */
+** source file. A snapshot does not tell whether it holds a command, so only
+** commands after it count. */
 static bool has_right_code (const struct replica *replica) {
   return replica_code_is (replica, &replica_first (replica)->version)
          || (replica_first (replica)->index == 0
-             && replica_last_command (replica) != 0);
+             && replica_last_command (replica)
+                  > replica_snapshot_index (replica));
 }
 
 bool replica_first_admits (const struct replica *replica) {
