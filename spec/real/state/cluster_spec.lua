@@ -64,9 +64,10 @@ describe("luaraft state of a cluster #long", function ()
     for value = 1, 3 do
       set(("x"):rep(100000) .. value)
     end
-    assert.same({ 0, "{" }, { Cluster.sh(("mkdir %s/tmp; TMPDIR=%s/tmp %s state"
-      .. " a --changes %s | head -c 1; ls %s/tmp"):format(cluster.dir,
-      cluster.dir, Cluster.COMMAND, to, cluster.dir)) })
+    -- After a spec has loaded LuaSocket, children inherit an ignored SIGPIPE.
+    assert.same({ 0, "{" }, { Cluster.sh(("mkdir %s/tmp; env --default-signal="
+      .. "PIPE TMPDIR=%s/tmp %s state a --changes %s | head -c 1; ls %s/tmp")
+      :format(cluster.dir, cluster.dir, Cluster.COMMAND, to, cluster.dir)) })
   end)
 
   it("says which entries are not known to be committed", function ()
