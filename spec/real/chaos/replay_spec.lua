@@ -20,7 +20,7 @@ describe("luaraft chaos #once", function()
   it("saves the faults of a failure, and finds the one that matters", function()
     runs:scenario("down", [[
 local n = raft.nemesis
-return raft.scenario { members = 1, duration = "400ms", concurrency = 1,
+return raft.scenario { members = 1, duration = "1900ms", concurrency = 1,
   nemesis = n.sequence { n.pause { every = "1ms", lasts = "1ms" },
                          n.kill { every = "1ms", lasts = "1min" } },
   workload = { client = function(_, cluster)
