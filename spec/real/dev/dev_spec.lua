@@ -100,8 +100,9 @@ describe("luaraft dev #long", function ()
     Runner.await(function () return dev:count "in the timer" > 0 end)
     assert.equal("3 of 3 members run", dev:type "start")
     dev:type ":kill"
-    assert.equal(1, dev:count "in the timer") -- an upgrade runs it again
-    add "function Seats.question:one() return 1 end"
+    assert.equal(1, dev:count "in the timer")
+    -- An upgrade runs the timer again, whose error could follow a typed line.
+    add "function Seats.timer:ring() end function Seats.question:one() end"
     dev:expect "version 2 runs"
     dev:type ":kill"
     add "function Seats.question:two() return 2 end"
