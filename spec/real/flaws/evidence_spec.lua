@@ -173,14 +173,15 @@ describe("the evidence for a run of another service #once", function()
     assert.is_true(evidence.cuts[1].stopped > 0)
   end)
 
-  -- Interrupts a run of an hour, when the driver has made 300 calls.
+  -- Interrupts a run of an hour, when 300 calls have been answered.
   local function interrupt(given)
     given.driver = [[
       local call, calls = driver.call, 0
       function driver.call(conn, command)
+        local answer = call(conn, command)
         calls = calls + 1
         if calls == 300 then conn:run { "touch", "enough" } end
-        return call(conn, command)
+        return answer
       end]]
     local pid = runs:start(service.scenario(runs, given) .. " --time 1h")
     Runs.wait("300 calls", function()
