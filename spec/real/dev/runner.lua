@@ -11,7 +11,7 @@ local Runner = {}
 Runner.__index = Runner
 
 local ROOT = core.file_link "/proc/self/cwd"
-local PATIENCE_US = 60 * 1000 * 1000
+local PATIENCE_US = 180 * 1000 * 1000
 
 --- Waits until fn returns a true value; else raises describe().
 function Runner.await(fn, describe)

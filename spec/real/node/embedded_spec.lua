@@ -7,6 +7,7 @@ local Site = require "spec.real.tls.site"
 local raft = require "raft"
 
 local LONG = { timeout = "60s" }
+local TRANSFER_TIME = "3s" -- a transfer is given up after an election timeout
 
 describe("the program of a member", function ()
   local site, heard
@@ -39,7 +40,7 @@ describe("the program of a member", function ()
   after_each(function () site:close() end)
 
   it("hears when it gains and loses the leadership", function ()
-    start_all { level = "none" }
+    start_all { level = "none", election_timeout = TRANSFER_TIME }
     local term = site:status(1).term
     assert(raft.admin { dir = site:dir_of(3), forward = true }:transfer(2))
     site:wait("both changes", function () return heard[3] end)
@@ -54,7 +55,7 @@ describe("the program of a member", function ()
 
   it("hears of a leadership that it lost and regained between two steps",
     function ()
-      start_all()
+      start_all { election_timeout = TRANSFER_TIME }
       local admin = raft.admin { to = site.addresses, tls = site:crt "admin" }
       local term = site:status(1).term
       assert(admin:transfer(2))

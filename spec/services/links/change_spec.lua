@@ -173,6 +173,7 @@ describe("a member", function()
       assert(node:step "10ms")
       local trouble = select(2, assert(node:status())).troubles[1]
       if exists == (trouble ~= nil) then
+        assert(node:step "10ms") -- its warning may still wait for on_log
         return trouble
       end
     until Cluster.now() > ends
