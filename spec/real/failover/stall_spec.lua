@@ -41,7 +41,7 @@ describe("a leader whose machine is stalled", function ()
   end
 
   it("transfers leadership, and each command applies once", function ()
-    local leader, before = new()
+    local leader, before = new "1500ms" -- a steady leader tries only once
     hold { leader }
     local client = cluster:client { deadline = "30s" }
     assert.same({ true, 1 }, { client:propose "hold" })
