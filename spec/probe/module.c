@@ -16,6 +16,11 @@
 LUALIB_API int luaopen_raft_probe (lua_State *L);
 
 LUALIB_API int luaopen_raft_probe (lua_State *L) {
+  /* Both modules set the finalizers of the same metatables. Lua 5.1 and LuaJIT
+  ** would unload raft.core before they finalize objects that are older. */
+  lua_getglobal (L, "require");
+  lua_pushliteral (L, "raft.core");
+  lua_call (L, 1, 0);
   lua_newtable (L);
 #define X(part) raft_probe_##part (L);
 #include "spec/probe/parts.h"
