@@ -52,21 +52,37 @@ static void send_alive (struct replica *replica,
   }
 }
 
+static void send_one_elsewhere (struct replica *replica,
+                                struct replica_caller *caller) {
+  const struct replica_connection *connection
+    = replica_connection_find (&replica->replies->calls, caller->connection);
+  if (connection != NULL && connection->keep_alive_us > 0) {
+    replica_answer_error (replica, caller, RAFT_EUNKNOWN,
+                          "this member does not lead any more: send the"
+                          " command again");
+    caller->connection = 0;
+    caller->outcomes = NULL;
+  }
+}
+
 /* Answers the waiting commands that are safe to repeat with 'unknown', so that
-** their clients retry at the new leader, which may have the results sooner. */
+** their clients retry at the new leader, which may have the results sooner.
+** That includes the retries that wait for the entry of an earlier attempt. */
 static void send_elsewhere (struct replica *replica) {
   struct replica_calls *calls = &replica->replies->calls;
+  struct replica_commands *commands = &replica->replies->commands;
   for (size_t i = 0; i < calls->waiting_count; i++) {
     struct replica_call *call = replica_calls_at (calls, i);
-    const struct replica_connection *connection
-      = replica_connection_find (calls, call->caller.connection);
-    if (call->may_repeat && connection != NULL
-        && connection->keep_alive_us > 0) {
-      replica_answer_error (replica, &call->caller, RAFT_EUNKNOWN,
-                            "this member does not lead any more: send the"
-                            " command again");
-      call->caller.connection = 0;
-      call->caller.outcomes = NULL;
+    if (call->may_repeat) {
+      send_one_elsewhere (replica, &call->caller);
+    }
+  }
+  for (size_t i = 0; commands->count > 0 && i < commands->slot_count; i++) {
+    const struct replica_command *command = &commands->slots[i];
+    struct replica_retry *retry
+      = command->session != 0 ? command->retries : NULL;
+    for (; retry != NULL; retry = retry->next) {
+      send_one_elsewhere (replica, &retry->caller);
     }
   }
 }

@@ -73,4 +73,26 @@ describe("replica: keep-alives", function ()
       end
       assert.equal(3, total) -- each command is counted once
     end)
+
+  it("also stop for a retry that waits for its first attempt's entry",
+    function ()
+      local made = harness.new { members = 3 }
+      local leader = harness.leader(made, 3)
+      local plain = harness.client(made, leader, 1)
+      local patient = harness.client(made, leader, 2)
+      local session = plain:open_session()
+      patient:greet { keep_alive_ms = 100 }
+      harness.cut_off(made, leader, true)
+      for _, client in ipairs { plain, plain, patient } do
+        client:propose("again", session, 1, 1)
+        made:run(1000) -- the first attempt becomes an entry
+      end
+      made:run(2e6)
+      local counts = counted(made)
+      assert.equal(1, counts["2 unknown"])
+      assert.is_nil(counts["1 unknown"])
+      harness.cut_off(made, leader, false)
+      made:run(2e6)
+      assert.same({ ["1 unknown"] = 2 }, counted(made))
+    end)
 end)
