@@ -21,8 +21,8 @@ describe("sim: linear reads", function()
     for i = 1, SEEDS do
       local seed = helper.seed * 100000 + i
       local result = sim.run(sim.mix(options, { seed = seed }))
-      assert(result.ok, ("seed %d: %s"):format(seed, result.violation
-        and result.violation.name .. ": " .. result.violation.text))
+      assert(result.ok, result.violation and ("seed %.0f: %s: %s"):format(seed,
+        result.violation.name, result.violation.text))
       reads = reads + result.reads_done
       pauses = pauses + result.pauses
       cuts = cuts + result.partitions

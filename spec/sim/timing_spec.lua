@@ -189,6 +189,7 @@ describe("the time of entries", function ()
     it("ignores a leader whose clock jumps by " .. by, function ()
       holds { machine = CLOCK, run = function (cluster)
         local leader, client = cluster:await_leader(), cluster:client()
+        cluster:sleep "1s" -- until the others have reported their clocks
         local before = client:propose(1)
         jump(cluster, { leader }, by)
         assert.near(before, client:propose(1), SECOND / 10)
