@@ -75,10 +75,12 @@ end }
     local page = file:read "*a"
     file:close()
     local path = assert(io.open(runs.dir .. "/majority.lua", "w"))
-    path:write((page:match "```lua\n(.-)```"))
+    -- A busy computer needs longer than that for the first write with TLS.
+    path:write((page:match "```lua\n(.-)```":gsub('"500ms"', '"3s"')))
     path:close()
     local code, said = runs:run(page:match
       "```sh\nluaraft chaos ([^\n]+ %-%-namespaces)\n```" .. " --tls")
     assert.equal(0, code, said)
+    assert.matches("nemeses: [cp]", said) -- a crash or a partition
   end)
 end)

@@ -40,9 +40,14 @@ describe("a member that replays its log #once", function ()
         local row, other = cluster:status(slow), cluster:status(leader)
         return row and other and row.commit == other.last
       end)
+      -- A backlog of 0.5 s is a replay, and members report twice a second.
+      cluster:wait("the leader to know of the replay", function ()
+        return cluster:status(slow).apply_age_us > 2000000
+      end)
       cluster:kill(leader, signal)
       cluster:wait_end(leader)
       assert.same({ true, 3 }, { client:propose "go" })
+      assert.is_nil(cluster:log_of(leader):match("raft.transfer to=" .. slow))
     end)
   end
 end)
