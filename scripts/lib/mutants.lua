@@ -96,6 +96,7 @@ local ENTRY_COUNT = 56
 -- that finds it. This script only lists them; it does not run those specs.
 local BY_SPEC = {
   file_before_first_version = "spec/sim/upgrade_bugs_spec only",
+  first_append_unchecked = "spec/paper/section_7_compaction only",
   lease_gone_with_link = "spec/paper/diss_6_4_1 only",
   position_not_awaited = "spec/sim/set_back_spec only",
   position_not_stored = "spec/unit/replica/bugs_spec only",
@@ -144,7 +145,7 @@ local HINTS = {
   expire_by_clock = "tight", priority_ignores_log = "priorities",
   retry_sync = "disks", accept_short_segment = "disks",
   accept_gap = "disks",
-  wiped_accepted = "everything", first_append_unchecked = "swarm",
+  wiped_accepted = "everything",
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
   snapshot_drops_joint = "members", stale_ack = "contested",
   format_2_too_early = "swarm", skip_message_checksum = "swarm",
@@ -155,9 +156,9 @@ local HINTS = {
 -- code change alters the simulated runs, they are no better than other seeds.
 local FIRST_SEEDS = {
   block_out_of_order = 162, lease_of_old_round = 165,
-  believe_page_cache = 626, learner_refuses = 619, lease_forgotten = 202,
+  believe_page_cache = 626, learner_refuses = 900, lease_forgotten = 202,
   lease_ignores_drift = 82, position_without_start = 207, read_old_round = 438,
-  refused_in_doubt = 211, stable_by_index = 54, transfer_refused = 434,
+  refused_in_doubt = 634, stable_by_index = 54, transfer_refused = 434,
   snapshot_drops_joint = 185, stale_ack = 12, stale_vote = 35,
   lease_before_noop = 33,
   position_of_earlier_start = 17, awaited_cuts_log = 127,

@@ -31,7 +31,7 @@ local BUGS = {
     "conflict_outside_log", "stale_ack" },
   { file = "section_5_5_crashes", "stable_by_index" },
   { file = "section_7_compaction", "compacted_term_zero", "install_takes_term",
-    "install_stale", "install_keeps_members" },
+    "install_stale", "install_keeps_members", "first_append_unchecked" },
   { file = "section_7_lost_snapshot", "awaited_cuts_log" },
 }
 

@@ -110,6 +110,19 @@ describe("§7 a log that is compacted", function()
       assert.equal(6, t:status(3).base)
       assert.equal(7, t:status(3).last)
     end)
+
+  it("does not append its first entry again if that arrives late", function()
+    local t = led_by_1(4)
+    t:snapshot(3)
+    local first = { term = 1, kind = "command", size = 100, time = 1,
+      checksum = 1 }
+    t:step(3, { kind = "message", message = {
+      kind = "append", from = 1, to = 3, term = 2, previous_index = 0,
+      previous_term = 0, commit = 0, round = 1, entries = { first } } })
+    local answers = t:waiting("append_result")
+    assert.is_false(answers[#answers].rejected)
+    assert.same({ 6, 6 }, { t:status(3).base, t:status(3).last })
+  end)
 end)
 
 describe("§7 InstallSnapshot", function()
