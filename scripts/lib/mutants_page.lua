@@ -66,7 +66,7 @@ function page.write(path, lines)
     local bug, found = read(line)
     if bug then
       caught[found] = caught[found] or {}
-      table.insert(caught[found], bug)
+      caught[found][bug] = true -- a patch may stand for several known bugs
     elseif found and not seen[found] then
       seen[found], reasons[#reasons + 1] = true, found
     end
@@ -74,8 +74,8 @@ function page.write(path, lines)
   local file = assert(io.open(path, "w"))
   file:write(HEAD)
   for check, bugs in ordered.pairs(caught) do
-    table.sort(bugs)
-    file:write(("| `%s` | `%s` |\n"):format(check, table.concat(bugs, "`, `")))
+    file:write(("| `%s` | `%s` |\n"):format(check,
+      table.concat(ordered.keys(bugs), "`, `")))
   end
   file:write(MIDDLE)
   for _, reason in ipairs(reasons) do
