@@ -65,16 +65,22 @@ local SNAPSHOTS = { [[nemesis.mix {
   every = { "100ms", "400ms" } }]],
   options = '{ limits = { snapshot_bytes = "16KiB" } }' }
 -- Isolates a leader, which does not notice at first. Most clients only read.
-local ALONE = { [[nemesis.partition { kind = "isolate", target = "leader",
-  every = "2s", lasts = "1900ms" }]],
-  options = '{ check_quorum_us = "1500ms" }', machine = "raft.kv",
+-- They stay with it until they reconnect; then some find the new leader.
+local ALONE = { [[nemesis.all {
+  nemesis.partition { kind = "isolate", target = "leader", every = "3500ms",
+                      lasts = "3s" },
+  nemesis.reset { kind = "clients", every = "300ms" } }]],
+  options = '{ check_quorum_us = "3s" }', machine = "raft.kv",
   workload = [[workload.register { pause = "5ms", keys = 1,
     mix = { read = 200, write = 1 } }]] }
-local CROWD = [[nemesis.mix {
-  nemesis.partition { kind = "isolate", target = "leader", lasts = "700ms" },
-  nemesis.partition { kind = "one_way", lasts = "700ms" },
-  nemesis.crash { lasts = "50ms" }, nemesis.transfer {},
-  every = { "100ms", "500ms" } }]]
+-- Followers get old messages after newer ones, and then one of them must lead.
+local ECHOES = [[nemesis.all {
+  nemesis.network { kind = "duplicate", amount = "30%", every = "1s",
+                    lasts = "900ms" },
+  nemesis.network { kind = "reorder", amount = "30%", every = "1s",
+                    lasts = "900ms" },
+  nemesis.partition { kind = "isolate", target = "leader", every = "1500ms",
+                      lasts = "700ms" } }]]
 
 local SHORT = {
   { "skip_sync", POWER }, { "skip_checksum", ROT },
@@ -84,7 +90,7 @@ local SHORT = {
 local LONG = {
   { "truncate_at_rot", ROT }, { "commit_unsynced", SLOW_POWER },
   { "late_step_down", LEADERS }, { "no_deduplication", LEADERS },
-  { "read_without_round", ALONE }, { "truncate_always", CROWD },
+  { "read_without_round", ALONE }, { "truncate_always", ECHOES },
 }
 
 -- For each scenario that ships with luaraft, the bugs that the specs look for
@@ -157,7 +163,7 @@ describe("luaraft chaos, in the build with bugs, #once", function ()
 
   it_with_bugs("finds nothing where there is no bug", function ()
     local all = { ROT, POWER, SLOW_POWER, CORRUPT, LEADERS, SYNCS, SNAPSHOTS,
-      ALONE, CROWD }
+      ALONE, ECHOES }
     for i = 1, helper.full and #all or 1 do
       local nemesis = all[i]
       local path = runs:scenario("clean", hunt(nemesis,

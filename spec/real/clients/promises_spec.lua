@@ -8,7 +8,8 @@ local json = require "raft.support.json"
 local promises = require "raft.workload.promises"
 local rig = require "spec.real.clients.rig"
 
-local function kill_leaders(cluster, client, rounds)
+-- Waits for 'writes' further writes at first, and after each kill.
+local function kill_leaders(cluster, client, rounds, writes)
   local function events()
     local _, answer = assert(client:query { "events", "changes" })
     return promises.number_of(answer.position)
@@ -16,7 +17,7 @@ local function kill_leaders(cluster, client, rounds)
   for round = 0, rounds do
     local before = events()
     cluster:wait("further writes", function ()
-      return events() > before + 15
+      return events() > before + writes
     end)
     if round < rounds then
       local id = cluster:leader()
@@ -38,7 +39,8 @@ local function judge(language, rounds, change)
   end)
   local pipe = rig.start(cluster, language, rig.program(language, "workload"),
     { cluster.to, relays }, change)
-  kill_leaders(cluster, client, rounds)
+  -- A mistake may show only if the answer to a write is among those lost.
+  kill_leaders(cluster, client, rounds, change and 70 or 15)
   assert(client:propose { "put", "stop", true })
   local _, history = assert(json.decode(rig.finish(pipe)))
   local broken = {}
