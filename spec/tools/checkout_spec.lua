@@ -229,6 +229,19 @@ describe("a checkout #once", function ()
       .. " --jobs 1 --again --coverage")))
   end)
 
+  it("is linted also when links in build/ lead in circles", function ()
+    sh(("cd %s && mkdir build && ln -s . build/a && ln -s . build/b")
+      :format(dir))
+    for name in ("core bindings lua scripts spec docs"):gmatch "%S+" do
+      sh(("mkdir %s/%s"):format(dir, name))
+      write(("%s/%s/slip.lua"):format(dir, name), "local unused\n")
+    end
+    local code, text = sh(("cd %s && timeout 30 %s/scripts/lib/suite/steps"
+      .. " lint"):format(dir, HERE))
+    assert.equal(1, code)
+    assert.matches("6 warnings / 0 errors in 6 files", text)
+  end)
+
   it("that was not built says how to build it", function ()
     assert.same({ 1, ("luaraft: nothing is built in %s/none; run"
       .. " %s/scripts/build\n"):format(dir, HERE) },
