@@ -125,7 +125,7 @@ describe("luaraft dev #long", function ()
     dev.child:write "quit\n"
     dev:wait()
     local code, out = start { "--keep", "data" }:wait()
-    assert.equal(1, code)
+    assert.equal(1, code, out)
     assert.matches("without its state, remove data", out)
   end)
 
