@@ -184,14 +184,21 @@ function Members:await(fn)
   end
 end
 
+-- A new leader knows what is committed only once an entry of its own term is.
+---@param status table see node:status()
+---@return boolean
+local function is_ready_leader(status)
+  return status.role == "leader" and status.commit_term == status.term
+    and status.applied >= status.commit
+end
+
 --- Waits for a leader that has applied its log.
 ---@return MemberProcess?
 function Members:leader()
   return self:await(function()
     for _, member in ipairs(self) do
       local status = member:status()
-      if status and status.role == "leader" and status.applied >= status.commit
-      then
+      if status and is_ready_leader(status) then
         return member
       end
     end
