@@ -37,15 +37,14 @@ local POWER = 'nemesis.crash_all { every = "900ms", lasts = "50ms" }'
 local ROT = [[nemesis.mix {
   nemesis.disk { kind = "rot", lasts = "50ms" },
   nemesis.crash { lasts = "50ms" }, every = "300ms" }]]
--- All disks become slow at the same time, and then the power fails.
+-- Two disks are slow, so that an entry is on the third alone when the power
+-- fails. That comes at random: a fixed period can keep hitting their pauses.
 local SLOW_POWER = [[nemesis.all {
   nemesis.disk { kind = "slow", by = "40ms", target = 1, every = "1s",
                  lasts = "900ms" },
   nemesis.disk { kind = "slow", by = "40ms", target = 2, every = "1s",
                  lasts = "900ms" },
-  nemesis.disk { kind = "slow", by = "40ms", target = 3, every = "1s",
-                 lasts = "900ms" },
-  nemesis.crash_all { every = "2s", lasts = "50ms" } }]]
+  nemesis.crash_all { every = { "1s", "2s" }, lasts = "50ms" } }]]
 local CORRUPT = [[nemesis.network { kind = "corrupt", amount = "10%",
   every = "1s", lasts = "900ms" }]]
 local LEADERS = [[nemesis.mix {
