@@ -22,9 +22,10 @@ local CHANGES = {
   [4] = function(made, host)
     require("raft.machine.revision_4").apply(made, host)
   end,
+  [5] = function() end,
 }
 
-semantics.NEWEST = 4
+semantics.NEWEST = 5
 -- What a file gets without asking if a member may lack the newest revision. No
 -- later one changes a machine without the sandbox.
 semantics.DEFAULT = 2
@@ -38,6 +39,7 @@ semantics.SIGNALS = 3
 semantics.ASKED = {
   ["raft.semantics_3"] = { number = 3, has_signals = true },
   ["raft.semantics_4"] = { number = 4, has_signals = false },
+  ["raft.semantics_5"] = { number = 5, has_signals = false },
   ["raft.ticks"] = { number = 4, has_signals = true },
 }
 
