@@ -189,7 +189,6 @@ void machine_body_new (lua_State *L, struct machine_job *job) {
 }
 
 void machine_push_image (lua_State *L, struct lua_machine *self) {
-  struct raft_detail detail = { "" };
   machine_links_unfold_image (L, self);
   if (self->image.data[0] == MACHINE_IMAGE_LINKED) {
     lua_pushnil (L);
@@ -198,10 +197,9 @@ void machine_push_image (lua_State *L, struct lua_machine *self) {
     self->image_at = 1;
     lua_pushlightuserdata (L, self);
     lua_pushcclosure (L, next_piece, 1);
-  } else if (binding_value_decode (L, self->image.data + 1,
-                                   self->image.size - 1, &detail)
-             != RAFT_OK) {
-    (void)luaL_error (L, "the snapshot cannot be decoded: %s", detail.text);
+  } else {
+    struct wire_view value = { self->image.data + 1, self->image.size - 1 };
+    machine_links_push_plain (L, self, value);
   }
 }
 

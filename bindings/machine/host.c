@@ -283,7 +283,7 @@ static int host_functions (lua_State *L) {
   machine_sandbox_add_order (L, self_of (L));
   machine_sandbox_add_sort (L);
   machine_sandbox_add_size (L);
-  machine_sandbox_add_guards (L);
+  machine_sandbox_add_guards (L, self_of (L));
   machine_sandbox_add_text (L, self_of (L));
   return 1;
 }

@@ -36,7 +36,7 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
   self = lua_touserdata (L, -1);
   lua_pop (L, 1);
   if (debug->event != LUA_HOOKCOUNT) {
-    machine_holes_on_call (L, &self->holes, debug);
+    machine_holes_on_event (L, &self->holes, debug);
     return;
   }
   self->instructions += COUNT_STEP;
@@ -82,8 +82,8 @@ void machine_begin_call (struct lua_machine *self) {
   self->refused_size = 0;
   self->tracebacks.message = 0;
   if (self->options.instructions > 0 || self->cancelled != NULL) {
-    int calls = self->holes.is_on ? LUA_MASKCALL : 0;
-    lua_sethook (self->L, on_hook, LUA_MASKCOUNT | calls, COUNT_STEP);
+    int events = LUA_MASKCOUNT | self->holes.events;
+    lua_sethook (self->L, on_hook, events, COUNT_STEP);
   }
 }
 

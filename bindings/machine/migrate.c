@@ -93,8 +93,16 @@ static void body_export (lua_State *L, struct machine_job *job) {
   }
 }
 
+static void body_export_old (lua_State *L, struct machine_job *job) {
+  body_export (L, job);
+  if (job->self->links.is_on) {
+    check_memory (L, job,
+                  machine_links_export (L, &upgrade_of (job)->constants));
+  }
+}
+
 bool machine_upgrade_export (struct machine_upgrade *upgrade) {
-  return read_old (upgrade, body_export);
+  return read_old (upgrade, body_export_old);
 }
 
 static void body_digest (lua_State *L, struct machine_job *job) {
@@ -120,8 +128,13 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
     upgrade->request->hash = upgrade->value_hash; /* the image has the links */
     return true;
   }
-  upgrade->request->hash
-    = is_value ? raft_checksum (image->data, image->size, 0) : 0;
+  upgrade->request->hash = 0;
+  if (is_value && upgrade->from->links.keeps_floats) {
+    /* The bits of a NaN differ between processors. */
+    upgrade->request->hash = upgrade->value_hash;
+  } else if (is_value) {
+    upgrade->request->hash = raft_checksum (image->data, image->size, 0);
+  }
   /* An error raised by digest() is ignored. Otherwise a digest() that always
   ** fails, for example on a large state, would make every upgrade
   ** impossible. */
@@ -233,9 +246,20 @@ static void tell_service (lua_State *L, const struct lua_machine *self) {
   }
 }
 
+static void begin_links (lua_State *L, const struct machine_upgrade *upgrade) {
+  const struct raft_buffer *constants = &upgrade->constants;
+  upgrade->to->links.is_converting = true;
+  if (upgrade->to->links.is_on && constants->size > 0) {
+    machine_links_push_method (L, "begin_upgrade");
+    lua_pushlstring (L, (const char *)constants->data, constants->size);
+    lua_pushinteger (L, (lua_Integer)upgrade->from->semantics);
+    lua_call (L, 3, 0);
+  }
+}
+
 static void body_import (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
-  self->links.is_converting = true;
+  begin_links (L, upgrade_of (job));
   if (self->has_files) {
     import_files (L, job);
   } else if (self->has_migrate) {

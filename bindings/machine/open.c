@@ -163,6 +163,7 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   read_vm (L, job->request);
   machine_compact_open (L, self);
   machine_host_push (L, self);
+  machine_links_add_host (L, self);
   host = lua_gettop (L);
   lua_getglobal (L, "require");
   lua_pushliteral (L, "raft.machine");

@@ -195,6 +195,7 @@ static void prepare (struct versioned_machine *self,
     return;
   }
   raft_buffer_init (&upgrade.image, &raft_memory_plain);
+  raft_buffer_init (&upgrade.constants, &raft_memory_plain);
   machine_state_watch (self->running, &request->is_cancelled);
   machine_state_watch (self->next, &request->is_cancelled);
   if (convert (&upgrade)) {
@@ -206,6 +207,7 @@ static void prepare (struct versioned_machine *self,
   }
   machine_state_watch (self->running, NULL);
   raft_buffer_free (&upgrade.image);
+  raft_buffer_free (&upgrade.constants);
 }
 
 static void activate (struct versioned_machine *self,

@@ -141,6 +141,7 @@ struct decoder {
   struct raft_detail *detail;
   uint64_t elements; /* total element count declared by the containers so far */
   enum wire_value_type type; /* type of the value decoded last */
+  bool keeps_floats;
 };
 
 static int decode_value (struct decoder *decoder, unsigned depth);
@@ -162,8 +163,8 @@ static int push_integer (struct decoder *decoder, int64_t integer) {
 /* A float with an integral value becomes an integer, as in the canonical
 ** encoding. */
 static int push_double (struct decoder *decoder, double real) {
-  if (real > -(double)WIRE_INTEGER_LIMIT && real < (double)WIRE_INTEGER_LIMIT
-      && (double)(int64_t)real == real) {
+  if (!decoder->keeps_floats && real > -(double)WIRE_INTEGER_LIMIT
+      && real < (double)WIRE_INTEGER_LIMIT && (double)(int64_t)real == real) {
     return push_integer (decoder, (int64_t)real);
   }
   lua_pushnumber (decoder->L, (lua_Number)real);
@@ -263,9 +264,10 @@ static int decode_value (struct decoder *decoder, unsigned depth) {
   return RAFT_EMALFORMED;
 }
 
-int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
-                          struct raft_detail *detail) {
-  struct decoder decoder = { L, { data, size, 0 }, detail, 0, WIRE_NIL };
+static int decode_whole (lua_State *L, const uint8_t *data, size_t size,
+                         bool keeps_floats, struct raft_detail *detail) {
+  struct decoder decoder
+    = { L, { data, size, 0 }, detail, 0, WIRE_NIL, keeps_floats };
   int top = lua_gettop (L);
   int status;
   luaL_checkstack (L, LEVEL_SLOTS, "value");
@@ -278,6 +280,16 @@ int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
   ** malformed, and if so it writes the reason and the offset into *detail. */
   return wire_value_check_valid (data, size, detail) != RAFT_OK
            ? RAFT_EMALFORMED : status;
+}
+
+int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
+                          struct raft_detail *detail) {
+  return decode_whole (L, data, size, false, detail);
+}
+
+int binding_value_decode_floats (lua_State *L, const uint8_t *data, size_t size,
+                                 struct raft_detail *detail) {
+  return decode_whole (L, data, size, true, detail);
 }
 
 /* ---- functions for Lua ------------------------------------------------- */

@@ -87,6 +87,9 @@ void binding_value_explain (lua_State *L, int index,
 ** this Lua cannot represent exactly (RAFT_ENOT_REPRESENTABLE). */
 int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
                           struct raft_detail *detail);
+/* Like binding_value_decode, but a float stays a float even if it is whole. */
+int binding_value_decode_floats (lua_State *L, const uint8_t *data, size_t size,
+                                 struct raft_detail *detail);
 
 /* Pushes a userdata with an empty buffer and returns the buffer. Garbage
 ** collection of the userdata frees the buffer. */

@@ -50,8 +50,12 @@ int wire_value_unsigned (struct raft_buffer *out, uint64_t value) {
   return msgpack_pack_uint64 (&packer, value);
 }
 
-int wire_value_double (struct raft_buffer *out, double value) {
+int wire_value_float (struct raft_buffer *out, double value) {
   msgpack_packer packer = packer_of (out);
+  return msgpack_pack_double (&packer, value);
+}
+
+int wire_value_double (struct raft_buffer *out, double value) {
   if (value > -(double)WIRE_INTEGER_LIMIT && value < (double)WIRE_INTEGER_LIMIT
       && (double)(int64_t)value == value) {
     return wire_value_integer (out, (int64_t)value);
@@ -60,7 +64,7 @@ int wire_value_double (struct raft_buffer *out, double value) {
     static const uint64_t nan_bits = UINT64_C (0x7ff8000000000000);
     memcpy (&value, &nan_bits, sizeof value);
   }
-  return msgpack_pack_double (&packer, value);
+  return wire_value_float (out, value);
 }
 
 /* Appends 'data' with its header, as a str if 'is_text', or else as a bin. */

@@ -42,6 +42,8 @@ int wire_value_unsigned (struct raft_buffer *out, uint64_t value);
 /* Appends a number. An integral value is encoded as an int, as the canonical
 ** form requires. */
 int wire_value_double (struct raft_buffer *out, double value);
+/* Appends a float 64 with exactly these bits, which may not be canonical. */
+int wire_value_float (struct raft_buffer *out, double value);
 /* Appends a str, or a bin if the bytes are not valid UTF-8.
 ** Errors: RAFT_ENOMEM, or RAFT_ETOO_LARGE if the length does not fit into 32
 ** bits. */

@@ -65,6 +65,11 @@ int machine_compact_answer (const struct tree_record *record,
 ** reproduce them exactly. If so, the bytes can be stored in a compact map
 ** directly, without being decoded first. */
 bool machine_compact_is_exact (struct wire_view bytes);
+/* Returns whether this Lua can decode the bytes, canonical or not. */
+bool machine_compact_can_decode (struct wire_view bytes);
+/* Pushes a compact map for a table that machine_compact_can_decode accepts. */
+void machine_compact_decode (lua_State *L, struct machine_compact *shared,
+                             struct wire_view table);
 /* Decodes the snapshot in self->image and pushes it as the argument of
 ** restore(). The encoding does not say which tables were compact maps. So this
 ** function calls snapshot() on the machine's new, empty instance, and uses the

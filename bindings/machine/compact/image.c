@@ -21,7 +21,7 @@ static bool fits_lua (const struct wire_value *value) {
   return value->type != WIRE_UNSIGNED;
 }
 
-bool machine_compact_is_exact (struct wire_view bytes) {
+static bool has_fitting_numbers (struct wire_view bytes) {
   struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
   struct wire_value value;
   while (cursor.at < cursor.size) {
@@ -29,7 +29,34 @@ bool machine_compact_is_exact (struct wire_view bytes) {
       return false;
     }
   }
-  return wire_value_check_canonical (bytes.data, bytes.size, NULL) == RAFT_OK;
+  return true;
+}
+
+bool machine_compact_is_exact (struct wire_view bytes) {
+  return has_fitting_numbers (bytes)
+         && wire_value_check_canonical (bytes.data, bytes.size, NULL)
+              == RAFT_OK;
+}
+
+bool machine_compact_can_decode (struct wire_view bytes) {
+  return has_fitting_numbers (bytes)
+         && wire_value_check_valid (bytes.data, bytes.size, NULL) == RAFT_OK;
+}
+
+/* Before an upgrade the table may have been a plain one, with whole floats. */
+void machine_compact_decode (lua_State *L, struct machine_compact *shared,
+                             struct wire_view table) {
+  if (wire_value_check_canonical (table.data, table.size, NULL) == RAFT_OK) {
+    machine_compact_push (L, shared, table);
+    return;
+  }
+  lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
+  lua_getfield (L, -1, BINDING_COMPACT);
+  lua_getfield (L, -1, "new");
+  machine_links_push_plain (L, shared->machine, table);
+  lua_call (L, 1, 1);
+  lua_replace (L, -3);
+  lua_pop (L, 1);
 }
 
 static struct wire_view next_value (struct wire_cursor *cursor) {
@@ -41,7 +68,7 @@ static struct wire_view next_value (struct wire_cursor *cursor) {
 /* Decodes 'bytes', using the value on top of the stack as a pattern. For
 ** example, if pattern.users is a compact map, the decoded field 'users' becomes
 ** a compact map too. The result replaces the pattern. The bytes must satisfy
-** machine_compact_is_exact. */
+** machine_compact_can_decode. */
 static void decode (lua_State *L, struct machine_compact *shared,
                     struct wire_view bytes) {
   struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
@@ -51,7 +78,7 @@ static void decode (lua_State *L, struct machine_compact *shared,
                   && (head.type == WIRE_ARRAY || head.type == WIRE_MAP);
   luaL_checkstack (L, 8, "value");
   if (is_table && machine_compact_test (L, pattern) != NULL) {
-    machine_compact_push (L, shared, bytes);
+    machine_compact_decode (L, shared, bytes);
   } else if (is_table && head.count > 0 && lua_istable (L, pattern)) {
     lua_createtable (L, head.type == WIRE_ARRAY ? (int)head.count : 0,
                      head.type == WIRE_MAP ? (int)head.count : 0);
@@ -70,7 +97,7 @@ static void decode (lua_State *L, struct machine_compact *shared,
       lua_rawset (L, -3);
     }
   } else {
-    (void)binding_value_decode (L, bytes.data, bytes.size, NULL);
+    machine_links_push_plain (L, shared->machine, bytes);
   }
   lua_replace (L, pattern);
 }
@@ -102,7 +129,7 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   bytes = (struct wire_view){ self->image.data + 1, self->image.size - 1 };
   if (!self->compact.starts_with_maps
       || self->image.data[0] != MACHINE_IMAGE_VALUE
-      || !machine_compact_is_exact (bytes)) {
+      || !machine_compact_can_decode (bytes)) {
     machine_push_image (L, self);
     return;
   }

@@ -145,32 +145,55 @@ static int copy_userdata (struct copier *copier, uint64_t *hash) {
                      : copy_scalar (copier, -1, hash, NULL);
 }
 
+/* Returns whether the canonical encoding may change the number on top of the
+** stack in a way that Lua can see. */
+static bool needs_its_bits (lua_State *L) {
+#if LUA_VERSION_NUM >= 503
+  return !lua_isinteger (L, -1);
+#else
+  lua_Number real = lua_tonumber (L, -1);
+  return isnan (real) || (real == 0 && signbit (real));
+#endif
+}
+
+static int copy_number (struct copier *copier, uint64_t *hash) {
+  if (copier->keeps && copier->rules->keeps_floats
+      && needs_its_bits (copier->L)) {
+    return wire_value_float (copier->out, lua_tonumber (copier->L, -1));
+  }
+  return copy_scalar (copier, -1, hash, NULL);
+}
+
 static int copy_top (struct copier *copier, uint64_t *hash) {
   switch (lua_type (copier->L, -1)) {
     case LUA_TSTRING: return copy_string (copier, -1, hash);
+    case LUA_TNUMBER: return copy_number (copier, hash);
     case LUA_TTABLE: return copy_once (copier, hash, NULL);
     case LUA_TUSERDATA: return copy_userdata (copier, hash);
     default: return copy_scalar (copier, -1, hash, NULL);
   }
 }
 
-/* Copies the table key at stack index -2. Updates *last, from which the caller
-** decides whether the table is an array: *last is the highest key so far, or
-** INT64_MAX once a key was not a positive integer. */
-static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
+/* The keys of a table that are positive integers. */
+struct list_keys {
+  int64_t count, last;
+};
+
+/* Copies the table key at stack index -2, and adds it to *list. */
+static int copy_key (struct copier *copier, uint64_t *hash,
+                     struct list_keys *list) {
   struct wire_value key;
   int type = lua_type (copier->L, -2);
   int status;
   if (type != LUA_TNUMBER) {
-    *last = INT64_MAX;
     return type == LUA_TSTRING ? copy_string (copier, -2, hash) : RAFT_EINVALID;
   }
   status = copy_scalar (copier, -2, hash, &key);
   if (status != RAFT_OK || key.type != WIRE_INTEGER) {
     return status != RAFT_OK ? status : RAFT_EINVALID;
   }
-  *last = key.integer < 1 ? INT64_MAX
-                          : key.integer > *last ? key.integer : *last;
+  list->count += key.integer > 0;
+  list->last = key.integer > list->last ? key.integer : list->last;
   return RAFT_OK;
 }
 
@@ -222,7 +245,7 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   struct table_prefetch prefetch = { .heap = copier->rules->heap };
   size_t start = copier->out->size;
   uint64_t sum = 0;
-  int64_t last = 0;
+  struct list_keys list = { 0, 0 };
   if (descend (copier, 1) != RAFT_OK) {
     return RAFT_EINVALID;
   }
@@ -240,7 +263,7 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
     if (lua_type (L, -2) == LUA_TSTRING) {
       machine_prefetch (&prefetch, L);
     }
-    status = copy_key (copier, &key, &last);
+    status = copy_key (copier, &key, &list);
     if (status == RAFT_OK) {
       status = copy_top (copier, &value);
     }
@@ -253,11 +276,12 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   copier->depth--;
   copier->survey.weight += TABLE_WEIGHT + PAIR_WEIGHT * (double)table.count;
   copier->survey.steps += 1 + (uint64_t)table.count;
+  copier->survey.has_hole |= list.last > list.count;
   *hash = value_hash_table (sum);
   if (copier->keeps) {
     table.end = copier->out->size;
     table.is_array = table.count > 0
-                       ? last == table.count
+                       ? list.count == table.count && list.last == list.count
                        : !binding_value_is_map (L, lua_gettop (L));
     memcpy (copier->out->data + start + 1, &table, sizeof table);
   }

@@ -56,6 +56,8 @@ struct copy_rules {
   int names;
   /* Only one copy at a time may borrow strings from a heap. */
   bool may_borrow;
+  /* The copy has 5.0, -0.0 and each NaN as they are. No hash shows that. */
+  bool keeps_floats;
   /* Without links, the most 'weight' that repeated tables may add. */
   double repeats_max;
 };
@@ -70,6 +72,7 @@ struct copy_survey {
   size_t map_count;     /* distinct compact maps */
   bool has_names;       /* an object of a named class, or a constant */
   bool has_unnamed;     /* any other table with a metatable */
+  bool has_hole;        /* a table that lacks a key below its highest integer */
 };
 
 struct machine_copy {
@@ -130,7 +133,7 @@ void machine_encoder_free (struct copy_encoder *encoder);
 /* Does one small step of the encoding, such as sorting one key of a table or
 ** encoding one key-value pair. Appends any resulting bytes to 'out'. The output
 ** of all steps together equals that of binding_value_encode, unless the copy
-** has links. Errors: RAFT_ENOMEM. */
+** has links or keeps floats. Errors: RAFT_ENOMEM. */
 int machine_encoder_step (struct copy_encoder *encoder,
                           struct raft_buffer *out);
 bool machine_encoder_is_done (const struct copy_encoder *encoder);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** encoder.c - hashes the flat copy of a Lua value (copy.h), and encodes that
-** copy as canonical MessagePack, in small steps.
+** copy as MessagePack, in small steps.
 **
 ** Keys are sorted with an incremental heapsort. Each step pushes one key onto
 ** the heap or pops one from it, so no step has to sort a whole table. */
@@ -159,6 +159,18 @@ static void end_value (struct copy_encoder *encoder, uint64_t hash) {
   encoder->hash = hash;
 }
 
+/* The hash is that of the canonical form, which 'out' holds for a moment. */
+static int write_float (struct copy_encoder *encoder, double real,
+                        struct raft_buffer *out) {
+  size_t start = out->size;
+  if (wire_value_double (out, real) != RAFT_OK) {
+    return RAFT_ENOMEM;
+  }
+  end_value (encoder, value_hash_scalar (out->data + start, out->size - start));
+  out->size = start;
+  return wire_value_float (out, real);
+}
+
 static int write_scalar (struct copy_encoder *encoder, size_t at,
                          struct raft_buffer *out) {
   struct wire_value scalar;
@@ -166,6 +178,8 @@ static int write_scalar (struct copy_encoder *encoder, size_t at,
   if (scalar.type == WIRE_STRING) {
     end_value (encoder, value_hash_string (scalar.data, scalar.count));
     return wire_value_string (out, scalar.data, scalar.count);
+  } else if (scalar.type == WIRE_DOUBLE) {
+    return write_float (encoder, scalar.real, out);
   }
   end_value (encoder, value_hash_scalar (encoder->copy->data + at, size));
   return raft_buffer_append (out, encoder->copy->data + at, size);

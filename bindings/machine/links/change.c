@@ -231,7 +231,7 @@ void machine_links_find_change (struct lua_machine *self,
 int machine_links_examine (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   struct raft_detail detail = { "" };
-  struct copy_survey survey = { .steps = 0 }, saved;
+  struct copy_survey survey = { .steps = 0 }, saved = survey;
   int status = RAFT_OK;
   lua_settop (L, 1);
   if (self->options.sandbox) {
@@ -249,5 +249,6 @@ int machine_links_examine (lua_State *L) {
   lua_pushstring (L, status == RAFT_EINVALID ? detail.text : NULL);
   lua_pushstring (L, self->links.change[0] != '\0' ? self->links.change : NULL);
   lua_pushboolean (L, survey.has_names);
-  return 4;
+  lua_pushboolean (L, survey.has_hole || saved.has_hole);
+  return 5;
 }

@@ -51,13 +51,21 @@ void machine_links_unfold_image (lua_State *L, struct lua_machine *self) {
   refuse (L, raft_error_text (status));
 }
 
-static void push_plain (struct decoder *decoder, struct wire_view bytes) {
+void machine_links_push_plain (lua_State *L, const struct lua_machine *self,
+                               struct wire_view bytes) {
   struct raft_detail detail;
+  int status;
   detail.text[0] = '\0';
-  if (binding_value_decode (decoder->L, bytes.data, bytes.size, &detail)
-      != RAFT_OK) {
-    refuse (decoder->L, detail.text);
+  status = self->links.keeps_floats
+             ? binding_value_decode_floats (L, bytes.data, bytes.size, &detail)
+             : binding_value_decode (L, bytes.data, bytes.size, &detail);
+  if (status != RAFT_OK) {
+    refuse (L, detail.text);
   }
+}
+
+static void push_plain (struct decoder *decoder, struct wire_view bytes) {
+  machine_links_push_plain (decoder->L, decoder->self, bytes);
 }
 
 /* Pushes the next value as a compact map. Returns false, and moves nothing, if
@@ -66,10 +74,10 @@ static bool push_compact (struct decoder *decoder) {
   struct wire_cursor cursor = decoder->cursor;
   struct wire_view bytes;
   if (wire_cursor_value (&cursor, &bytes) != RAFT_OK
-      || !machine_compact_is_exact (bytes)) {
+      || !machine_compact_can_decode (bytes)) {
     return false;
   }
-  machine_compact_push (decoder->L, &decoder->self->compact, bytes);
+  machine_compact_decode (decoder->L, &decoder->self->compact, bytes);
   decoder->cursor = cursor;
   return true;
 }

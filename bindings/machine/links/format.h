@@ -2,15 +2,16 @@
 **
 ** format.h - the encoding of a value with links.
 **
-** Such a value is canonical MessagePack (wire/value.h), except that a table
-** inside it may have one of these forms:
+** Such a value is canonical MessagePack (wire/value.h), except that it may keep
+** its floats (freeze/copy.h), and that a table inside it may have one of these
+** forms:
 **
 **   LINKS_MARK, [kind, class, constant], the table
 **   LINKS_MARK, number
 **
 ** 'kind' is an enum links_kind. 'class' is the name that service.class gave the
 ** table's metatable, and 'constant' is the name of the table itself
-** (lua/raft/machine/constants.lua). Either may be nil. Shared tables are
+** (lua/raft/machine/links.lua). Either may be nil. Shared tables are
 ** numbered from 1 in the order of their marks. The second form, a "repeat",
 ** stands for the shared table with that number, which has ended before. Even
 ** with each repeat replaced by its table, at most WIRE_VALUE_DEPTH tables are

@@ -25,6 +25,7 @@ void machine_links_opened (lua_State *L, struct lua_machine *self) {
   struct machine_links *links = &self->links;
   int top = lua_gettop (L);
   links->is_on = links->is_standard = links->is_converting = false;
+  links->keeps_floats = self->semantics >= 5;
   links->doubts = 0;
   links->change[0] = '\0';
   lua_getfield (L, top, "links");
@@ -47,11 +48,36 @@ void machine_links_push_method (lua_State *L, const char *name) {
   lua_insert (L, -2);
 }
 
+/* forget_steps (): the limit on instructions is for the machine's own code. */
+static int forget_steps (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
+  self->instructions = 0;
+  return 0;
+}
+
+void machine_links_add_host (lua_State *L, struct lua_machine *self) {
+  lua_pushlightuserdata (L, self);
+  lua_pushcclosure (L, forget_steps, 1);
+  lua_setfield (L, -2, "forget_steps");
+}
+
+int machine_links_export (lua_State *L, struct raft_buffer *out) {
+  const char *graph;
+  size_t size;
+  int status;
+  lua_getfield (L, LUA_REGISTRYINDEX, LINKS_KEY);
+  lua_getfield (L, -1, "graph");
+  graph = lua_tolstring (L, -1, &size);
+  status = raft_buffer_append (out, graph, size);
+  lua_pop (L, 2);
+  return status;
+}
+
 /* Pushes what the rules refer to, and then again the value that was on top of
 ** the stack. */
 static struct copy_rules push_rules (lua_State *L, struct lua_machine *self) {
   struct copy_rules rules
-    = { .heap = &self->heap,
+    = { .heap = &self->heap, .keeps_floats = self->links.keeps_floats,
         .repeats_max = (double)self->options.memory_bytes };
   int top = lua_gettop (L);
   luaL_checkstack (L, 4, "links");
@@ -125,7 +151,7 @@ int machine_links_encode (lua_State *L, struct lua_machine *self,
                           struct raft_detail *detail) {
   struct machine_copy *made = &self->links.copy;
   int status;
-  if (!self->links.is_on) {
+  if (!self->links.is_on && !self->links.keeps_floats) {
     return encode_plain (L, self, out, detail);
   }
   machine_copy_free (made);

@@ -3,7 +3,7 @@
 ** links.h - the state of a service with its links: which tables are the same
 ** one, which have a named class, and which are constants of its files.
 **
-** Only a service under revision 4 of the sandbox writes and restores links
+** Only a service under revision 4 or later writes and restores links
 ** (format.h). No hash includes them. The part in Lua is raft/machine/links.lua.
 ** Functions with an argument L run in a protected call and may raise errors. */
 
@@ -18,6 +18,7 @@ struct machine_job;
 
 struct machine_links {
   bool is_on;
+  bool keeps_floats;  /* see copy_rules; for any machine from revision 5 on */
   bool is_standard;   /* restore() is that of the service library */
   bool is_converting; /* other code has saved the image that is decoded */
   /* The copy that machine_links_encode works on. It lives here so that a Lua
@@ -39,6 +40,14 @@ void machine_links_opened (lua_State *L, struct lua_machine *self);
 ** object. */
 void machine_links_push_method (lua_State *L, const char *name);
 
+/* Adds what raft/machine/links.lua needs to the table 'host', which is on top
+** of the stack. */
+void machine_links_add_host (lua_State *L, struct lua_machine *self);
+
+/* Appends the description of the constants that an upgrade passes to
+** Links.begin_upgrade. Errors: RAFT_ENOMEM. */
+int machine_links_export (lua_State *L, struct raft_buffer *out);
+
 /* These functions work on the value on top of the stack, which snapshot() has
 ** returned. Their errors are those of machine_copy_value. */
 int machine_links_copy (lua_State *L, struct lua_machine *self,
@@ -46,14 +55,17 @@ int machine_links_copy (lua_State *L, struct lua_machine *self,
 int machine_links_survey (lua_State *L, struct lua_machine *self,
                           struct copy_survey *survey,
                           struct raft_detail *detail);
-/* Appends the value as a snapshot has it, with the first byte. With links, sets
-** *hash to the hash of the value (freeze/hash.h). */
+/* Appends the value as a snapshot has it, with the first byte. With links or
+** floats, sets *hash to the hash of the value (freeze/hash.h). */
 int machine_links_encode (lua_State *L, struct lua_machine *self,
                           struct raft_buffer *out, uint64_t *hash,
                           struct raft_detail *detail);
 
 /* ---- decode.c ---------------------------------------------------------- */
 
+/* Pushes a part of self->image that has no marks. */
+void machine_links_push_plain (lua_State *L, const struct lua_machine *self,
+                               struct wire_view bytes);
 /* If self->image has links and the machine takes none, gives each place in the
 ** image its own copy of a table. */
 void machine_links_unfold_image (lua_State *L, struct lua_machine *self);
@@ -71,8 +83,8 @@ void machine_links_find_change (struct lua_machine *self,
                                 bool may_restore);
 /* For the watcher, the Lua function examine (instance) -> the steps that it
 ** took, why a snapshot would fail or nil, what a restore would change or nil,
-** and whether the state has classes or constants. Its upvalue is the struct
-** lua_machine. It may call snapshot(). */
+** whether the state has classes or constants, and whether it has a table with a
+** hole. Its upvalue is the struct lua_machine. It may call snapshot(). */
 int machine_links_examine (lua_State *L);
 /* The method shape ([other]) of a handle, whose Lua state is L. It returns the
 ** encoded shape of the state (raft/machine/links/shape.lua). Given that of

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** guards.c - pcall, xpcall, setmetatable and rawset. lua/raft/machine/guard.lua
-** says what they guard against. */
+** guards.c - pcall, xpcall, setmetatable, and the functions that write to a
+** table without metamethods. lua/raft/machine/guard.lua says what they guard
+** against. */
 
 #include "bindings/machine/sandbox/sandbox.h"
 #include "bindings/machine/state.h"
+#include "bindings/value/value.h"
 
 /* ---- protected calls --------------------------------------------------- */
 
@@ -86,7 +88,8 @@ static void add_call (lua_State *L, const char *name, lua_CFunction function) {
 /* The upvalues of setmetatable. The names of the refused fields follow. */
 #define IN_USE lua_upvalueindex (1)    /* host.metatables */
 #define PROTECTED lua_upvalueindex (2) /* "__metatable" */
-#define REFUSED(i) lua_upvalueindex (3 + (i))
+#define REPLACES_MARKER lua_upvalueindex (3) /* that of raft.map */
+#define REFUSED(i) lua_upvalueindex (4 + (i))
 
 /* In the order of machine_push_refused. */
 static const char *const REASONS[MACHINE_REFUSED_COUNT] = {
@@ -129,7 +132,8 @@ static int guard_setmetatable (lua_State *L) {
     return luaL_error (L, "bad argument #2 to 'setmetatable' (nil or table "
                           "expected)");
   }
-  if (lua_getmetatable (L, 1) && push_field (L, lua_gettop (L), PROTECTED)) {
+  if (lua_getmetatable (L, 1) && push_field (L, lua_gettop (L), PROTECTED)
+      && !(lua_toboolean (L, REPLACES_MARKER) && binding_value_is_map (L, 1))) {
     return luaL_error (L, "cannot change a protected metatable");
   }
   lua_settop (L, 2);
@@ -152,17 +156,77 @@ static int guard_rawset (lua_State *L) {
   return 1;
 }
 
-void machine_sandbox_add_guards (lua_State *L) {
+/* ---- raw writes, from revision 5 on ------------------------------------ */
+
+/* A table must lose the marker of raft.map with its first key, and
+** bindings/value/value.h says why. A raw write passes the marker's __newindex
+** by, so it ends with this function. */
+static void maybe_unmark (lua_State *L, int table) {
+  if (binding_value_is_map (L, table)) {
+    lua_pushnil (L);
+    if (lua_next (L, table) != 0) {
+      lua_pop (L, 2);
+      lua_pushnil (L);
+      lua_setmetatable (L, table);
+    }
+  }
+}
+
+static int unmarking_rawset (lua_State *L) {
+  (void)guard_rawset (L);
+  maybe_unmark (L, 1);
+  return 1;
+}
+
+#if LUA_VERSION_NUM < 503
+
+/* Upvalues: the machine, Lua's function, its name, and which of its arguments
+** it writes to. If that one is nil, it writes to the first. */
+static int unmarking_write (lua_State *L) {
+  int target = (int)lua_tointeger (L, lua_upvalueindex (4)), count;
+  luaL_checktype (L, 1, LUA_TTABLE);
+  lua_pushvalue (L, lua_isnoneornil (L, target) ? 1 : target);
+  lua_insert (L, 1);
+  count = machine_sandbox_call (L, lua_touserdata (L, lua_upvalueindex (1)),
+                                lua_upvalueindex (2), 2,
+                                lua_tostring (L, lua_upvalueindex (3)));
+  maybe_unmark (L, 1);
+  return count;
+}
+
+static void add_write (lua_State *L, struct lua_machine *self, const char *name,
+                       int target) {
+  lua_getglobal (L, "table");
+  lua_pushlightuserdata (L, self);
+  lua_getfield (L, -2, name);
+  if (!lua_isnil (L, -1)) {
+    lua_pushstring (L, name);
+    lua_pushinteger (L, target);
+    lua_pushcclosure (L, unmarking_write, 4);
+    lua_setfield (L, SANDBOX_MADE, name);
+  }
+  lua_settop (L, SANDBOX_MADE);
+}
+
+#endif
+
+void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
+  bool unmarks = sandbox_revision (L) >= 5;
 #if LUA_VERSION_NUM >= 503
   add_call (L, "pcall", guard_pcall);
   add_call (L, "xpcall", guard_xpcall);
+  (void)self;
+#else
+  add_write (L, self, "insert", 1);
+  add_write (L, self, "move", 5);
 #endif
   lua_getfield (L, SANDBOX_HOST, "metatables");
   lua_pushliteral (L, "__metatable");
+  lua_pushboolean (L, unmarks);
   machine_push_refused (L);
-  lua_pushcclosure (L, guard_setmetatable, 2 + MACHINE_REFUSED_COUNT);
+  lua_pushcclosure (L, guard_setmetatable, 3 + MACHINE_REFUSED_COUNT);
   lua_setfield (L, SANDBOX_MADE, "setmetatable");
   lua_pushvalue (L, SANDBOX_LIBRARIES);
-  lua_pushcclosure (L, guard_rawset, 1);
+  lua_pushcclosure (L, unmarks ? unmarking_rawset : guard_rawset, 1);
   lua_setfield (L, SANDBOX_MADE, "rawset");
 }

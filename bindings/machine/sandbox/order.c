@@ -26,6 +26,7 @@ struct order {
   struct lua_machine *machine;
   struct raft_buffer *scratch; /* of struct sandbox_key; Lua owns it */
   int walks;                   /* how many there are in WALKS */
+  bool unsigns_zero;
 };
 
 /* ---- sorting the keys of the table at stack index 1 -------------------- */
@@ -69,6 +70,16 @@ static void reserve (lua_State *L, struct order *order, size_t count) {
       != RAFT_OK) {
     machine_halt (order->machine, RAFT_ENOMEM, "no memory to sort a table");
     (void)luaL_error (L, "%s", order->machine->why);
+  }
+}
+
+/* Lua 5.1 keeps the sign of the key -0, which no snapshot has. This function
+** replaces such a key on top of the stack by 0. */
+static void maybe_unsign (lua_State *L, const struct order *order) {
+  if (LUA_VERSION_NUM < 503 && order->unsigns_zero
+      && lua_type (L, -1) == LUA_TNUMBER && lua_tonumber (L, -1) == 0) {
+    lua_pop (L, 1);
+    lua_pushinteger (L, 0);
   }
 }
 
@@ -119,6 +130,7 @@ static struct sorted sort_keys (lua_State *L, struct order *order) {
       add_integers (L, order, sorted.count);
     }
     key = add_key (L, order);
+    maybe_unsign (L, order);
     if (!sandbox_key_read (L, -1, key)) {
       refuse_table (L);
     } else if (is_long (key)) {
@@ -416,6 +428,7 @@ static int next_first (lua_State *L, struct order *order) {
     } else if (count == 0 || sandbox_key_less (&key, &least)) {
       least = key;
       lua_pushvalue (L, -1);
+      maybe_unsign (L, order);
       lua_replace (L, 2);
     }
   }
@@ -447,7 +460,8 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
   lua_getfield (L, -1, BINDING_COMPACT);
   lua_remove (L, -2);
-  *order = (struct order){ self, binding_buffer_push (L), 0 };
+  *order = (struct order){ self, binding_buffer_push (L), 0, false };
+  order->unsigns_zero = sandbox_revision (L) >= 5;
   for (const luaL_Reg *one = functions; one->name != NULL; one++) {
     for (int i = 0; i < upvalues; i++) {
       lua_pushvalue (L, first + i);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sandbox.h - the functions of the sandbox that semantics 4 has in C.
+** sandbox.h - the functions of the sandbox that are in C since revision 4.
 **
 ** They give the results of their frozen versions in Lua, with which
 ** spec/lua/sandbox/twin_spec.lua compares them. Their errors name the caller's
@@ -32,7 +32,23 @@ struct sandbox_scan {
   int line;
 };
 
+/* Returns the revision for which the functions below make theirs. */
+static inline lua_Integer sandbox_revision (lua_State *L) {
+  lua_Integer number;
+  lua_getfield (L, SANDBOX_HOST, "semantics");
+  number = lua_tointeger (L, -1);
+  lua_pop (L, 1);
+  return number;
+}
+
 RAFT_HIDDEN_BEGIN
+
+/* Calls the function at the pseudo-index 'original' with the stack from index
+** 'first' on, and returns the number of its results. That function must be one
+** of Lua's, and call nothing of the machine. Its errors get the machine's line
+** and this 'name'. */
+int machine_sandbox_call (lua_State *L, struct lua_machine *self, int original,
+                          int first, const char *name);
 
 /* pairs, next, keys, is_empty and forget (order.c) */
 void machine_sandbox_add_order (lua_State *L, struct lua_machine *self);
@@ -40,8 +56,9 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self);
 void machine_sandbox_add_sort (lua_State *L);
 /* size_of (size.c) */
 void machine_sandbox_add_size (lua_State *L);
-/* setmetatable and rawset; from Lua 5.3 on, pcall and xpcall (guards.c) */
-void machine_sandbox_add_guards (lua_State *L);
+/* setmetatable and rawset; from Lua 5.3 on, pcall and xpcall; before Lua 5.3,
+** insert and move (guards.c) */
+void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self);
 /* tostring, format, rep and concat (text.c) */
 void machine_sandbox_add_text (lua_State *L, struct lua_machine *self);
 

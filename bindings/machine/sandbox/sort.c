@@ -3,7 +3,10 @@
 ** sort.c - table.sort, as a stable merge sort.
 **
 ** It compares the same elements in the same order as ordered.sort
-** (lua/raft/ordered.lua), so that even a wrong comparison gives its results. */
+** (lua/raft/ordered.lua), so that even a wrong comparison gives its results.
+**
+** A merge that ends half way has lost elements. So from revision 5 on, a list
+** of positions is sorted, and the elements move after the last comparison. */
 
 #include <limits.h>
 
@@ -11,7 +14,14 @@
 
 #define RUN 8 /* lists of this length are sorted by insertion */
 
-enum sort_stack { SORT_LIST = 1, SORT_LESS, SORT_SPARE, SORT_A, SORT_B };
+enum sort_stack {
+  SORT_LIST = 1,
+  SORT_LESS,
+  SORT_ELEMENTS, /* nil, or the table whose positions SORT_LIST has */
+  SORT_SPARE,
+  SORT_A,
+  SORT_B
+};
 
 /* May push a value. */
 static const char *type_name (lua_State *L, int index) {
@@ -38,19 +48,26 @@ static void check_comparable (lua_State *L, int a, int b) {
   }
 }
 
-/* Returns whether the value at stack index 'a' sorts before that at 'b'. */
-static bool is_before (lua_State *L, int a, int b) {
+/* Returns whether SORT_A sorts before SORT_B. */
+static bool is_before (lua_State *L) {
+  const int a = SORT_B + 2, b = SORT_B + 3;
   bool result;
+  lua_pushvalue (L, SORT_LESS);
+  if (lua_isnil (L, SORT_ELEMENTS)) {
+    lua_pushvalue (L, SORT_A);
+    lua_pushvalue (L, SORT_B);
+  } else {
+    binding_get_index (L, SORT_ELEMENTS, lua_tointeger (L, SORT_A));
+    binding_get_index (L, SORT_ELEMENTS, lua_tointeger (L, SORT_B));
+  }
   if (lua_isnil (L, SORT_LESS)) {
     check_comparable (L, a, b);
-    return binding_is_less (L, a, b);
+    result = binding_is_less (L, a, b);
+  } else {
+    lua_call (L, 2, 1);
+    result = lua_toboolean (L, -1);
   }
-  lua_pushvalue (L, SORT_LESS);
-  lua_pushvalue (L, a);
-  lua_pushvalue (L, b);
-  lua_call (L, 2, 1);
-  result = lua_toboolean (L, -1);
-  lua_pop (L, 1);
+  lua_settop (L, SORT_B);
   return result;
 }
 
@@ -60,7 +77,7 @@ static void sort_run (lua_State *L, int first, int last) {
     binding_get_index (L, SORT_LIST, i);
     for (; at > first; at--) {
       binding_get_index (L, SORT_LIST, at - 1);
-      if (!is_before (L, SORT_A, SORT_B)) {
+      if (!is_before (L)) {
         lua_pop (L, 1);
         break;
       }
@@ -82,7 +99,7 @@ static void merge (lua_State *L, int from, int to, int first, int middle,
     } else {
       binding_get_index (L, from, right);
       binding_get_index (L, from, left);
-      if (is_before (L, SORT_A, SORT_B)) {
+      if (is_before (L)) {
         lua_pop (L, 1);
         right++;
       } else {
@@ -113,9 +130,9 @@ static int check_arguments (lua_State *L) {
   return count > 0 ? (int)count : 0;
 }
 
-static int sort (lua_State *L) {
-  int count = check_arguments (L), from = SORT_LIST, to = SORT_SPARE;
-  lua_pushnil (L);
+static void sort_list (lua_State *L, int count) {
+  int from = SORT_LIST, to = SORT_SPARE;
+  lua_settop (L, SORT_SPARE);
   for (int first = 1; first <= count; first += RUN) {
     sort_run (L, first, lesser (first + RUN - 1, count));
   }
@@ -136,10 +153,60 @@ static int sort (lua_State *L) {
     binding_get_index (L, from, i);
     binding_set_index (L, SORT_LIST, i);
   }
+}
+
+static int sort_in_place (lua_State *L) {
+  sort_list (L, check_arguments (L));
+  return 0;
+}
+
+/* Returns the position of the element that belongs at 'at', and notes that this
+** element has moved there. */
+static int take_position (lua_State *L, int at) {
+  int position;
+  lua_rawgeti (L, SORT_LIST, at);
+  position = (int)lua_tointeger (L, -1);
+  lua_pop (L, 1);
+  lua_pushinteger (L, at);
+  lua_rawseti (L, SORT_LIST, at);
+  return position;
+}
+
+/* Only one element is outside the list at a time. So a __newindex that raises
+** an error loses no more than it does with Lua's own sort. */
+static void move_cycle (lua_State *L, int first) {
+  int at = first, from = take_position (L, at);
+  binding_get_index (L, SORT_ELEMENTS, first);
+  while (from != first) {
+    binding_get_index (L, SORT_ELEMENTS, from);
+    binding_set_index (L, SORT_ELEMENTS, at);
+    at = from;
+    from = take_position (L, at);
+  }
+  if (at != first) {
+    binding_set_index (L, SORT_ELEMENTS, at);
+  }
+  lua_settop (L, SORT_SPARE);
+}
+
+static int sort_by_positions (lua_State *L) {
+  int count = check_arguments (L);
+  lua_pushvalue (L, SORT_LIST);
+  lua_createtable (L, count, 0);
+  lua_replace (L, SORT_LIST);
+  for (int at = 1; at <= count; at++) {
+    lua_pushinteger (L, at);
+    lua_rawseti (L, SORT_LIST, at);
+  }
+  sort_list (L, count);
+  for (int at = 1; at <= count; at++) {
+    move_cycle (L, at);
+  }
   return 0;
 }
 
 void machine_sandbox_add_sort (lua_State *L) {
-  lua_pushcfunction (L, sort);
+  lua_pushcfunction (L, sandbox_revision (L) >= 5 ? sort_by_positions
+                                                  : sort_in_place);
   lua_setfield (L, SANDBOX_MADE, "sort");
 }

@@ -17,6 +17,7 @@
 #define MACHINE lua_upvalueindex (1)
 #define NULL_VALUE lua_upvalueindex (2) /* raft.null */
 #define ORIGINAL lua_upvalueindex (3)   /* Lua's function of the same name */
+#define REVISION lua_upvalueindex (4)
 
 /* ---- values as text ---------------------------------------------------- */
 
@@ -101,22 +102,22 @@ static int text_tostring (lua_State *L) {
 
 /* ---- functions that end in Lua's own ----------------------------------- */
 
-/* Calls Lua's function with the whole stack. It calls nothing of the machine.
-** Lua would not find the machine's line for an error, and names the function
+/* Lua would not find the machine's line for an error, and names the function
 ** differently from version to version. */
-static int call_original (lua_State *L, const char *name) {
+int machine_sandbox_call (lua_State *L, struct lua_machine *self, int original,
+                          int first, const char *name) {
   const char *message, *start, *end;
   int status;
-  lua_pushvalue (L, ORIGINAL);
-  lua_insert (L, 1);
-  status = lua_pcall (L, lua_gettop (L) - 1, 1, 0);
+  lua_pushvalue (L, original);
+  lua_insert (L, first);
+  status = lua_pcall (L, lua_gettop (L) - first, LUA_MULTRET, 0);
   if (status == LUA_OK) {
-    return 1;
+    return lua_gettop (L) - first + 1;
   }
   message = lua_tostring (L, -1);
   if (status != LUA_ERRRUN || message == NULL
       || strncmp (message, "not enough memory", 17) == 0) {
-    machine_halt_unhandled (L, lua_touserdata (L, MACHINE), -1);
+    machine_halt_unhandled (L, self, -1);
     return lua_error (L);
   }
   start = strstr (message, "to '");
@@ -126,6 +127,17 @@ static int call_original (lua_State *L, const char *name) {
   }
   lua_pushlstring (L, message, (size_t)(start - message));
   return luaL_error (L, "%sto '%s%s", lua_tostring (L, -1), name, end);
+}
+
+static int call_original (lua_State *L, const char *name) {
+  return machine_sandbox_call (L, lua_touserdata (L, MACHINE), ORIGINAL, 1,
+                               name);
+}
+
+/* For any other value, the %q of LuaJIT would show an address. */
+static bool has_literal (lua_State *L, int index) {
+  return lua_isstring (L, index) || lua_isboolean (L, index)
+         || lua_isnil (L, index);
 }
 
 static bool is_letter (char c) {
@@ -139,6 +151,10 @@ static void prepare_argument (lua_State *L, int index, char letter) {
     return;
   } else if (letter == 's') {
     to_text (L, index);
+  } else if (letter == 'q' && !has_literal (L, index)
+             && lua_tointeger (L, REVISION) >= 5) {
+    (void)luaL_error (L, "bad argument #%d to 'format' (value has no literal "
+                         "form)", index);
   } else if (lua_type (L, index) == LUA_TNUMBER
              && isnan (lua_tonumber (L, index))) {
     lua_pushnumber (L, fabs (NAN)); /* its sign differs between systems */
@@ -235,7 +251,8 @@ void machine_sandbox_add_text (lua_State *L, struct lua_machine *self) {
     lua_pushlightuserdata (L, self);
     lua_getfield (L, SANDBOX_HOST, "null");
     lua_getfield (L, SANDBOX_MADE + 1, one->name);
-    lua_pushcclosure (L, one->func, 3);
+    lua_pushinteger (L, sandbox_revision (L));
+    lua_pushcclosure (L, one->func, 4);
     lua_setfield (L, SANDBOX_MADE, one->name);
   }
   lua_settop (L, SANDBOX_MADE);

@@ -10,6 +10,7 @@
 **   examine (instance)          see links/links.h
 **   take_scan ()                keys, file and line of a struct sandbox_scan
 **   watch_holes (f, g, h)       see holes.h
+**   watch_lines (functions)     see holes.h
 **   take_hole ()                see holes.h
 **   next (table, key)           Lua's own, which a machine may have replaced */
 
@@ -125,6 +126,11 @@ static int host_watch_holes (lua_State *L) {
   return 0;
 }
 
+static int host_watch_lines (lua_State *L) {
+  machine_holes_watch_lines (L, &self_of (L)->holes);
+  return 0;
+}
+
 static int host_take_hole (lua_State *L) {
   return machine_holes_take (L, &self_of (L)->holes);
 }
@@ -162,7 +168,8 @@ static void body_start (lua_State *L, struct machine_job *job) {
     { "fingerprint", machine_fingerprint }, { "next", host_next },
     { "examine", machine_links_examine }, { "checking", host_checking },
     { "take_scan", host_take_scan }, { "watch_holes", host_watch_holes },
-    { "take_hole", host_take_hole }, { NULL, NULL }
+    { "take_hole", host_take_hole }, { "watch_lines", host_watch_lines },
+    { NULL, NULL }
   };
   struct lua_machine *self = job->self;
   struct watcher *watcher;

@@ -6,7 +6,6 @@
 -- This module runs in the machine's lua_State, outside the sandbox. Its caller
 -- is bindings/machine/links; docs/internals/storage.md has the reasons.
 
-local constants = require "raft.machine.links.constants"
 local shape = require "raft.machine.links.shape"
 local walk = require "raft.machine.links.walk"
 
@@ -16,6 +15,9 @@ local error, ipairs, next, type = error, ipairs, next, type
 local rawequal, rawget, rawset = rawequal, rawget, rawset
 local getmetatable, setmetatable = debug.getmetatable, debug.setmetatable
 local is_compact = package.loaded["raft.compact"].is_compact
+local number_type = rawget(math, "type") or type
+
+local DOUBTS_MAX = 10
 
 ---@class raft.machine.Links
 ---@field is_on boolean snapshots have links
@@ -27,10 +29,50 @@ local is_compact = package.loaded["raft.compact"].is_compact
 ---@field map_places (string|integer)[][] where a new instance has compact maps
 ---@field lent { constant: table, before: table }[] the constants that an
 --- upgrade has put into the state so far, inner ones first
+---@field graph string? an encoded raft.machine.Graph of the constants
+---@field heirs table<string, string[]>? during an upgrade, see heirs.find
+---@field doubts string[] about the heirs that the last upgrade has chosen
+---@field is_same fun(a: any, b: any): boolean of a stored value and another
+---@field semantics integer
+---@field host table
+---@field loader raft.machine.Loader
 ---@field library table? raft.service.classes
 ---@field hash fun(value: any): string? set by C
 local Links = {}
 Links.__index = Links
+
+-- Like rawequal, except that a NaN equals a NaN.
+local function is_equal(a, b)
+  return rawequal(a, b) or not (rawequal(a, a) or rawequal(b, b))
+end
+
+-- Also tells 1.0 from 1, and -0.0 from 0.0.
+local function is_identical(a, b)
+  if type(a) == "number" and a == b then
+    return number_type(a) == number_type(b) and 1 / a == 1 / b
+  end
+  return is_equal(a, b)
+end
+
+-- Revision 4 has names of its own, and needs the graph only for an upgrade.
+local function find_constants(self, loader, class, options)
+  local graph, values, aliases
+    = require("raft.machine.links.graph").of(loader, class, options)
+  self.constants = aliases
+  if self.semantics == 4 then
+    self.constant_names, self.constants
+      = require("raft.machine.links.constants").find(loader, class, options)
+  end
+  for node, value in ipairs(values) do
+    self.host.forget_steps()
+    if self.semantics > 4 and type(value) == "table" then
+      local name = graph.names[node] --[[@as string]]
+      self.constant_names[value], self.constants[name] = name, value
+    end
+    graph.names[node] = self.constant_names[value] or false
+  end
+  self.graph = select(2, assert(self.host.encode(graph)))
+end
 
 --- Notes the classes and constants of a machine that has no instance yet.
 ---@param loader raft.machine.Loader
@@ -40,12 +82,13 @@ Links.__index = Links
 function links.new(loader, class, options)
   local self = { is_on = false, is_standard = false, class_names = {},
     classes = {}, constant_names = {}, constants = {}, map_places = {},
-    lent = {} }
-  if loader.origin.semantics >= 4 then
+    lent = {}, doubts = {}, is_same = rawequal, host = loader.host,
+    loader = loader, semantics = loader.origin.semantics }
+  if self.semantics >= 4 then
     self.library = loader.loaded["raft.service.classes"]
   end
   if self.library then
-    self.constant_names, self.constants = constants.find(loader, class, options)
+    find_constants(self, loader, class, options)
     self.classes, self.class_names = self.library.by_name, self.library.names
   end
   setmetatable(self, Links)
@@ -59,7 +102,7 @@ function Links:start(instance)
     self.is_on, self.is_standard = self.library.is_kept(instance)
   end
   if not self.is_on then
-    self.constant_names, self.constants = {}, {}
+    self.constant_names, self.constants, self.graph = {}, {}, nil
     return
   end
   walk.tables(instance, function(place)
@@ -71,17 +114,17 @@ end
 
 -- ---- restoring --------------------------------------------------------------
 
-local function has_pairs_of(t, other)
+local function has_pairs_of(self, t, other)
   for key, value in next, other do
-    if not rawequal(rawget(t, key), value) then
+    if not self.is_same(rawget(t, key), value) then
       return false
     end
   end
   return true
 end
 
-local function have_same_pairs(a, b)
-  return has_pairs_of(a, b) and has_pairs_of(b, a)
+local function have_same_pairs(self, a, b)
+  return has_pairs_of(self, a, b) and has_pairs_of(self, b, a)
 end
 
 local function copy_of(t)
@@ -93,8 +136,8 @@ local function copy_of(t)
   return copy
 end
 
--- Commands may have changed the constant through the state. Equal numbers stay,
--- since a snapshot makes an integer of 1.0.
+-- Commands may have changed the constant through the state. Under revision 4
+-- equal numbers stay, since its snapshots make an integer of 1.0.
 local function overwrite(self, constant, stored)
   for key in next, constant do
     if rawget(stored, key) == nil then
@@ -102,7 +145,7 @@ local function overwrite(self, constant, stored)
     end
   end
   for key, value in next, stored do
-    if not rawequal(rawget(constant, key), value) then
+    if self.semantics > 4 or not rawequal(rawget(constant, key), value) then
       rawset(constant, key, value)
     end
   end
@@ -110,6 +153,43 @@ local function overwrite(self, constant, stored)
      or self.class_names[getmetatable(constant)] then
     setmetatable(constant, getmetatable(stored))
   end
+end
+
+--- Begins an upgrade from code with links. Within revision 4, the heir of a
+--- constant is simply the one with its name.
+---@param graph string the field 'graph' of the old code
+---@param semantics integer of the old code
+function Links:begin_upgrade(graph, semantics)
+  if semantics == 4 and self.semantics == 4 then
+    return
+  end
+  local _, old = assert(self.host.decode(graph))
+  local _, new = assert(self.host.decode(self.graph))
+  self.heirs = require("raft.machine.links.heirs").find(old, new, self.host)
+  self.is_same = is_equal
+  if semantics > 4 and self.semantics > 4 then
+    self.is_same = is_identical
+  end
+end
+
+-- Returns the constant of this code that takes the place of an old one, if any.
+local function heir_of(self, old_name, stored)
+  local names, heir = { old_name }, nil
+  if self.heirs then
+    names = self.heirs[old_name] or {}
+  end
+  for _, name in ipairs(names) do
+    local constant = self.constants[name]
+    if constant and have_same_pairs(self, constant, stored) then
+      if not heir then
+        heir = constant
+      elseif #self.doubts < DOUBTS_MAX then
+        table.insert(self.doubts, "the constant " .. old_name .. " becomes "
+          .. self.constant_names[heir] .. ", but could also be " .. name)
+      end
+    end
+  end
+  return heir
 end
 
 --- Returns the table that takes the place of a decoded one, whose own tables
@@ -121,33 +201,35 @@ end
 ---@return table
 function Links:link(stored, class_name, constant_name, way)
   local class = self.classes[class_name]
-  local constant = self.constants[constant_name]
   if class then
     setmetatable(stored, class)
   elseif class_name and way ~= "migrate" then
     error("the state has objects of the class " .. class_name .. ", which this"
       .. " code lacks; name it with service.class, or define migrate", 0)
   end
-  if not constant then
-    return stored
-  elseif way == "restore" then
-    overwrite(self, constant, stored)
-    return constant
-  elseif have_same_pairs(constant, stored) then
-    self.lent[#self.lent + 1] = { constant = constant,
-      before = copy_of(constant) }
-    return constant
+  local constant
+  if way == "restore" then
+    constant = self.constants[constant_name]
+    if constant then
+      overwrite(self, constant, stored)
+    end
+  elseif constant_name then
+    constant = heir_of(self, constant_name, stored)
+    if constant then
+      self.lent[#self.lent + 1] = { constant = constant,
+        before = copy_of(constant) }
+    end
   end
-  return stored
+  return constant or stored
 end
 
-local function has_changed(constant, before, copies)
+local function has_changed(self, constant, before, copies)
   for _, value in next, constant do
     if copies[value] then
       return true
     end
   end
-  return not have_same_pairs(constant, before)
+  return not have_same_pairs(self, constant, before)
     or not rawequal(getmetatable(constant), getmetatable(before))
 end
 
@@ -176,15 +258,18 @@ end
 ---@param instance table
 function Links:end_upgrade(instance)
   local copies = {}
+  if self.semantics > 4 then
+    self.is_same = is_identical
+  end
   for _, lent in ipairs(self.lent) do
     local constant, before = lent.constant, lent.before
-    if not copies[constant] and has_changed(constant, before, copies) then
+    if not copies[constant] and has_changed(self, constant, before, copies) then
       copies[constant] = copy_of(constant)
       overwrite(self, constant, before)
       setmetatable(constant, getmetatable(before))
     end
   end
-  self.lent = {}
+  self.lent, self.heirs = {}, nil
   if next(copies) then
     replace_constants(self, instance, copies)
   end
@@ -249,7 +334,11 @@ end
 ---@param facts raft.machine.Fact[] the shape of another instance
 ---@return { text: string, count: integer }[]
 function Links:lost(instance, facts)
-  return shape.lost(facts, instance, self.constant_names, self.hash)
+  local losses = shape.lost(facts, instance, self.constant_names, self.hash)
+  for _, text in ipairs(self.doubts) do
+    losses[#losses + 1] = { text = text, count = 1 }
+  end
+  return losses
 end
 
 return links

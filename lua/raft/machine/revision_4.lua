@@ -113,6 +113,7 @@ local function use_c(made, host)
   made.content[globals.raft].is_empty = c.is_empty
   made.content[globals.raft].size_of = c.size_of
   made.tostring, host.begin = c.tostring, c.forget
+  made.in_c = c
 end
 
 --- Changes a sandbox of semantics 3.

@@ -22,12 +22,18 @@ local CHANGES = {
   [4] = function(made, host)
     require("raft.machine.revision_4").apply(made, host)
   end,
-  [5] = function() end,
+  -- Most of it is in bindings/machine/sandbox, which reads host.semantics, and
+  -- in what snapshots keep (links.lua, bindings/machine/links).
+  [5] = function(made)
+    local tables = made.content[made.globals.table]
+    tables.insert = made.in_c.insert or tables.insert
+    tables.move = made.in_c.move or tables.move
+  end,
 }
 
 semantics.NEWEST = 5
--- What a file gets without asking if a member may lack the newest revision. No
--- later one changes a machine without the sandbox.
+-- What a file gets without asking if a member may lack the newest revision. A
+-- machine without the sandbox gets a later one only by asking.
 semantics.DEFAULT = 2
 -- Under this revision every machine has signals: ticks and waiting queries.
 -- Under later ones, only a version with the flag 'ticks' has them.
@@ -65,6 +71,7 @@ end
 ---@param number integer
 ---@param host table functions from bindings/machine/host.c
 function semantics.apply(made, number, host)
+  host.semantics = number
   for step = 2, number do
     CHANGES[step](made, host)
   end

@@ -21,8 +21,8 @@
 -- string.find(s) instead of s:find(), because those belong to the machine.
 
 -- Modules of raft.machine.watch, in the order in which they run.
-local CHECKS = { "errors", "handlers", "changes", "scans", "holes", "restores",
-  "variables", "invariants" }
+local CHECKS = { "errors", "handlers", "changes", "scans", "holes", "lengths",
+  "restores", "variables", "invariants" }
 
 local error_text = require "raft.machine.error_text"
 
@@ -60,6 +60,7 @@ local LIBRARY = "raft/service/"
 ---@field host table the functions of bindings/machine/host.c and watcher.c
 ---@field class table? of a service
 ---@field library table? its field "service.library" (service.lua)
+---@field has_hole boolean? a table of the state had one when last examined
 ---@field checks table[]
 ---@field call raft.watch.Call
 local Watcher = {}

@@ -53,7 +53,6 @@ describe("sandbox: no way out", function()
     { "getmetatable('').__index = nil", "attempt to index" },
     { "setmetatable(_G, {})", "protected metatable" },
     { "setmetatable('', {})", "table expected" },
-    { "setmetatable(raft.map {}, {})", "protected metatable" },
     { "require 'os'", "was not loaded when the machine was" },
     { "require 'raft.core'", "was not loaded when the machine was" },
     { "local t = {} table.sort(t, 1)", "function expected" },

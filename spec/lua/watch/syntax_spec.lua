@@ -9,7 +9,7 @@ local random = require "raft.support.random"
 
 local load_text = rawget(_G, "loadstring") or load
 
-local FILES = { "lua/raft/lint/syntax/tokens.lua", "lua/raft/support/json.lua",
+local FILES = { "lua/raft/machine/tokens.lua", "lua/raft/support/json.lua",
   "lua/raft/services/rate.lua", "spec/fixture/library/library.lua" }
 local PIECES = { "--", "[[", "]]", "[=[", "]=]", "'", '"', "\\", "local ",
   "do ", " end ", " function() ", "(", ")", ",", "=", " x ", "0x", "e", ".",

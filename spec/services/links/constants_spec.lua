@@ -34,7 +34,7 @@ describe("a constant in the state", function()
       "main.lua", Rig.file_of [[local require, role = require, require "roles"
         function S.command:add() self.role = require and role() end]]) }))
     rig:run "add"
-    assert.matches("\166loader\129", steps.save(rig), 1, true)
+    assert.matches("\172roles:loader\129", steps.save(rig), 1, true)
   end)
 
   it("is found behind a metatable", function()

@@ -312,7 +312,7 @@ describe("a stored snapshot with links", function()
   end)
   local function open()
     return steps.open_file(assert(input.read "spec/fixture/links/graph.lua"),
-      { options = stored.options })
+      { options = stored.options, semantics = 4 })
   end
 
   it("opens in this build", function()

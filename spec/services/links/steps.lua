@@ -4,6 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
+local sim_command = require "spec.support.sim_command"
 local workshop = require "spec.support.workshop"
 
 local steps = {}
@@ -11,6 +12,20 @@ local steps = {}
 --- Opens a machine file. 'given' has options of core.machine_open.
 function steps.open_file(text, given)
   local rig = Rig.of(assert(workshop.open(text, given)))
+  rig.number = 1
+  return rig
+end
+
+--- Opens a machine of several files, given by name. Its own is "main".
+function steps.open_files(texts, given)
+  local folder, options = sim_command.open(), given or {}
+  for name, text in pairs(texts) do
+    folder:write(name .. ".lua", text)
+  end
+  options.machine = folder:write("main.lua", texts.main)
+  local machine, message = core.machine_open(options)
+  folder:close()
+  local rig = Rig.of(assert(machine, message))
   rig.number = 1
   return rig
 end

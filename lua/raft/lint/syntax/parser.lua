@@ -4,7 +4,7 @@
 -- the local variable that each name stands for. The file is known to compile,
 -- so the parser accepts more than Lua does.
 
-local tokens = require "raft.lint.syntax.tokens"
+local tokens = require "raft.machine.tokens"
 local set_of = require("raft.support.list").set_of
 
 local parser = {}
@@ -29,7 +29,7 @@ local parser = {}
 --- those of 'local' and 'function'
 
 ---@class raft.lint.Parser: raft.lint.Syntax
----@field tokens raft.lint.Token[]
+---@field tokens raft.machine.Token[]
 ---@field at integer
 ---@field scope table<string, table> variables by name
 ---@field depth integer of functions

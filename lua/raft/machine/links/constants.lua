@@ -9,7 +9,8 @@
 -- tables would get one name, the later gets "#2" appended.
 --
 -- Snapshots store these names. So the order of this walk and the names belong
--- to revision 4 of the sandbox (spec/fixture/links).
+-- to revision 4 of the sandbox (spec/fixture/links). Later revisions take the
+-- names of graph.lua.
 
 local code = require "raft.machine.code"
 local loading = require "raft.machine.loading"

@@ -85,12 +85,12 @@ function restores.new(watcher, first)
     if steps < 0 or is_unstorable then
       return
     end
-    local ok, taken, why, change, has_names
+    local ok, taken, why, change, has_names, has_hole
       = pcall(watcher.host.examine, instance)
     if not ok then
       return -- snapshot() has raised an error, which a snapshot will report
     end
-    steps = steps - taken
+    steps, watcher.has_hole = steps - taken, has_hole
     if has_names then
       steps = steps - pair_count
       check_constants(watcher, instance, names, copies)

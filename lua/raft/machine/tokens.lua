@@ -4,9 +4,10 @@
 
 local tokens = {}
 
----@class raft.lint.Token
+---@class raft.machine.Token
 ---@field kind string a keyword, a symbol, "name", "literal" or "eof"
 ---@field text string? of a name
+---@field source string? of a literal
 ---@field line integer
 
 local KEYWORDS = {}
@@ -71,7 +72,7 @@ local function read_one(text, at)
 end
 
 ---@param text string
----@return raft.lint.Token[]
+---@return raft.machine.Token[]
 function tokens.read(text)
   text = text:gsub("^\239\187\191", ""):gsub("^#[^\n]*", "")
   local list, at, line = {}, 1, 1
@@ -79,6 +80,9 @@ function tokens.read(text)
     local after, kind, word = read_one(text, at)
     if kind then
       list[#list + 1] = { kind = kind, text = word, line = line }
+    end
+    if kind == "literal" then
+      list[#list].source = text:sub(at, after - 1)
     end
     line = line + select(2, text:sub(at, after - 1):gsub("\n", ""))
     at = after

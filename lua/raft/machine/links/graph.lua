@@ -1,0 +1,248 @@
+-- SPDX-License-Identifier: MIT
+--
+-- graph.lua - finds and names the constants of a machine: the tables that its
+-- code can reach before the first instance is made.
+--
+-- Tables and functions are the nodes of a graph. Its edges are keys, metatables
+-- and upvalues. Paths begin at the variables of the files, at the options, and
+-- at what the files return. A constant is named after its shortest path: ADMIN
+-- in the main file, roles:ALL.admin in the module "roles", options.limits. If
+-- two tables would get one name, the later gets "#2" appended.
+--
+-- Snapshots store the names, and upgrades follow the edges. So both belong to
+-- revision 5 of the sandbox, and must be equal on all members.
+
+local code = require "raft.machine.code"
+local loading = require "raft.machine.loading"
+local walk = require "raft.machine.links.walk"
+
+local graph = {}
+
+local ipairs, next, rawequal, type = ipairs, next, rawequal, type
+local getinfo, getupvalue = debug.getinfo, debug.getupvalue
+local getmetatable, getfenv = debug.getmetatable, rawget(debug, "getfenv")
+local format, sub, sort = string.format, string.sub, table.sort
+local number_type = rawget(math, "type") or type
+
+local NAME_BYTES = 200 -- keeps the names in a long linked list short
+local IS_NODE = { table = true, ["function"] = true, userdata = true,
+  thread = true }
+
+---@class raft.machine.Graph its nodes are numbers, from 1
+---@field roots table<string, integer> where the paths begin
+---@field edges table<integer, table<string, integer>> by node, then by step
+---@field names (string|false)[] by node
+
+--- Returns the keys of a table, which must all be strings, in order.
+---@param t table<string, any>?
+---@return string[]
+function graph.steps(t)
+  local steps = {}
+  for step in next, t or steps do
+    steps[#steps + 1] = step
+  end
+  sort(steps)
+  return steps
+end
+
+-- ---- finding the nodes ------------------------------------------------------
+
+local function node_of(search, value)
+  if not search.nodes[value] then
+    search.values[#search.values + 1] = value
+    search.nodes[value] = #search.values
+  end
+  return search.nodes[value]
+end
+
+-- Adds the edges to these values, which are given by step.
+local function connect(search, node, values)
+  for _, step in ipairs(graph.steps(values)) do
+    search.forget_steps()
+    search.edges[node] = search.edges[node] or {}
+    search.edges[node][step] = node_of(search, values[step])
+  end
+end
+
+-- Returns nil for a key that is a node without a name so far.
+local function step_of(search, key)
+  if type(key) == "string" then
+    return walk.step(key)
+  elseif type(key) == "boolean" or number_type(key) == "integer" then
+    return "[" .. tostring(key) .. "]"
+  elseif type(key) == "number" then
+    return format("[%.17g]", key)
+  end
+  local name = search.names[search.nodes[key] or 0]
+  return name and "[(" .. name .. ")]"
+end
+
+local function search_table(search, node, t)
+  local values, is_complete = { ["(metatable)"] = getmetatable(t) }, true
+  for key, value in next, t do
+    search.forget_steps()
+    if IS_NODE[type(value)] then
+      local step = step_of(search, key)
+      if step then
+        values[step] = value
+      else
+        is_complete = false
+      end
+    end
+  end
+  connect(search, node, values)
+  if not is_complete then
+    table.insert(search.incomplete, node)
+  end
+end
+
+-- A name that several variables of a file have is no root.
+local function add_variable(search, name, value)
+  if search.variables[name] == nil then
+    search.variables[name] = value
+  elseif not rawequal(search.variables[name], value) then
+    search.variables[name] = false
+  end
+end
+
+-- What luaraft's own functions reach differs between builds, and even between
+-- members. They come from files, unlike those that 'load' makes.
+local function search_function(search, node, fn)
+  local info, values = getinfo(fn, "Su"), {}
+  local prefix = search.prefixes[info.source]
+  if info.what == "C" or not prefix and sub(info.source, 1, 1) == "@" then
+    return
+  end
+  for i = 1, info.nups do
+    local name, value = getupvalue(fn, i)
+    if IS_NODE[type(value)] and not rawequal(value, search.env) then
+      values[":" .. name] = value
+      add_variable(search, (prefix or "(load):") .. name, value)
+    end
+  end
+  if getfenv and not rawequal(getfenv(fn), search.env)
+     and not rawequal(getfenv(fn), _G) then
+    values[":_ENV"] = getfenv(fn)
+  end
+  connect(search, node, values)
+end
+
+local function search_new_nodes(search)
+  while search.searched < #search.values do
+    local node = search.searched + 1
+    local value = search.values[node]
+    search.forget_steps()
+    if type(value) == "table" then
+      search_table(search, node, value)
+    elseif type(value) == "function" then
+      search_function(search, node, value)
+    end
+    search.searched = node
+  end
+end
+
+-- ---- naming them ------------------------------------------------------------
+
+-- Names the targets of these edges that have no name yet, and queues them.
+local function name_targets(search, prefix, edges, queue)
+  for _, step in ipairs(graph.steps(edges)) do
+    local node, name = edges[step], sub(prefix .. step, 1, NAME_BYTES)
+    search.forget_steps()
+    if type(search.values[node]) == "function" then
+      -- Lua 5.3 makes one function of two equal ones, unless it has collected
+      -- garbage in between. So their number must not enter a table's name.
+      name = name .. "()"
+    end
+    if not search.names[node] then
+      search.uses[name] = (search.uses[name] or 0) + 1
+      if search.uses[name] > 1 then
+        name = format("%s#%d", name, search.uses[name])
+      end
+      search.names[node], queue[#queue + 1] = name, node
+    elseif type(search.values[node]) == "table" then
+      search.aliases[name] = search.aliases[name] or search.values[node]
+    end
+  end
+end
+
+local function name_from(search, queue)
+  for _, node in ipairs(queue) do -- the queue grows meanwhile
+    search.forget_steps()
+    if search.edges[node] then
+      name_targets(search, search.names[node], search.edges[node], queue)
+    end
+  end
+end
+
+-- Adds these roots and the variables behind them, and names all that they
+-- reach. The variables come first, since their names say the most.
+local function add_roots(search, values)
+  local given, variables, queue = {}, {}, {}
+  for _, name in ipairs(graph.steps(values)) do
+    if IS_NODE[type(values[name])] then
+      given[name] = node_of(search, values[name])
+      search.roots[name] = given[name]
+    end
+  end
+  search_new_nodes(search)
+  for name, value in next, search.variables do
+    if value and not search.roots[name] then
+      variables[name] = search.nodes[value]
+      search.roots[name] = variables[name]
+    end
+  end
+  name_targets(search, "", variables, queue)
+  name_targets(search, "", given, queue)
+  name_from(search, queue)
+end
+
+-- Follows the keys that are nodes themselves, until no more nodes turn up. The
+-- sandbox's pairs refuses such keys, so the code cannot reach the others.
+local function complete(search)
+  while search.incomplete[1] do
+    local nodes, count = search.incomplete, #search.values
+    search.incomplete = {}
+    for _, node in ipairs(nodes) do
+      search_table(search, node, search.values[node])
+    end
+    add_roots(search, {})
+    name_from(search, nodes)
+    if #search.values == count then
+      return
+    end
+  end
+end
+
+--- Finds the constants of a service.
+---@param loader raft.machine.Loader
+---@param class table what the machine's file has returned
+---@param options any
+---@return raft.machine.Graph
+---@return any[] values by node
+---@return table<string, table> aliases tables by their other names. A snapshot
+--- may have such a name if --repair has changed the files
+function graph.of(loader, class, options)
+  local sandbox = assert(loader.sandbox)
+  local search = { roots = {}, edges = {}, names = {}, uses = {}, nodes = {},
+    values = {}, searched = 0, variables = {}, incomplete = {}, aliases = {},
+    prefixes = { [loading.chunk_of(loader, "")] = "" }, env = sandbox.env,
+    forget_steps = loader.host.forget_steps }
+  local roots = { options = options, ["(machine)"] = class,
+    ["(classes)"] = loader.loaded["raft.service.classes"].by_name }
+  for name in next, loader.sources do
+    if name ~= "" and name ~= "raft.kv" and not code.is_library(name) then
+      search.prefixes[loading.chunk_of(loader, name)] = name .. ":"
+      roots[name .. ":(module)"] = loader.loaded[name]
+    end
+  end
+  add_roots(search, roots)
+  complete(search)
+  if search.incomplete[1] then -- a key may be raft.null, or math.max
+    add_roots(search, { ["(globals)"] = sandbox.globals })
+    complete(search)
+  end
+  return { roots = search.roots, edges = search.edges, names = search.names },
+    search.values, search.aliases
+end
+
+return graph

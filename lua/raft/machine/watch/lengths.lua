@@ -1,0 +1,222 @@
+-- SPDX-License-Identifier: MIT
+--
+-- lengths.lua - warns if a machine takes the length of a list of its state that
+-- has a hole. A member that has restarted may get another length.
+--
+-- A table with a hole is often a harmless map of ids, and no hook sees the
+-- operator #. So while the state has such a table, this check stops before each
+-- line with an operand such as self.rooms[id].seats, and looks at its value.
+
+local loading = require "raft.machine.loading"
+local walk = require "raft.machine.links.walk"
+
+local lengths = {}
+
+local getinfo, getlocal = debug.getinfo, debug.getlocal
+local getupvalue = debug.getupvalue
+
+local KEYS_MAX = 1000 -- larger tables are not examined
+local LOOKS_PER_CALL = 20 -- at one operand
+local MISSES_MAX = 10 -- an operand is given up after so many other lists
+
+-- These functions take the length, unless they get more arguments than this.
+local ARGUMENTS = { concat = 3, rawlen = 1, sort = 2, unpack = 2 }
+
+---@class raft.watch.Operand
+---@field user string "#", or the name of a function
+---@field chunk string
+---@field line integer
+---@field variable string
+---@field steps { key: any, variable: string? }[]
+---@field misses integer how often its list with a hole was not in the state
+
+-- ---- finding the operands ---------------------------------------------------
+
+-- Returns the steps of the path that follows the name at list[at], and the
+-- position after them. Returns nil if a call or an expression is part of it.
+local function read_steps(list, at)
+  local steps = {}
+  while true do
+    local kind, inner = list[at + 1].kind, list[at + 2]
+    if kind == "." then
+      steps[#steps + 1], at = { key = inner.text }, at + 2
+    elseif kind == "[" and inner.kind == "name"
+       and list[at + 3].kind == "]" then
+      steps[#steps + 1], at = { variable = inner.text }, at + 3
+    elseif kind == "[" and inner.source and list[at + 3].kind == "]" then
+      local key = tonumber(inner.source) or string.sub(inner.source, 2, -2)
+      steps[#steps + 1], at = { key = key }, at + 3
+    elseif kind == "[" or kind == "(" or kind == ":" then
+      return nil
+    else
+      return steps, at + 1
+    end
+  end
+end
+
+-- 'at' is the position after the first argument.
+local function count_arguments(list, at)
+  local count, depth = 1, 1
+  while depth > 0 do
+    local kind = list[at].kind
+    if kind == "(" then
+      depth = depth + 1
+    elseif kind == ")" then
+      depth = depth - 1
+    elseif kind == "," and depth == 1 then
+      count = count + 1
+    end
+    at = at + 1
+  end
+  return count
+end
+
+-- Returns the operand that begins with the name at list[at], if it is one.
+local function read_operand(list, at)
+  local user = list[at - 1].kind
+  if user == "(" and list[at - 3].kind ~= "function" then
+    user = list[at - 2].text or list[at - 2].kind
+  end
+  if user ~= "#" and not ARGUMENTS[user] then
+    return nil
+  end
+  local steps, after = read_steps(list, at)
+  if steps and (user == "#"
+                or count_arguments(list, after) <= ARGUMENTS[user]) then
+    return { user = user, line = list[at].line, variable = list[at].text,
+      steps = steps, misses = 0 }
+  end
+  return nil
+end
+
+---@return table<integer, raft.watch.Operand[]> operands by line
+local function find_operands(loader)
+  local found = {}
+  for name, source in next, loader.sources do
+    if not string.find(name, "^raft%.") then
+      local list = require("raft.machine.tokens").read(source)
+      for at = 4, #list do
+        local operand = list[at].kind == "name" and read_operand(list, at)
+        if operand then
+          operand.chunk = loading.chunk_of(loader, name)
+          found[operand.line] = found[operand.line] or {}
+          table.insert(found[operand.line], operand)
+        end
+      end
+    end
+  end
+  return found
+end
+
+-- ---- looking at them --------------------------------------------------------
+
+-- Returns the variables of the function at a level of the caller's stack.
+local function variables_at(level)
+  local values, info = {}, getinfo(level + 1, "fu")
+  for i = 1, info.nups do
+    local name, value = getupvalue(info.func, i)
+    values[name] = value
+  end
+  for i = 1, math.huge do
+    local name, value = getlocal(level + 1, i)
+    if not name then
+      return values
+    end
+    values[name] = value
+  end
+end
+
+local function value_of(operand, variables)
+  local value = variables[operand.variable]
+  for _, step in ipairs(operand.steps) do
+    if type(value) ~= "table" then
+      return nil
+    end
+    value = rawget(value, step.key or variables[step.variable])
+  end
+  return value
+end
+
+-- Returns the greatest key of a list that lacks a lesser one.
+local function key_after_hole(list)
+  if type(list) ~= "table"
+     or rawget(debug.getmetatable(list) or {}, "__len") then
+    return nil
+  end
+  local last, count, keys = 0, 0, 0
+  for key in next, list do
+    keys = keys + 1
+    if keys > KEYS_MAX then
+      return nil
+    elseif type(key) == "number" and key >= 1 then
+      last, count = math.max(last, key), count + 1
+    end
+  end
+  return last > count and last or nil
+end
+
+-- Returns the function that the hook calls before a line with these operands.
+local function new_stop(check, operands)
+  return function()
+    for _, operand in ipairs(operands) do
+      local looks = check.looks[operand] or 0
+      if looks < LOOKS_PER_CALL and operand.misses < MISSES_MAX
+         and getinfo(2, "S").source == operand.chunk then
+        local list = value_of(operand, variables_at(2))
+        local last = key_after_hole(list)
+        check.looks[operand] = looks + 1
+        if last then
+          check.looks[operand] = LOOKS_PER_CALL
+          table.insert(check.found,
+            { operand = operand, list = list, last = last })
+        end
+      end
+    end
+  end
+end
+
+local function report(watcher, instance, found)
+  local operand = found.operand
+  local path = walk.tables(instance, function(place)
+    return rawequal(place.value, found.list) and walk.path(walk.keys_to(place))
+  end)
+  if not path then
+    operand.misses = operand.misses + 1
+    return
+  end
+  operand.misses = MISSES_MAX
+  watcher:warn { kind = "hole", file = string.sub(operand.chunk, 2),
+    line = operand.line, is_once = true, text = string.format("%s got %s, which"
+      .. " has a nil before item %.0f, so a restart may change its length; take"
+      .. " items out with table.remove, or store the length", operand.user,
+      path, found.last) }
+end
+
+---@param watcher raft.watch.Watcher
+---@return table check
+function lengths.new(watcher)
+  local check, stops = { found = {} }, nil
+  function check.before()
+    if not watcher.has_hole then
+      return
+    elseif not stops then
+      local loader = debug.getregistry()["raft.links"].loader
+      stops = {}
+      for line, operands in next, find_operands(loader) do
+        stops[line] = new_stop(check, operands)
+      end
+    end
+    check.looks = {}
+    if next(stops) then
+      watcher.host.watch_lines(stops)
+    end
+  end
+  function check.after(instance)
+    while check.found[1] do
+      report(watcher, instance, table.remove(check.found, 1))
+    end
+  end
+  return check
+end
+
+return lengths

@@ -1,0 +1,45 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the warning about the length of a list with a hole.
+
+local watched = require "spec.lua.watch.watched"
+
+-- Returns the warnings about a command that follows the making of a hole.
+local function warnings_of(body)
+  local machine = watched.open(watched.service([[
+    function S:init() self.rooms, self.whole = { a = { 1, 2, 3 } }, { 1 } end
+    function S.command:leave() self.rooms.a[2] = nil end
+    function S.command:use(id)
+      local seats, own = self.rooms[id], { 1, nil, 3 }
+      ]] .. body .. "\nend"), { instructions = 1000000 })
+  machine:propose "leave"
+  assert.equal("ok", machine:propose("use", "a").status)
+  return machine:lines()
+end
+
+describe("a list of the state with a hole", function()
+  for _, body in ipairs { "return #self.rooms.a", "return #self.rooms[id]",
+    "seats[#seats + 1] = 4", "return #(seats)", "return #own + #seats",
+    "return (function() return #seats end)()", "table.unpack(seats)",
+    "return #self.rooms['a']" } do
+    it("is reported at: " .. body, function()
+      local lines = warnings_of(body)
+      assert.equal(1, #lines)
+      assert.matches("^5: %S+ got state.rooms.a, which has a nil before item 3",
+        lines[1])
+    end)
+  end
+
+  it("is reported at table.insert", function()
+    assert.matches("^5: table.insert got a list with a nil",
+      warnings_of("table.insert(seats, 4)")[1])
+  end)
+
+  for _, body in ipairs { "return #self.whole", "return #own", "-- #seats",
+    "return '#seats'", "table.unpack(seats, 1, 3)", "return #self.rooms",
+    "return table.concat(seats, ' ', 1, 1)" } do
+    it("is harmless at: " .. body, function()
+      assert.same({}, warnings_of(body))
+    end)
+  end
+end)

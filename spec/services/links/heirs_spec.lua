@@ -1,0 +1,104 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests which constant of new code takes the place of one of the old code.
+
+local Rig = require "spec.services.rig"
+local core = require "raft.core"
+local steps = require "spec.services.links.steps"
+
+-- Returns a service that stores the value of 'kept', and uses 'others'.
+local function keeping(top, kept, others)
+  return Rig.file_of(("%s function S.command:keep() self.kept = %s end"
+    .. " function S.question:is_same() return self.kept == %s, %s end"):format(
+    top, kept, kept, others or "nil"))
+end
+
+-- Returns whether the state has the new constant, and the dry run's warnings.
+local function upgrade(old, new, from, to)
+  local rig, texts = steps.open_files(old, { semantics = from }), {}
+  rig:run "keep"
+  steps.restart(rig)
+  local shape = rig.machine:shape()
+  assert(steps.upgrade(rig,
+    steps.open_files(new, { semantics = to }).machine:code()))
+  for i, loss in ipairs(select(2, core.decode(rig.machine:shape(shape)))) do
+    texts[i] = loss.text
+  end
+  steps.restart(rig)
+  return { rig:ask "is_same", texts }
+end
+
+local PARTS = 'return require("raft.service").new(require "a", (require "b"))'
+local OPEN = keeping("local OPEN = {}", "OPEN")
+local function twin(command)
+  return "do local OPEN = {} function S.command:" .. command
+    .. "() return OPEN end end "
+end
+local TWINS = { { main = PARTS, a = OPEN, b = Rig.file_of(twin "late") },
+  { main = PARTS, a = OPEN, b = Rig.file_of(twin "early") } }
+
+local function edited(top, pattern, replacement, kept, others)
+  return { { main = keeping(top, kept, others) },
+    { main = keeping(top:gsub(pattern, replacement), kept, others) } }
+end
+
+local KEPT = {
+  ["a namesake in another file"] = TWINS,
+  ["a namesake in the same file"]
+    = edited(twin "late" .. "local OPEN = {}", "late", "early", "OPEN"),
+  ["a new alias"] = edited("local R = { a = {} };", ";", " S.R = R", "R.a"),
+  ["a lost alias"] = edited("local R = { a = {} } local A = R.a", "= R.a", "",
+    "R.a", "A"),
+  ["an alias that now means another constant"]
+    = edited("local R = { a = {}, b = {} } local DEFAULT = R.a", "R.a", "R.b",
+      "R.a", "DEFAULT"),
+  ["a move to another file"] = { { main = OPEN },
+    { main = keeping('local get = require "a"', "get()"),
+      a = "local OPEN = {} return function() return OPEN end" } },
+}
+
+describe("an upgrade", function()
+  for name, case in require("raft.ordered").pairs(KEPT) do
+    it("keeps a constant in spite of " .. name, function()
+      assert.same({ true, {} }, upgrade(case[1], case[2], 5, 5))
+      assert.same({ true, {} }, upgrade(case[1], case[2], 4, 5))
+      assert.same({ true, {} }, upgrade(case[1], case[2], 5, 4))
+    end)
+  end
+
+  it("within revision 4 has the result that logs expect", function()
+    assert.same({ false, {} }, upgrade(TWINS[1], TWINS[2], 4, 4))
+  end)
+
+  it("does not put another constant in place of a removed one", function()
+    assert.same({ false,
+      { "state.kept is the constant A, and becomes a copy of it" } }, upgrade(
+      { main = keeping("local A, B = {}, {} S.ALL = { A, B }", "A", "B") },
+      { main = keeping("local B = {} S.ALL = { B }", "B") }))
+  end)
+
+  it("says so if two constants could be the old one", function()
+    local case = edited("local A = {} local B = A", "= A", "= {}", "A", "B")
+    assert.same({ true, { "the constant A becomes A, but could also be B" } },
+      upgrade(case[1], case[2]))
+  end)
+
+  it("does not count the search for constants as instructions", function()
+    local rig = steps.open_files({ main = keeping(
+      "local T = {} for i = 1, 5000 do T[i] = { {} } end", "T[7]") },
+      { instructions = 200000 })
+    rig:run "keep"
+    assert(steps.upgrade(rig, rig.machine:code()))
+    assert.is_true(rig:ask "is_same")
+  end)
+end)
+
+describe("a repair that gives a constant a shorter name", function()
+  it("keeps that constant", function()
+    local case = KEPT["a lost alias"]
+    local rig, repaired = steps.open_files(case[2]), steps.open_files(case[1])
+    rig:run "keep"
+    assert(repaired:restore(rig))
+    assert.is_true(repaired:ask "is_same")
+  end)
+end)
