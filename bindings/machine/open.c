@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/chunks.h"
 #include "bindings/machine/state.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
@@ -164,6 +165,8 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   machine_compact_open (L, self);
   machine_host_push (L, self);
   machine_links_add_host (L, self);
+  lua_pushcfunction (L, machine_compiled);
+  lua_setfield (L, -2, "compiled");
   host = lua_gettop (L);
   lua_getglobal (L, "require");
   lua_pushliteral (L, "raft.machine");

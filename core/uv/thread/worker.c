@@ -102,10 +102,9 @@ static void run (void *argument) {
   uv_mutex_unlock (&worker->mutex);
 }
 
-/* Prevents this shared library from being unloaded. A thread that did not end
-** in time at shutdown may still be running the library's code when Lua calls
-** dlclose. */
-static void keep_module_loaded (void) {
+/* A thread that did not end in time at shutdown may still be running the
+** library's code when Lua calls dlclose. */
+void real_keep_module_loaded (void) {
   static const char ours;
   Dl_info module;
   if (dladdr (&ours, &module) != 0) {
@@ -129,7 +128,7 @@ int real_thread_start (uv_thread_t *thread, void (*body) (void *argument),
   sigset_t all;
   sigset_t before;
   int status;
-  keep_module_loaded ();
+  real_keep_module_loaded ();
   (void)sigfillset (&all);
   (void)pthread_sigmask (SIG_SETMASK, &all, &before);
   status = uv_thread_create (thread, body, argument);

@@ -77,6 +77,9 @@ struct real_worker {
 
 RAFT_HIDDEN_BEGIN
 
+/* Prevents this shared library from being unloaded. */
+void real_keep_module_loaded (void);
+
 /* Starts a thread with all signals blocked. Errors: RAFT_ENOMEM. */
 int real_thread_start (uv_thread_t *thread, void (*run) (void *argument),
                        void *argument);

@@ -72,6 +72,19 @@ function loading.chunk_of(loader, module_name)
   return "@" .. chunk_name(module_name)
 end
 
+-- Returns a function that compiles as 'compile' does, with the globals 'env'.
+-- Other machines of this process have mostly compiled luaraft's own files.
+local function reusing(host, compile, env)
+  return function(source, name)
+    local chunk = string_match(name, "^@raft/")
+      and host.compiled(source, name, env)
+    if chunk then
+      return chunk
+    end
+    return compile(source, name)
+  end
+end
+
 -- Compiles one source file of the machine and records it in loader.sources.
 ---@param loader raft.machine.Loader
 ---@param module_name string "" for the machine's own file
@@ -200,8 +213,8 @@ end
 
 -- Changes require in this lua_State so that error messages identify modules by
 -- chunk_name instead of by their full path.
-local function name_modules()
-  local load = rawget(_G, "loadstring") or load
+local function name_modules(host)
+  local load = reusing(host, rawget(_G, "loadstring") or load, _G)
   add_searcher(function(name)
     local path = files.search(name, package.path)
     local source = path and input.read(path)
@@ -222,7 +235,8 @@ local function prepare_sandbox(loader, host)
   local made = require("raft.machine.sandbox").new(host)
   semantics.apply(made, loader.origin.semantics, host)
   loader.sandbox = made
-  loader.compile, loader.tostring = made.compile, made.tostring
+  loader.compile = reusing(host, made.compile, made.env)
+  loader.tostring = made.tostring
   loader.loaded = {
     raft = made.globals.raft, ["raft.ordered"] = made.ordered,
   }
@@ -253,7 +267,7 @@ end
 ---@return raft.machine.Loader
 function loading.run(host, options)
   local templates = package.path
-  name_modules()
+  name_modules(host)
   if not options.number and not options.machine then
     host.lacks("machine: expected a file, because the log has no version yet")
   end

@@ -72,11 +72,12 @@ function object.purity(ring, base)
   return found
 end
 
--- Only three global variables are allowed. 'current' is thread-local, and tells
+-- Only four global variables are allowed. 'current' is thread-local, and tells
 -- a failed assertion where to jump (base/panic.h). 'raft_memory_plain' is the
 -- allocator that calls malloc, and is never written. 'forks' counts the calls
--- of fork() that led to this process (uv/fork.h).
-local ALLOWED_STATE = set "current forks raft_memory_plain"
+-- of fork() that led to this process (uv/fork.h). 'compiled_chunks' has the
+-- bytecode of luaraft's own files (bindings/machine/chunks.h).
+local ALLOWED_STATE = set "compiled_chunks current forks raft_memory_plain"
 
 --- Checks that no directory has global or static variables.
 function object.state(symbols)

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT
+**
+** chunks.h - compiles each of luaraft's own Lua files once in a process.
+**
+** A simulation opens thousands of machines, and each loads the sandbox and the
+** service library. The bytecode stays in memory: it is never stored or sent. */
+
+#ifndef RAFT_BINDINGS_MACHINE_CHUNKS_H
+#define RAFT_BINDINGS_MACHINE_CHUNKS_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* The Lua function compiled (source, name, env) -> function. It returns nothing
+** if the caller must compile the source itself, as after a syntax error. */
+int machine_compiled (lua_State *L);
+
+RAFT_HIDDEN_END
+
+#endif
