@@ -8,14 +8,12 @@
 -- that member's snapshot then goes on in a rig, which has a clock of its own.
 
 local Cluster = require "spec.real.cluster"
-local Rig = require "spec.services.rig"
-local inspect = require "raft.inspect"
-local player = require "raft.upgrade.player"
+local kept = require "spec.services.kept"
 local probe = require "raft.probe"
 local raft = require "raft"
 local stories = require "spec.services.kept_stories"
 
-local FOLDER, LIMITS = "spec/fixture/services/", { segment_bytes = 32768 }
+local FOLDER, LIMITS = "spec/fixture/services/", kept.LIMITS
 local MACHINES = { services = "raft.services", mail = FOLDER .. "mail.lua",
   seats = FOLDER .. "seats.lua" }
 
@@ -44,23 +42,6 @@ describe("a service of commit c24d013f", function()
     end
     Cluster.sh("rm -rf " .. dir)
   end)
-
-  local function data_of(name, source)
-    local folder = dir .. "/" .. name
-    if source == "directory" then
-      return folder .. "/data"
-    end
-    assert(raft.backup.restore { file = folder .. "/backup", limits = LIMITS,
-      dir = folder .. "/new", id = 1, members = { "127.27.0.1:7101" } })
-    return folder .. "/new"
-  end
-
-  local function known_of(name)
-    local file = assert(io.open(("%s/%s/known"):format(dir, name), "rb"))
-    local bytes = file:read "*a"
-    file:close()
-    return (select(2, assert(raft.core.decode(bytes))))
-  end
 
   -- Serves a directory, upgrades it to 'machine' if given, and saves it.
   local function serve(data, machine)
@@ -91,24 +72,14 @@ describe("a service of commit c24d013f", function()
     node:close()
   end
 
-  local function rig_of(data)
-    local _, directory = assert(inspect.open(data))
-    local last = directory.snapshots[#directory.snapshots]
-    local played = player.new(directory, last.index, { unversioned = true,
-      sandbox = true, machine = "raft.kv" })
-    directory.survey:close()
-    return setmetatable({ machine = played.machine, index = last.index,
-      time = last.time }, Rig)
-  end
-
   for _, name in ipairs { "services", "mail", "seats" } do
     for _, source in ipairs { "directory", "backup" } do
       for _, how in ipairs { "as it is", "after an upgrade" } do
         it(("goes on from its %s %s: %s"):format(source, how, name), function()
-          local data = data_of(name, source)
+          local data = kept.data(dir .. "/" .. name, source)
           serve(data, how ~= "as it is" and MACHINES[name])
-          rig = rig_of(data)
-          stories[name](rig, known_of(name))
+          rig = kept.rig(data)
+          stories[name](rig, kept.known(dir .. "/" .. name))
         end)
       end
     end

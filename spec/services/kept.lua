@@ -1,0 +1,42 @@
+-- SPDX-License-Identifier: MIT
+--
+-- kept.lua - opens the folder of one service, unpacked from an archive in
+-- spec/fixture/services.
+
+local Rig = require "spec.services.rig"
+local inspect = require "raft.inspect"
+local player = require "raft.upgrade.player"
+local raft = require "raft"
+
+local kept = { LIMITS = { segment_bytes = 32768 } }
+
+--- Returns a member's directory. 'source' is "directory" or "backup".
+function kept.data(folder, source)
+  if source == "directory" then
+    return folder .. "/data"
+  end
+  assert(raft.backup.restore { file = folder .. "/backup", limits = kept.LIMITS,
+    dir = folder .. "/new", id = 1, members = { "127.27.0.1:7101" } })
+  return folder .. "/new"
+end
+
+--- Returns what the clients were told.
+function kept.known(folder)
+  local file = assert(io.open(folder .. "/known", "rb"))
+  local bytes = file:read "*a"
+  file:close()
+  return (select(2, assert(raft.core.decode(bytes))))
+end
+
+--- Returns a rig with the newest snapshot of a member's directory.
+function kept.rig(data)
+  local _, directory = assert(inspect.open(data))
+  local last = directory.snapshots[#directory.snapshots]
+  local played = player.new(directory, last.index, { unversioned = true,
+    sandbox = true, machine = "raft.kv" })
+  directory.survey:close()
+  return setmetatable({ machine = played.machine, index = last.index,
+    time = last.time }, Rig)
+end
+
+return kept
