@@ -65,7 +65,7 @@ end
 
 -- bindings/machine/migrate.c calls this after an upgrade's restore or migrate.
 Machine["service.upgraded"] = function(self)
-  timers.retry_all(self._service.timers)
+  timers.retry_errors(self._service.timers)
 end
 
 function Machine:snapshot()

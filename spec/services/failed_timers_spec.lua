@@ -5,6 +5,7 @@
 local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
 local raft = require "raft"
+local reruns = require "raft.upgrade.reruns"
 local workshop = require "spec.support.workshop"
 
 local S = 1000 * 1000
@@ -245,5 +246,69 @@ describe("a timer that fails", function()
     local new = moved(old, Rig.new(SOURCE))
     assert.same({ "a" }, keys_of(new))
     assert.equal(1, new:ask("report").usage.failed_timers.used)
+  end)
+end)
+
+describe("a timer that refuses", function()
+  local REFUSING = SOURCE .. [[function S.timer:ring(key)
+    table.insert(self.runs, key)
+    if type(key) == "number" then self:refuse("not_held") end
+    error("broken", 0)
+  end]]
+
+  local function of_1_0(source, options)
+    return first_library.rig(source, options, "93dc9ac4")
+  end
+
+  for name, open in pairs { ["this library"] = Rig.new, ["1.0.0"] = of_1_0 } do
+    it("under " .. name .. " runs again only for an operator", function()
+      local rig = open(REFUSING)
+      fail(rig, 1, "a", 2)
+      local failed = rig:ask("timers.failed").timers
+      rig:upgrade(REFUSING, nil, 4)
+      assert.same({ count = 1, timers = { failed[2] } },
+        reruns.find(rig.machine))
+      rig:pass(S)
+      assert.is_nil(rig.next_tick)
+      assert.same({ 1, "a", 2, "a" }, rig:ask "runs")
+      assert.same({ count = 3, failed = 3 }, rig:run "timers.retry")
+    end)
+
+    it("under " .. name .. " does not use up the option timers", function()
+      local rig = open(REFUSING, { timers = 1 })
+      fail(rig, 1)
+      rig:upgrade(REFUSING, { timers = 1 })
+      assert.is_nil(reruns.find(rig.machine))
+      assert.equal(0, rig:ask("report").usage.timers.used)
+      assert.same({}, { rig:run("set", 2) })
+      assert.same({ nil, "too_many_timers" }, { rig:run("set", 3) })
+    end)
+  end
+
+  it("is counted anew if 1.0.0 has removed it meanwhile", function()
+    local rig = Rig.new(REFUSING)
+    fail(rig, 1)
+    rig = moved(rig, of_1_0(REFUSING))
+    rig:run("set", 1)
+    rig:upgrade(REFUSING)
+    assert.equal(1, rig:ask("report").usage.timers.used)
+  end)
+
+  it("is kept up to a limit, and crowds out no Lua error", function()
+    local rig = Rig.new(REFUSING, { timers = 20000 })
+    rig:run("set_many", 10010)
+    rig:upgrade(REFUSING, { timers = 5 })
+    for _ = 1, 11 do
+      rig:pass(S)
+    end
+    fail(rig, "a")
+    assert.equal(10006, rig:ask("report").usage.failed_timers.used)
+    rig:upgrade(REFUSING)
+    local ticks = 0
+    repeat
+      ticks = ticks + 1
+      rig:apply { elapsed = 0 }
+    until not rig.next_tick or ticks == 20
+    assert.same({ 11, 10012 }, { ticks, #rig:ask "runs" })
   end)
 end)

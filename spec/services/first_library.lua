@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- first_library.lua - rigs that run the library of commit c24d013f, whose text
--- is taken from the machine version in that commit's fixture.
+-- first_library.lua - rigs that run the library of commit c24d013f, or of a
+-- later one. Its text is taken from the machine version in a fixture.
 
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
@@ -12,12 +12,12 @@ local version = require "raft.upgrade.version"
 
 local first_library = {}
 
-local code
+local codes = {} -- by commit
 
-local function read_code()
+local function read_code(commit)
   local dir = os.tmpname()
   shell.run("rm %s && mkdir %s && tar xzmf %s -C %s", dir, dir,
-    "spec/fixture/services/c24d013f.tar.gz", dir)
+    "spec/fixture/services/" .. commit .. ".tar.gz", dir)
   local _, directory = assert(inspect.open(dir .. "/services/data"))
   local machine = player.new(directory, directory.snapshots[1].index,
     { unversioned = true, sandbox = true, machine = "raft.kv" }).machine
@@ -29,8 +29,10 @@ local function read_code()
 end
 
 --- As Rig.new, for a service S whose handlers are in 'source'.
-function first_library.rig(source, options)
-  code = code or read_code()
+function first_library.rig(source, options, commit)
+  commit = commit or "c24d013f"
+  codes[commit] = codes[commit] or read_code(commit)
+  local code = codes[commit]
   code.sources["raft.services"] = code.sources["raft.services"]
     or code.sources[""]
   code.sources[""] = Rig.file_of(source)

@@ -2,8 +2,10 @@
 --
 -- firing.lua - runs the handlers of timers, and keeps the timers that fail.
 --
--- A failed timer runs again once after each upgrade, or at an operator's
--- command. It never does so by itself: its first half may have had effects.
+-- A failed timer runs again at an operator's command. It never does so by
+-- itself: its first half may have had effects. One with a Lua error also runs
+-- once after each upgrade, which may have mended it. A refusal is the handler's
+-- decision about the state of that time, so an upgrade leaves it alone.
 
 local running = require "raft.service.running"
 local timers = require "raft.service.timers"
@@ -45,14 +47,15 @@ end
 
 local function keep(own, kind, key, raised)
   local failed = timers.count_failed(own.timers)
-  -- Only handlers that set further timers before they fail can get this far.
-  if failed >= own.limits.timers + MANY then
-    return
-  end
   local text = cut(text_of(raised),
     failed < MANY and ERROR_BYTES or SHORT_ERROR_BYTES)
-  timers.fail(own.timers,
-    { kind, key, text, running.entry.index, running.time })
+  if not timers.is_refusal(text) then -- refusals must not crowd out an error
+    failed = failed - timers.count_refused(own.timers)
+  end
+  if failed < own.limits.timers + MANY then
+    timers.fail(own.timers,
+      { kind, key, text, running.entry.index, running.time })
+  end
 end
 
 -- Runs the timer that has just been taken.
@@ -83,12 +86,13 @@ function firing.on_tick(self, entry)
   timers.advance(all, entry)
   for _ = 1, FIRED_MAX do
     local kind, key, is_retry = timers.take(all)
-    if not kind then
+    if kind then
+      local ok, raised = fire(self, kind, key)
+      if not ok and not is_retry then
+        has_failed, latest = true, raised
+      end
+    elseif not is_retry then
       break
-    end
-    local ok, raised = fire(self, kind, key)
-    if not ok and not is_retry then
-      has_failed, latest = true, raised
     end
     if self._service.bytes < least_bytes then
       break
@@ -161,8 +165,7 @@ end
 firing.question["timers.failed"] = function(self, selection)
   local list, bytes = {}, 0
   local rest = walk(self._service.timers, selection, function(timer)
-    list[#list + 1] = { kind = timer[1], key = timer[2] or nil,
-      error = timer[3], index = timer[4], time = timer[5] }
+    list[#list + 1] = timers.describe_failed(timer)
     bytes = bytes + values.size(timer)
     return #list == LISTED_MAX or bytes > ANSWER_BYTES
   end)

@@ -22,9 +22,9 @@ local Service = {}
 ---@param kind string? of those timers, which may then use its reserve
 function Service:check_timers(count, kind)
   local own = self._service
-  local of_kind = kind and (own.timers.kinds[kind] or 0) or math.huge
-  if room.exceeds(own.limits.timers, own.timers.count + count, of_kind + count)
-  then
+  local used = timers.count_used(own.timers)
+  local of_kind = kind and timers.count_used(own.timers, kind) or math.huge
+  if room.exceeds(own.limits.timers, used + count, of_kind + count) then
     running.refuse("too_many_timers", "the limit of "
       .. tostring(own.limits.timers) .. " timers is reached")
   end

@@ -20,6 +20,9 @@ local values = require "raft.service.values"
 
 local state = {}
 
+-- Grows when a library keeps further counts. Up to 1.0.0 it was not stored.
+local LAYOUT = 3
+
 ---@class raft.service.Limits
 ---@field claim integer microseconds
 ---@field timers integer
@@ -27,6 +30,7 @@ local state = {}
 ---@field bytes integer? as the option gives it
 ---@field keep { events: integer, bytes: integer, has_bursts: boolean }
 ---@field accounts string the names of those that are counted
+---@field layout integer
 
 ---@class raft.service.State
 ---@field timers raft.service.Timers
@@ -117,6 +121,7 @@ local function limits_of(class, options)
       bytes = values.bytes(keep.bytes or "16MiB", "option bytes"),
       has_bursts = not (keep.events or keep.bytes) },
     accounts = table.concat(names, " "),
+    layout = LAYOUT,
   }
 end
 
@@ -161,17 +166,20 @@ end
 ---@param fresh raft.service.State that of a new instance
 function state.adopt(self, fresh)
   local own = self._service
-  local counted = own.limits.accounts
+  local old = own.limits
   own.fields, own.limits, own.maps = fresh.fields, fresh.limits, own.maps or {}
   for name, map in pairs(fresh.maps) do
     own.maps[name] = own.maps[name] or map
   end
-  if not counted then
+  if not old.accounts then
     own.is_unlimited = true -- it may be above the default, and has worked
-    timers.reindex(own.timers)
     lines.reindex(own.lines)
   end
-  if counted ~= fresh.limits.accounts then
+  if not old.accounts or old.layout ~= LAYOUT
+     and (own.timers.failed or own.timers.refused) then
+    timers.reindex(own.timers)
+  end
+  if old.accounts ~= fresh.limits.accounts then
     state.count(self)
   end
 end
@@ -184,7 +192,8 @@ function state.report(self)
   local bytes, limit = room.usage(own)
   local usage = {
     bytes = { used = bytes, limit = limit },
-    timers = { used = own.timers.count, limit = own.limits.timers },
+    timers = { used = timers.count_used(own.timers),
+      limit = own.limits.timers },
     waiters = { used = own.lines.count, limit = own.limits.waiters },
     failed_timers = { used = timers.count_failed(own.timers) },
   }

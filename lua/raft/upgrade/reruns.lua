@@ -1,0 +1,42 @@
+-- SPDX-License-Identifier: MIT
+--
+-- reruns.lua - finds the failed timers that an upgrade runs again. It reads the
+-- state, since a service may have its own question "timers.failed".
+
+local core = require "raft.core"
+local timers = require "raft.service.timers"
+local version = require "raft.upgrade.version"
+
+local reruns = {}
+
+local NAMED_MAX = 10
+
+---@class raft.upgrade.Reruns
+---@field count integer
+---@field timers raft.client.FailedTimer[] the oldest of them
+
+-- Returns a field of raft.service.Timers, or nil.
+local function read(machine, name)
+  local answer = version.decode((machine:look(version.encode { fields = true,
+    steps = { { "_service" }, { "timers" }, { name } } })))
+  return answer.bytes and (select(2, core.decode(answer.bytes)))
+end
+
+---@param machine raft.core.Machine has just converted its state
+---@return raft.upgrade.Reruns? reruns nil: there are none
+function reruns.find(machine)
+  local due = read(machine, "retry") and read(machine, "due") or {}
+  local places, named = {}, {}
+  for place, timer in pairs(due) do
+    if timers.has_lua_error(place, timer) then
+      places[#places + 1] = place
+    end
+  end
+  table.sort(places)
+  for i = 1, math.min(#places, NAMED_MAX) do
+    named[i] = timers.describe_failed(due[places[i]])
+  end
+  return places[1] and { count = #places, timers = named }
+end
+
+return reruns
