@@ -116,6 +116,11 @@ describe("a member of a service", function ()
     assert.matches("1202.* ring%(1%): .*no%?bell$", trouble.text)
     assert.matches("\nraft_service_failed_timers%b{} 1202\n",
       (select(2, node:metrics())))
+    local exit, said = Cluster.sh(("%s upgrade %s/own.lua --dir %s/1 --dry-run")
+      :format(Cluster.COMMAND, dir, dir))
+    assert.equal(0, exit, said)
+    assert.matches("remark: timers [^\n]* 1202 in all[^\n]*\n  ring%(1%): ",
+      said)
     assert.equal(150, #select(2, client:failed_timers { limit = 150 }))
     assert.matches('^{[^\n]*"key":2,"kind":"chime"[^\n]*}%s*$',
       (select(2, timers "chime 2")))

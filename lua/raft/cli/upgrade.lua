@@ -138,6 +138,20 @@ function cli_upgrade.warnings(report)
   return texts
 end
 
+---@param reruns raft.upgrade.Reruns
+---@return string
+local function reruns_text(reruns)
+  local text = ("remark: timers that had a Lua error run again after the"
+    .. " upgrade, %d in all; luaraft timers lists or drops them\n")
+    :format(reruns.count)
+  for _, timer in ipairs(reruns.timers) do
+    local key = timer.key and json.encode(timer.key) or ""
+    text = ("%s  %s(%s): %s\n"):format(text, printable.line(timer.kind),
+      shorten.keep_first(key, 200), printable.line(timer.error))
+  end
+  return text
+end
+
 ---@param report raft.upgrade.Report
 ---@return string
 local function report_text(report)
@@ -165,6 +179,9 @@ local function report_text(report)
   if report.emptied and report.emptied[1] then
     lines[#lines + 1] = ("remark: these fields of the machine become empty or"
       .. " go away: %s\n"):format(table.concat(report.emptied, ", "))
+  end
+  if report.reruns then
+    lines[#lines + 1] = reruns_text(report.reruns)
   end
   local warnings = cli_upgrade.warnings(report)
   for _, text in ipairs(warnings) do

@@ -26,6 +26,7 @@ local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local inspect = require "raft.inspect"
 local player = require "raft.upgrade.player"
+local reruns = require "raft.upgrade.reruns"
 local settings = require "raft.upgrade.settings"
 local trial = require "raft.upgrade.trial"
 local version = require "raft.upgrade.version"
@@ -58,6 +59,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field dropped_options string[]? see settings.lua
 ---@field kept_fields string[]? likewise
 ---@field left_fields string[]? likewise
+---@field reruns raft.upgrade.Reruns? failed timers that run again
 ---@field migrate_repeats boolean? only with the option repeats_migrate
 ---@field pause_us integer? how long the new code took to convert the final
 --- state
@@ -194,6 +196,7 @@ local function convert_last(one, code, report, given)
   settings.note(report, given, { old = one.stored.code, new = code }, fields)
   local pieces = save(one.machine)
   report.takes_snapshots = pieces ~= nil
+  report.reruns = reruns.find(one.machine)
   return pieces
 end
 
