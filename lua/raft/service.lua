@@ -276,6 +276,17 @@ function service.add_bytes(self, account, bytes)
   room.add(self._service, account, bytes)
 end
 
+--- Drops all events of a topic. A watcher that has not read them all gets
+-- position_lost.
+---@param self raft.Service
+---@param topic string
+---@return integer count of these events
+function service.drop_topic(self, topic)
+  running.check_writing "drop_topic"
+  local own = self._service
+  return topics.drop(own.topics, values.text(topic, "topic"), own.limits.keep)
+end
+
 --- Returns how many commands wait for a topic, besides the one that runs.
 ---@param self raft.Service
 ---@param topic string

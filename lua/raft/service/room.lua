@@ -13,7 +13,7 @@ local room = {}
 
 -- With all reserves and events, such a state needs up to 70% of the 1 GiB that
 -- a machine has by default.
-local DEFAULT_BYTES = 512 * 1024 * 1024
+room.DEFAULT_BYTES = 512 * 1024 * 1024
 local RESERVE_PARTS = 16
 local RESERVE_BYTES_MIN = 1024 * 1024
 
@@ -34,7 +34,7 @@ function room.usage(own)
   if own.limits.bytes or own.is_unlimited then
     return own.bytes, own.limits.bytes
   end
-  return own.bytes, DEFAULT_BYTES
+  return own.bytes, room.DEFAULT_BYTES
 end
 
 --- Returns whether an account may grow by so many bytes.

@@ -28,7 +28,7 @@ local LAYOUT = 3
 ---@field timers integer
 ---@field waiters integer
 ---@field bytes integer? as the option gives it
----@field keep { events: integer, bytes: integer, has_bursts: boolean }
+---@field keep raft.service.Keep
 ---@field accounts string the names of those that are counted
 ---@field layout integer
 
@@ -107,8 +107,8 @@ local function limits_of(class, options)
     error("the option keep says how many events a topic keeps, and must be a"
       .. " table; give an option of your own another name", 0)
   end
-  local keep = values.options(options.keep, { events = true, bytes = true })
   local bytes, names = bytes_option(class, options), {}
+  bytes = bytes and values.bytes(bytes, "option bytes")
   for i, account in ipairs(accounts_in(class)) do
     names[i] = account.name
   end
@@ -116,10 +116,8 @@ local function limits_of(class, options)
     claim = values.duration(options.claim or "1s"),
     timers = values.whole(options.timers or 2000000, "option timers"),
     waiters = values.whole(options.waiters or 100000, "option waiters"),
-    bytes = bytes and values.bytes(bytes, "option bytes"),
-    keep = { events = values.whole(keep.events or 10000, "option events"),
-      bytes = values.bytes(keep.bytes or "16MiB", "option bytes"),
-      has_bursts = not (keep.events or keep.bytes) },
+    bytes = bytes,
+    keep = topics.read_keep(options.keep, bytes or room.DEFAULT_BYTES),
     accounts = table.concat(names, " "),
     layout = LAYOUT,
   }
@@ -161,6 +159,11 @@ function state.recount(self, name)
   end
 end
 
+local function is_same_keep(one, other)
+  return one.events == other.events and one.bytes == other.bytes
+    and one.burst == other.burst and one.total == other.total
+end
+
 --- Gives a restored state the options of this version, and what it lacks.
 ---@param self raft.Service
 ---@param fresh raft.service.State that of a new instance
@@ -178,6 +181,9 @@ function state.adopt(self, fresh)
   if not old.accounts or old.layout ~= LAYOUT
      and (own.timers.failed or own.timers.refused) then
     timers.reindex(own.timers)
+  end
+  if old.layout ~= LAYOUT or not is_same_keep(old.keep, own.limits.keep) then
+    topics.fit(own.topics, own.limits.keep)
   end
   if old.accounts ~= fresh.limits.accounts then
     state.count(self)

@@ -5,6 +5,9 @@
 -- A position is an event's number in its topic and the time of its entry. The
 -- time tells events with one number apart, after a restore or a recovery has
 -- discarded a part of the history.
+--
+-- Rule: a topic loses its oldest events first, and never its counters. Without
+--       them, a reader at "0-0" could not be told that it has missed events.
 
 local ordered = require "raft.ordered"
 local running = require "raft.service.running"
@@ -18,8 +21,14 @@ local ANSWER_BYTES = 256 * 1024 -- of one event, and roughly of one answer
 local EVENT_OVERHEAD = 96 -- bytes for an event's position, index and keys
 local SKIPPED_PER_SENT = 8 -- a reader passes events faster than it sends them
 
--- Unless the option keep is given, a topic keeps the events of a burst for a
--- while, so that its readers can catch up.
+local KEEP_OPTIONS = { events = true, bytes = true, total = true }
+local KEPT_EVENTS, KEPT_BYTES = 10000, 16 * 1024 * 1024 -- by default
+-- A member has twice the option bytes as memory, and needs some for reserves
+-- and garbage. So the defaults give events a quarter of that option.
+local SHARE, SHARE_BYTES_MIN = 1 / 4, 1024 * 1024
+
+-- Unless the option keep limits each topic, a topic keeps the events of a burst
+-- for a while, so that its readers can catch up.
 local BURST_US, BURST_BYTES = 10 * 1000 * 1000, 64 * 1024 * 1024
 -- So that no entry takes long, a burst is dropped by so many events for each
 -- new one, and by so many bytes in an entry.
@@ -28,10 +37,41 @@ local BURST_DROPS, BURST_DROPPED_BYTES = 100, 1024 * 1024
 ---@class raft.service.Topics
 ---@field counters table<string, table> by topic
 ---@field events table<string, table> { time, index, size, value } by slot
+---@field excess table<string, integer> the bytes of bursts beyond keep.bytes
+---@field excess_sum integer
+---@field bytes integer with keep.total: of all events, and their topics' names
+---@field ages table<string, string> with keep.total: the topics that have
+--- events, by the time of the oldest
+
+---@class raft.service.Keep
+---@field events integer of each topic
+---@field bytes integer of each topic
+---@field burst integer? keep.bytes and the excess of all topics together
+---@field total integer? bytes of all topics
 
 ---@return raft.service.Topics
 function topics.new()
-  return { counters = ordered.compact {}, events = ordered.compact {} }
+  return { counters = ordered.compact {}, events = ordered.compact {},
+    excess = {}, excess_sum = 0, bytes = 0, ages = ordered.compact {} }
+end
+
+--- Reads the option keep.
+---@param given table?
+---@param limit integer the option bytes
+---@return raft.service.Keep
+function topics.read_keep(given, limit)
+  given = values.options(given, KEEP_OPTIONS)
+  local share = math.max(math.floor(limit * SHARE), SHARE_BYTES_MIN)
+  local keep = {
+    events = values.whole(given.events or KEPT_EVENTS, "option events"),
+    bytes = values.bytes(given.bytes or math.min(KEPT_BYTES, share),
+      "option bytes"),
+    total = given.total and values.bytes(given.total, "option total"),
+  }
+  if not (given.events or given.bytes) then
+    keep.burst = share
+  end
+  return keep
 end
 
 local function counters_of(self, topic)
@@ -68,40 +108,145 @@ function topics.check(value)
   return size
 end
 
-local function drop_old(self, topic, own, keep)
+-- ---- dropping ---------------------------------------------------------------
+
+local function note_age(self, topic, own)
+  if own.dropped < own.last then
+    local oldest = self.events[slot(topic, own.dropped + 1)]
+    self.ages[slot(topic, oldest[1])] = topic
+  end
+end
+
+-- Drops a topic's oldest event, unless it is later than 'latest'. In that case
+-- it returns the event's time.
+local function drop_first(self, topic, own, keep, latest)
+  local key = slot(topic, own.dropped + 1)
+  local old = self.events[key]
+  if latest and old[1] > latest then
+    return old[1]
+  end
+  self.events[key], own.dropped = nil, own.dropped + 1
+  own.dropped_time, own.bytes = old[1], own.bytes - old[3]
+  running.dropped_bytes = running.dropped_bytes + old[3]
+  if keep.total then
+    self.bytes = self.bytes - old[3] - #topic
+    self.ages[slot(topic, old[1])] = nil
+    note_age(self, topic, own)
+  end
+end
+
+-- Keeps a topic within its own limits.
+local function drop_old(self, topic, own, keep, is_paced)
   local first = own.dropped
   while own.last - own.dropped > keep.events or own.bytes > keep.bytes do
-    local may_stay = keep.has_bursts and own.bytes <= BURST_BYTES
-    if may_stay and (own.time < (own.kept_until or 0)
+    local may_stay = keep.burst and own.bytes <= keep.burst
+      and own.bytes <= BURST_BYTES
+    if may_stay and is_paced and (own.time < (own.kept_until or 0)
        or own.dropped - first >= BURST_DROPS
        or running.dropped_bytes >= BURST_DROPPED_BYTES) then
       return
     end
-    local key = slot(topic, own.dropped + 1)
-    local old = self.events[key]
-    if may_stay and own.time < old[1] + BURST_US then
-      own.kept_until = old[1] + BURST_US -- saves reading the event again
+    local kept = drop_first(self, topic, own, keep,
+      may_stay and own.time - BURST_US)
+    if kept then
+      own.kept_until = kept + BURST_US -- saves reading the event again
       return
     end
-    self.events[key], own.dropped = nil, own.dropped + 1
-    own.dropped_time, own.bytes = old[1], own.bytes - old[3]
-    running.dropped_bytes = running.dropped_bytes + old[3]
   end
 end
+
+local function save(self, topic, own, keep)
+  self.counters[topic] = own
+  if own.bytes > keep.bytes or self.excess[topic] then
+    local excess = math.max(own.bytes - keep.bytes, 0)
+    self.excess_sum = self.excess_sum + excess - (self.excess[topic] or 0)
+    self.excess[topic] = excess > 0 and excess or nil
+  end
+end
+
+-- Returns the topic that must give up an event for a limit of all topics: that
+-- with the largest burst, or else that with the oldest event.
+local function next_to_shrink(self, keep)
+  if keep.burst and keep.bytes + self.excess_sum > keep.burst then
+    local largest, most = nil, 0
+    for topic, bytes in pairs(self.excess) do
+      if bytes > most then
+        largest, most = topic, bytes
+      end
+    end
+    return largest
+  elseif keep.total and self.bytes > keep.total then
+    return (select(2, ordered.next(self.ages)))
+  end
+end
+
+local function shrink_all(self, keep)
+  local topic = next_to_shrink(self, keep)
+  while topic do
+    local own = self.counters[topic]
+    drop_first(self, topic, own, keep)
+    save(self, topic, own, keep)
+    topic = next_to_shrink(self, keep)
+  end
+end
+
+--- Drops all events of a topic.
+---@param self raft.service.Topics
+---@param topic string
+---@param keep raft.service.Keep
+---@return integer count
+function topics.drop(self, topic, keep)
+  local own = counters_of(self, topic)
+  local count = own.last - own.dropped
+  for _ = 1, count do
+    drop_first(self, topic, own, keep)
+  end
+  if count > 0 then
+    save(self, topic, own, keep)
+  end
+  return count
+end
+
+--- Counts all topics anew, and drops the events beyond new limits. Only an
+-- upgrade may do that, since members restart at different entries.
+---@param self raft.service.Topics
+---@param keep raft.service.Keep
+function topics.fit(self, keep)
+  self.excess, self.excess_sum = {}, 0
+  self.bytes, self.ages = 0, ordered.compact {}
+  for topic, own in pairs(self.counters) do
+    if keep.total then
+      self.bytes = self.bytes + own.bytes + (own.last - own.dropped) * #topic
+      note_age(self, topic, own)
+    end
+    drop_old(self, topic, own, keep, false)
+    save(self, topic, own, keep)
+  end
+  shrink_all(self, keep)
+end
+
+-- ---- publishing and reading -------------------------------------------------
 
 --- Appends an event, and drops the oldest ones beyond 'keep'.
 ---@param self raft.service.Topics
 ---@param topic string
 ---@param value any
 ---@param entry table
----@param keep { events: integer, bytes: integer, has_bursts: boolean }
+---@param keep raft.service.Keep
 function topics.publish(self, topic, value, entry, keep)
   local own, size = counters_of(self, topic), topics.check(value)
   self.events[slot(topic, own.last + 1)]
     = { entry.time, entry.index, size, value }
   own.last, own.time, own.bytes = own.last + 1, entry.time, own.bytes + size
-  drop_old(self, topic, own, keep)
-  self.counters[topic] = own
+  if keep.total then
+    self.bytes = self.bytes + size + #topic
+    if own.last == own.dropped + 1 then
+      note_age(self, topic, own)
+    end
+  end
+  drop_old(self, topic, own, keep, true)
+  save(self, topic, own, keep)
+  shrink_all(self, keep)
 end
 
 -- Returns the number and time of a position after which no event is missing.
