@@ -94,6 +94,104 @@ describe("an argument", function()
   end)
 end)
 
+describe("a further argument", function()
+  local rig
+  before_each(function()
+    rig = assert(Rig.new(ALL))
+  end)
+
+  local function counts()
+    local all = rig:ask("counts", "q")
+    return { all.free, all.taken, all.delayed }
+  end
+
+  it("selects the jobs of a purge", function()
+    local ids = rig:run("put_many", "q", { 1, 2, 3, 4, 5 })
+    rig:run("put", "q", 6, { delay = "1h" })
+    rig:run("take", "q", "1h")
+    for _, wrong in ipairs { "delayed", { state = "dead" }, { job = 1 } } do
+      assert.same(INVALID, { rig:run("purge", "q", wrong) })
+    end
+    assert.same(INVALID, { rig:run("purge", "q", {}, { state = "free" }) })
+    assert.equal(1, rig:run("purge", "q", { state = "delayed" }))
+    assert.same({ 4, 1, 0 }, counts())
+    assert.equal(1, rig:run("purge", "q", { after = ids[4] }))
+    assert.equal(2, rig:run("purge", "q", { limit = "2" }))
+    assert.same({ 2, 0, 0 }, counts())
+    assert.is_nil(rig.next_tick)
+  end)
+
+  it("makes no purge stop half way", function()
+    local list = {}
+    for i = 1, 910 do
+      list[i] = i
+    end
+    for _ = 1, 11 do
+      rig:run("put_many", "q", list)
+    end
+    local job = rig:run("take", "q", "1h")
+    assert.same({ nil, "too_large" },
+      { rig:run("purge", "q", { state = "free" }) })
+    rig:run("done", job.id)
+    assert.equal(10009, rig:run("purge", "q", { state = "free" }))
+  end)
+
+  for _, name in ipairs { "delete", "delete_prefix", "lease.revoke" } do
+    it("is the condition of " .. name, function()
+      local lease = rig:run("lease.grant", "1h")
+      local revision = rig:run("set", "k", 1, { lease = lease })
+      local subject = name == "lease.revoke" and lease or "k"
+      assert.same({ nil, "changed" },
+        { rig:run(name, subject, { expect = { k = 1 } }) })
+      for _, wrong in ipairs { 1, "1", { revision = 1 }, { expect = 1 } } do
+        assert.same(INVALID, { rig:run(name, subject, wrong) })
+      end
+      assert.equal(1, rig:ask("get", "k").value)
+      assert(rig:run(name, subject, { expect = { k = revision } }))
+      assert.same({ revision = 0 }, rig:ask("get", "k"))
+      assert.is_not_nil((rig:run(name, subject, "a remark")))
+    end)
+  end
+
+  it("is refused as the condition of transact", function()
+    assert.same(INVALID,
+      { rig:run("transact", { set = { k = 1 } }, { expect = { k = 1 } }) })
+  end)
+
+  it("is the ttl of a renewed lease", function()
+    local id = rig:run("lease.grant", "2s")
+    local function ttl_after(...)
+      assert.is_true(rig:run("lease.renew", id, ...))
+      return rig:ask("lease.get", id).ttl / S
+    end
+    assert.same(INVALID, { rig:run("lease.renew", id, "1m") })
+    assert.same({ 1, 2, 60, 60 },
+      { ttl_after "1s", ttl_after(), ttl_after "1min", ttl_after() })
+    rig:pass(59 * S)
+    assert.is_true(rig:ask("lease.lives", id))
+    rig:pass(S)
+    assert.is_false(rig:ask("lease.lives", id))
+  end)
+
+  it("may come from a user's handler by accident", function()
+    rig = Rig.new(ALL .. [[function S.command:forget(key)
+      return self.command.delete(self, key:gsub(" ", ""))
+    end]])
+    rig:run("set", "k", 1)
+    assert.is_true(rig:run("forget", " k"))
+  end)
+
+  it("is left to a user's guard", function()
+    for name, subject in pairs { purge = "q", delete = "k", transact = {},
+      ["lease.renew"] = "id" } do
+      rig = Rig.new(ALL .. ([[S.ready[%q] = function(_, _, user)
+        return user.id == 17, "users"
+      end]]):format(name))
+      assert.is_not_nil((rig:run(name, subject, { id = 17 }, 1)), name)
+    end
+  end)
+end)
+
 describe("a receipt", function()
   it("names no other job that gets the same id after a restore", function()
     local lost, restored = Rig.new(ALL), Rig.new(ALL)

@@ -13,6 +13,7 @@ local running = {
   entry = nil, ---@type table? while a command or a timer runs
   view = nil, ---@type table? while a question runs
   caller = nil, ---@type string? the name of the client
+  name = nil, ---@type string? of the command or question, as the client sent it
   is_reading = false, -- a question or a guard runs
   is_timer = false, -- the entry runs timers
   woken = {}, ---@type table the entry's woken topics, as a list and as a set
@@ -34,7 +35,7 @@ function running.begin(entry, view)
   local source = entry or view or NO_CALL
   running.entry, running.view, running.is_reading = entry, view, view ~= nil
   running.time, running.caller, running.asked = source.time, source.client, 0
-  running.is_timer, running.dropped_bytes = false, 0
+  running.is_timer, running.dropped_bytes, running.name = false, 0, nil
   if running.woken[1] then
     running.woken = {}
   end
@@ -59,6 +60,7 @@ end
 ---@return any ...
 function running.call(self, handler, list)
   local a, b, c = list[2], list[3], list[4]
+  running.name = list[1]
   if list[5] == nil and a ~= null and b ~= null and c ~= null then
     return handler(self, a, b, c)
   elseif list[5] == nil then

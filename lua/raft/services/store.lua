@@ -21,6 +21,7 @@ local Store = service.new()
 local CHANGES_MAX = 1000 -- keys that one transaction sets
 local OPTIONS = { expect = true, set = true, ttl = true, lease = true }
 local SET_OPTIONS = { ttl = true, lease = true }
+local DELETE_OPTIONS = { expect = true }
 
 function Store:init()
   self.items = service.compact()
@@ -107,16 +108,44 @@ local function revision_of(self, key)
   return item and item.revision or 0
 end
 
-function Store.command:transact(given)
-  given = service.options(given, OPTIONS)
-  local wanted = map_of(self, given.set, "set")
-  local ends = end_of(self, given.ttl, given.lease)
-  for key, revision in pairs(map_of(self, given.expect, "expect")) do
+local function check_revisions(self, expected)
+  for key, revision in pairs(map_of(self, expected, "expect")) do
     revision = service.whole(values.unquoted(revision), "revision")
     if revision_of(self, key) ~= revision then
       self:refuse("changed", "the key " .. key .. " has another revision")
     end
   end
+end
+
+-- A table may hold a condition, and a number may be a revision. It destroys
+-- nothing to ignore other arguments, such as a second key.
+local function has_condition(...)
+  for i = 1, select("#", ...) do
+    local given = values.unquoted((select(i, ...)))
+    if type(given) == "number" or type(given) == "table" and next(given) then
+      return true
+    end
+  end
+  return false
+end
+
+-- Checks the further arguments of a command that deletes keys.
+local function check_condition(self, name, ...)
+  if has_condition(...) then
+    check_revisions(self,
+      standard.options(self, name, DELETE_OPTIONS, ...).expect)
+  end
+end
+
+function Store.command:transact(given, ...)
+  if has_condition(...) and standard.is_direct(self, "transact") then
+    self:refuse("invalid", 'expected ["transact", {expect, set, ttl, lease}],'
+      .. " got more arguments")
+  end
+  given = service.options(given, OPTIONS)
+  local wanted = map_of(self, given.set, "set")
+  local ends = end_of(self, given.ttl, given.lease)
+  check_revisions(self, given.expect)
   local changes, sum, timers = {}, 0, 0
   for key, value in pairs(wanted) do
     if #changes == CHANGES_MAX then
@@ -160,7 +189,8 @@ function Store.command:set(key, value, ttl, ...)
   return revision
 end
 
-function Store.command:delete(key)
+function Store.command:delete(key, ...)
+  check_condition(self, "delete", ...)
   local existed = revision_of(self, key) > 0
   self.timer.expire(self, key)
   return existed
@@ -173,11 +203,17 @@ function Store.timer:expire(key)
   end
 end
 
-local function delete_prefix(self, prefix)
+local function delete_prefix(self, prefix, ...)
+  check_condition(self, "delete_prefix", ...)
   local removal = { prefix = service.text(prefix, "prefix") }
   local count = removals.begin(self, removal, "deleted", pages.FULL.count)
   return { revision = removal.revision, count = count,
     more = removal.after ~= nil }
+end
+
+local function revoke(self, id, ...)
+  check_condition(self, "lease.revoke", ...)
+  return leases.revoke(self, id)
 end
 
 -- ---- reading ----------------------------------------------------------------
@@ -224,7 +260,7 @@ end
 add_defaults(Store.command, {
   delete_prefix = as_writer("delete_prefix", delete_prefix),
   ["lease.grant"] = as_writer("lease.grant", leases.grant),
-  ["lease.revoke"] = as_writer("lease.revoke", leases.revoke),
+  ["lease.revoke"] = as_writer("lease.revoke", revoke),
   ["lease.renew"] = leases.renew,
 })
 add_defaults(Store.question, {

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- admin.lua - the part of raft.services.queue for operators: counts, lists,
--- purges, dead jobs and maximum lengths. No entry or answer has more than a
--- page of jobs.
+-- purges, dead jobs and maximum lengths. No answer has more than a page of
+-- jobs.
 
 local jobs = require "raft.services.queue.jobs"
 local queues = require "raft.services.queue.queues"
@@ -13,6 +13,7 @@ local values = require "raft.service.values"
 local Admin = service.new()
 
 local PAGE, PAGE_BYTES = 1000, 256 * 1024
+local PURGED_MAX = 10000 -- jobs that one purge removes, unless it takes all
 local ROW_BYTES = 128 -- of a listed job or queue, besides its value or name
 -- An earlier library lacks this kind, so it refuses a state with purged jobs.
 local SWEEP = "queue.sweep"
@@ -130,12 +131,42 @@ end
 
 -- ---- purging ----------------------------------------------------------------
 
-function Admin.command:purge(name)
+-- Only a whole queue can be hidden at once and swept later, since jobs change
+-- their state. So a selection is removed in this entry, or not at all.
+local function purge_some(self, name, states, options)
+  local after, ids = read_page(self, options, LIST_OPTIONS).after, {}
+  local limit = values.unquoted(options.limit)
+  local id = next_job(self, states, name, after)
+  while id and #ids ~= limit do
+    if #ids == PURGED_MAX then
+      self:refuse("too_large", "expected to select at most " .. PURGED_MAX
+        .. " jobs; give the option limit, and repeat purge until it answers 0")
+    end
+    ids[#ids + 1] = id
+    id = next_job(self, states, name, id)
+  end
+  for _, selected in ipairs(ids) do
+    local job = self.jobs[selected]
+    if job and job.queue == name then
+      jobs.remove(self, selected, job)
+    else -- a user's handler has deleted or moved it
+      jobs.leave(self, name, selected)
+    end
+  end
+  return #ids
+end
+
+function Admin.command:purge(name, ...)
   standard.check(self, "purge", "done")
   service.text(name, "name")
+  local options = standard.options(self, "purge", LIST_OPTIONS, ...)
+  local states = read_states(self, options.state)
   jobs.maybe_recount(self)
   local count, was_sweeping = queues.length(self, name), jobs.unswept(self)
-  if not was_sweeping then
+  if options.after or options.limit
+     or options.state and queues.count(self, options.state, name) < count then
+    return purge_some(self, name, states, options)
+  elseif not was_sweeping then
     self:check_timers(1, SWEEP)
   end
   jobs.purge(self, name)

@@ -6,9 +6,11 @@ local items = require "raft.services.store.items"
 local pages = require "raft.services.store.pages"
 local removals = require "raft.services.store.removals"
 local service = require "raft.service"
+local standard = require "raft.services.standard"
+local units = require "raft.service.units"
 
 local leases = {
-  MAP = "store.leases", -- { ttl, renewed } of those that live, by id
+  MAP = "store.leases", -- { ttl, renewed, granted } of the living, by id
   TIMER = "lease.expire",
   BYTES = 448, -- of memory, with its timer
 }
@@ -20,9 +22,13 @@ local function lease_of(self, id)
   return service.map(self, leases.MAP)[service.text(id, "lease")]
 end
 
-local function start(self, id, ttl)
+local function start(self, id, ttl, granted)
+  local lease = { ttl = ttl, renewed = self:time() }
+  if granted ~= ttl then
+    lease.granted = granted
+  end
   self:after(ttl, leases.TIMER, id)
-  service.map(self, leases.MAP)[id] = { ttl = ttl, renewed = self:time() }
+  service.map(self, leases.MAP)[id] = lease
 end
 
 local function finish(self, id, cause, count)
@@ -56,16 +62,24 @@ function leases.grant(self, ttl)
   return id
 end
 
---- The command "lease.renew".
+--- The command "lease.renew". Without a ttl it gives at least the granted one,
+-- on which the client that holds the lease counts.
 ---@param self raft.Service
 ---@param id string
+---@param ttl string|number|nil
 ---@return boolean lives
-function leases.renew(self, id)
+function leases.renew(self, id, ttl)
+  if ttl and not standard.is_standard(self, "lease.renew")
+     and not units.read(ttl, units.DURATIONS) then
+    ttl = nil -- the argument is for a user's handler or guard
+  end
+  ttl = ttl and service.duration(ttl)
   local lease = lease_of(self, id)
   if not lease then
     return false
   end
-  start(self, id, lease.ttl)
+  local granted = lease.granted or lease.ttl
+  start(self, id, ttl or math.max(lease.ttl, granted), granted)
   return true
 end
 
