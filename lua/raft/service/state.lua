@@ -20,13 +20,17 @@ local values = require "raft.service.values"
 
 local state = {}
 
+-- Grows when a library keeps further counts. Up to 1.0.0 it was not stored.
+local LAYOUT = 3
+
 ---@class raft.service.Limits
 ---@field claim integer microseconds
 ---@field timers integer
 ---@field waiters integer
 ---@field bytes integer? as the option gives it
----@field keep { events: integer, bytes: integer, has_bursts: boolean }
+---@field keep raft.service.Keep
 ---@field accounts string the names of those that are counted
+---@field layout integer
 
 ---@class raft.service.State
 ---@field timers raft.service.Timers
@@ -103,8 +107,8 @@ local function limits_of(class, options)
     error("the option keep says how many events a topic keeps, and must be a"
       .. " table; give an option of your own another name", 0)
   end
-  local keep = values.options(options.keep, { events = true, bytes = true })
   local bytes, names = bytes_option(class, options), {}
+  bytes = bytes and values.bytes(bytes, "option bytes")
   for i, account in ipairs(accounts_in(class)) do
     names[i] = account.name
   end
@@ -112,11 +116,10 @@ local function limits_of(class, options)
     claim = values.duration(options.claim or "1s"),
     timers = values.whole(options.timers or 2000000, "option timers"),
     waiters = values.whole(options.waiters or 100000, "option waiters"),
-    bytes = bytes and values.bytes(bytes, "option bytes"),
-    keep = { events = values.whole(keep.events or 10000, "option events"),
-      bytes = values.bytes(keep.bytes or "16MiB", "option bytes"),
-      has_bursts = not (keep.events or keep.bytes) },
+    bytes = bytes,
+    keep = topics.read_keep(options.keep, bytes or room.DEFAULT_BYTES),
     accounts = table.concat(names, " "),
+    layout = LAYOUT,
   }
 end
 
@@ -156,22 +159,33 @@ function state.recount(self, name)
   end
 end
 
+local function is_same_keep(one, other)
+  return one.events == other.events and one.bytes == other.bytes
+    and one.burst == other.burst and one.total == other.total
+end
+
 --- Gives a restored state the options of this version, and what it lacks.
 ---@param self raft.Service
 ---@param fresh raft.service.State that of a new instance
 function state.adopt(self, fresh)
   local own = self._service
-  local counted = own.limits.accounts
+  local old = own.limits
   own.fields, own.limits, own.maps = fresh.fields, fresh.limits, own.maps or {}
   for name, map in pairs(fresh.maps) do
     own.maps[name] = own.maps[name] or map
   end
-  if not counted then
+  if not old.accounts then
     own.is_unlimited = true -- it may be above the default, and has worked
-    timers.reindex(own.timers)
     lines.reindex(own.lines)
   end
-  if counted ~= fresh.limits.accounts then
+  if not old.accounts or old.layout ~= LAYOUT
+     and (own.timers.failed or own.timers.refused) then
+    timers.reindex(own.timers)
+  end
+  if old.layout ~= LAYOUT or not is_same_keep(old.keep, own.limits.keep) then
+    topics.fit(own.topics, own.limits.keep)
+  end
+  if old.accounts ~= fresh.limits.accounts then
     state.count(self)
   end
 end
@@ -184,7 +198,8 @@ function state.report(self)
   local bytes, limit = room.usage(own)
   local usage = {
     bytes = { used = bytes, limit = limit },
-    timers = { used = own.timers.count, limit = own.limits.timers },
+    timers = { used = timers.count_used(own.timers),
+      limit = own.limits.timers },
     waiters = { used = own.lines.count, limit = own.limits.waiters },
     failed_timers = { used = timers.count_failed(own.timers) },
   }
