@@ -355,11 +355,12 @@ static int convert (lua_State *L, enum machine_operation operation) {
   struct machine_entry entry = { 0 };
   struct field_table table = field_open (
     L, 2, "version",
-    "code number index time random closes_first cancelled trial ");
+    "code number index time random closes_first cancelled trial unshared ");
   int status;
   machine_marshal_read_entry (L, &table, &entry);
   self->request.closes_first = field_boolean (&table, "closes_first");
   self->request.checks_restart = field_boolean (&table, "trial");
+  self->request.is_unshared = field_boolean (&table, "unshared");
   self->request.is_cancelled = field_boolean (&table, "cancelled");
   lua_getfield (L, 2, "code");
   luaL_argcheck (L, lua_isstring (L, -1), 2, "expected a field 'code'");
@@ -429,6 +430,10 @@ static int machine_status (lua_State *L) {
   field_set_boolean (L, "has_migrate",
                      self->is_lua
                        && machine_running (self->machine)->has_migrate);
+  field_set_boolean (L, "has_own_restore",
+                     self->is_lua
+                       && machine_running (self->machine)->links.is_on
+                       && !machine_running (self->machine)->links.is_standard);
   return 1;
 }
 

@@ -197,6 +197,8 @@ struct machine_request {
   /* PREPARE: also check that the new code can take a snapshot and restore it,
   ** as a restart would require. */
   bool checks_restart;
+  /* PREPARE, only in a dry run: each place of a shared table gets a copy. */
+  bool is_unshared;
   /* PREPARE: the member's thread sets this flag to cancel the running request.
   ** The machine then stops soon, even if its code is in an endless loop. */
   _Atomic bool is_cancelled;
