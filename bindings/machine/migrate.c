@@ -68,6 +68,35 @@ static void export_pieces (lua_State *L, struct machine_job *job) {
   }
 }
 
+/* Replaces the value on top of the stack by a copy in which no table has two
+** places. Classes stay. The machine's memory limit bounds the copy. */
+static void unshare (lua_State *L, unsigned depth) {
+  int value = lua_gettop (L), copy = value + 1;
+  bool is_null;
+  if (!lua_istable (L, value) || depth > WIRE_VALUE_DEPTH) {
+    return;
+  }
+  luaL_checkstack (L, 8, "value");
+  binding_value_push_null (L);
+  is_null = lua_rawequal (L, value, -1);
+  lua_pop (L, 1);
+  if (is_null) {
+    return;
+  }
+  lua_newtable (L);
+  lua_pushnil (L);
+  while (lua_next (L, value)) {
+    unshare (L, depth + 1);
+    lua_pushvalue (L, -2);
+    lua_insert (L, -2);
+    lua_rawset (L, copy);
+  }
+  if (lua_getmetatable (L, value)) {
+    lua_setmetatable (L, copy);
+  }
+  lua_replace (L, value);
+}
+
 static void body_export (lua_State *L, struct machine_job *job) {
   struct machine_upgrade *upgrade = upgrade_of (job);
   struct raft_detail detail = { "" };
@@ -78,6 +107,9 @@ static void body_export (lua_State *L, struct machine_job *job) {
     lua_call (L, 1, 1);
   } else {
     lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  }
+  if (job->request->is_unshared) {
+    unshare (L, 0);
   }
   if (lua_isfunction (L, -1)) {
     check_memory (L, job, raft_buffer_append (&upgrade->image, &head, 1));

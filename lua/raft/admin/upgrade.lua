@@ -52,6 +52,7 @@ function upgrade.run(member, given)
   copy:finish(ok, result, code)
   if ok and result.changed and codes then
     settings.note(result, given, codes, copy.fields)
+    copy:note_shared(result, codes)
   end
   return ok, result, code, detail
 end

@@ -170,6 +170,10 @@ local function report_text(report)
   for _, text in ipairs(warnings) do
     lines[#lines + 1] = "warning: " .. text .. "\n"
   end
+  local shared = require("raft.upgrade.unshared").text(report)
+  if shared then
+    lines[#lines + 1] = "remark: " .. shared .. "\n"
+  end
   if not report.takes_snapshots then
     lines[#lines + 1] = ("remark: %s lacks 'snapshot' or 'restore', so the log"
       .. " will never be compacted\n"):format(report.machine)
@@ -211,6 +215,7 @@ end
 function cli_upgrade.warn(console, result)
   local texts = require("raft.upgrade.settings").warnings(result)
   texts[#texts + 1] = require("raft.upgrade.keep").warning(result)
+  texts[#texts + 1] = require("raft.upgrade.unshared").text(result)
   for _, text in ipairs(texts) do
     console.err(("luaraft upgrade: warning: %s\n"):format(text))
   end

@@ -81,21 +81,29 @@ function emptied.between(old, new)
   return names
 end
 
----@param run { player: raft.upgrade.Player?, survey: table? }
----@param folder string an empty directory
+--- Loads the state in a backup into this process. Raises a failure.
 ---@param saved raft.upgrade.Saved
----@param code string
----@return raft.upgrade.Fields
-local function convert(run, folder, saved, code)
-  player.need(shell.finish("cp -- %s %s", saved.file,
-    ("%s/snapshot-%016.0f"):format(folder, saved.index)))
-  run.survey = player.need(core.survey(folder))
-  local directory = { survey = run.survey, log = { cluster = saved.cluster } }
-  run.player = player.new(directory --[[@as raft.inspect.Directory]],
-    saved.index, { unversioned = true, instructions = version.INSTRUCTIONS })
-  local old = emptied.fields(run.player.machine)
-  run.player:convert(code, { index = saved.index + 1, time = core.wall() })
-  return { old = old, new = emptied.fields(run.player.machine) }
+---@return raft.upgrade.Player
+function emptied.load_backup(saved)
+  local is_made, folder = shell.finish "mktemp -d"
+  player.need(is_made, folder)
+  local survey
+  local ok, result = pcall(function()
+    player.need(shell.finish("cp -- %s %s", saved.file,
+      ("%s/snapshot-%016.0f"):format(folder, saved.index)))
+    survey = player.need(core.survey(folder))
+    local directory = { survey = survey, log = { cluster = saved.cluster } }
+    return player.new(directory --[[@as raft.inspect.Directory]], saved.index,
+      { unversioned = true, instructions = version.INSTRUCTIONS })
+  end)
+  if survey then
+    survey:close()
+  end
+  shell.finish("rm -r -- %s", folder)
+  if not ok then
+    error(result, 0)
+  end
+  return result
 end
 
 --- Converts the state in a backup to sandboxed code, in this process.
@@ -103,19 +111,16 @@ end
 ---@param code string an encoded raft.machine.Code
 ---@return raft.upgrade.Fields? fields nil: the conversion has failed
 function emptied.fields_in_backup(saved, code)
-  local is_made, folder = shell.finish "mktemp -d"
-  if not is_made then
-    return nil
+  local entry, one = { index = saved.index + 1, time = core.wall() }, nil
+  local ok, result = pcall(function()
+    one = emptied.load_backup(saved)
+    local old = emptied.fields(one.machine)
+    one:convert(code, entry)
+    return { old = old, new = emptied.fields(one.machine), entry = entry }
+  end)
+  if one then
+    one.machine:close()
   end
-  local run = {}
-  local ok, result = pcall(convert, run, folder, saved, code)
-  if run.player then
-    run.player.machine:close()
-  end
-  if run.survey then
-    run.survey:close()
-  end
-  shell.finish("rm -r -- %s", folder)
   if not ok and type(result) ~= "table" then
     error(result, 0)
   end

@@ -11,6 +11,7 @@ local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local output = require "raft.support.output"
 local shell = require "raft.support.shell"
+local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
 
 local keep = {}
@@ -250,6 +251,15 @@ function Keep:finish(ok, result, code)
       result.emptied = emptied.between(fields.old, fields.new)
     end
   end
+end
+
+--- After 'finish', checks the conversion of shared tables (unshared.lua).
+---@param result table
+---@param codes { old: string, new: string }
+function Keep:note_shared(result, codes)
+  unshared.note(result, codes, self.fields, function()
+    return emptied.load_backup(self.saved)
+  end)
 end
 
 --- Returns what the operator must know about a finished upgrade, if anything.

@@ -28,6 +28,7 @@ local inspect = require "raft.inspect"
 local player = require "raft.upgrade.player"
 local settings = require "raft.upgrade.settings"
 local trial = require "raft.upgrade.trial"
+local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
 
 local rehearsal = {}
@@ -58,6 +59,8 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field dropped_options string[]? see settings.lua
 ---@field kept_fields string[]? likewise
 ---@field left_fields string[]? likewise
+---@field shared_differences string[]? see unshared.lua
+---@field shared_unchecked string? likewise
 ---@field migrate_repeats boolean? only with the option repeats_migrate
 ---@field pause_us integer? how long the new code took to convert the final
 --- state
@@ -174,10 +177,11 @@ end
 --- they build the new one, so the measured time includes taking a snapshot of
 --- the old state
 ---@return string[]? pieces that snapshot of the converted state
+---@return raft.upgrade.Fields
 local function convert_last(one, code, report, given)
   local entry = { index = one.index + 1, time = core.wall() }
   local has_passed = one:preflight(code, entry)
-  local fields = { old = emptied.fields(one.machine) }
+  local fields = { old = emptied.fields(one.machine), entry = entry }
   local shape = one.machine:shape()
   local began = core.now()
   if given.close_first then
@@ -194,7 +198,7 @@ local function convert_last(one, code, report, given)
   settings.note(report, given, { old = one.stored.code, new = code }, fields)
   local pieces = save(one.machine)
   report.takes_snapshots = pieces ~= nil
-  return pieces
+  return pieces, fields
 end
 
 ---@param report raft.upgrade.Report
@@ -310,11 +314,14 @@ local function compare_versions(run)
   local report = { machine = run.given.machine, version = stored.number,
     last = old.index, commands = 0, differing = 0, failing = 0,
     differences = {} }
-  local pieces = convert_last(old, code, report, run.given)
+  local pieces, fields = convert_last(old, code, report, run.given)
   local has_migrate = old.machine:status().has_migrate
   report.warnings = trial.run(old, pieces, commands, function()
     local again = replay_to(run, last)
     return again, save(again.machine)
+  end)
+  unshared.note(report, { old = stored.code, new = code }, fields, function()
+    return replay_to(run, last)
   end)
   if has_migrate and run.given.repeats_migrate then
     report.migrate_repeats = not replay_to(run, last):converts_once(code)

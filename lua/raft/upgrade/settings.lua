@@ -12,8 +12,8 @@ local settings = {}
 
 local PATHS_MAX = 3 -- a field that differs in more places is named as a whole
 
---- The results of emptied.fields before and after a conversion.
----@alias raft.upgrade.Fields { old: table?, new: table? }
+--- The results of emptied.fields before and after a conversion, and its entry.
+---@alias raft.upgrade.Fields { old: table?, new: table?, entry: table? }
 
 local function is_record(value)
   if type(value) ~= "table" or value == core.null then

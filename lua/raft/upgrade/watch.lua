@@ -16,6 +16,7 @@ local keep = require "raft.upgrade.keep"
 local semantics = require "raft.machine.semantics"
 local served = require "raft.upgrade.served"
 local settings = require "raft.upgrade.settings"
+local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
 
 local watch = {}
@@ -186,8 +187,12 @@ local function propose(self, ask, status)
   copy:finish(ok, result, code)
   if ok then
     served.note(given, result)
-    settings.note(result, given, { old = self.replaces.code, new = self.code },
-      copy.fields)
+    local codes = { old = self.replaces.code, new = self.code }
+    settings.note(result, given, codes, copy.fields)
+    if result.changed then
+      copy:note_shared(result, codes)
+    end
+    report(self, status, unshared.text(result))
     report(self, status, keep.warning(result))
     for _, text in ipairs(settings.warnings(result)) do
       report(self, status, text)

@@ -9,6 +9,7 @@ local json = require "raft.support.json"
 local refusal = require "raft.support.refusal"
 local rehearsal = require "raft.upgrade.rehearsal"
 local request = require "raft.admin.request"
+local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
 
 local reload = {}
@@ -44,6 +45,7 @@ local function warnings_of(report)
     texts[#texts + 1] = "these fields are now empty or gone: "
       .. table.concat(report.emptied, ", ")
   end
+  texts[#texts + 1] = unshared.text(report)
   return texts
 end
 

@@ -1,0 +1,120 @@
+-- SPDX-License-Identifier: MIT
+--
+-- unshared.lua - finds a migrate that converts a shared table once for each of
+-- its places. The state is converted a second time, with a copy at each place,
+-- and the values of the two results are compared.
+--
+-- A correct migrate can differ too, such as one that changes a record under
+-- only one of its keys. So nothing here fails an upgrade or a strict dry run.
+
+local core = require "raft.core"
+local emptied = require "raft.upgrade.emptied"
+local player = require "raft.upgrade.player"
+local printable = require "raft.support.printable"
+local version = require "raft.upgrade.version"
+
+local unshared = {}
+
+-- Returns whether the user's own code gets an image with shared tables.
+---@param codes { old: string, new: string }
+local function is_at_risk(codes)
+  for _, bytes in pairs(codes) do
+    local code = version.decode(bytes)
+    if not code.sandbox or not code.sources["raft.service.classes"]
+       or code.semantics < 4 then
+      return false
+    end
+  end
+  local machine = core.machine_open({ unversioned = true,
+    instructions = version.INSTRUCTIONS }, codes.new, 2) -- 1 never migrates
+  if not machine then
+    return false
+  end
+  local status = machine:status()
+  machine:close()
+  return status.has_migrate or status.has_own_restore
+end
+
+-- Lists the first difference in each field. Those in the library's own field
+-- mostly follow from others, so they are named only if there is no other.
+---@param real table<string, string>
+---@param apart table<string, string>
+---@return string[]
+local function differences(real, apart)
+  local function difference(name)
+    if real[name] == apart[name] then
+      return nil
+    end
+    local function only(fields) -- an encoded map of this one field
+      return "\129" .. version.encode(name) .. (fields[name] or "\192")
+    end
+    return core.machine_difference(only(real), only(apart))
+  end
+  local texts, is_seen = {}, { _service = true }
+  for _, fields in ipairs { real, apart } do
+    for name in pairs(fields) do
+      if not is_seen[name] then
+        texts[#texts + 1], is_seen[name] = difference(name), true
+      end
+    end
+  end
+  table.sort(texts)
+  texts[1] = texts[1] or difference "_service"
+  return texts
+end
+
+---@param load fun(): raft.upgrade.Player
+---@param code string
+---@param real raft.upgrade.Fields
+local function compare(load, code, real)
+  local one, entry = load(), real.entry
+  local ok, message = one.machine:prepare { code = code, unshared = true,
+    number = one.stored.number + 1, index = entry.index, time = entry.time,
+    closes_first = true }
+  local apart = ok and one.machine:switch() and emptied.fields(one.machine)
+  one.machine:close()
+  player.need(apart, message or "the result cannot be read")
+  return differences(real.new, apart)
+end
+
+--- Adds 'shared_differences' or 'shared_unchecked' to the result of an upgrade
+--- or a dry run, if there is something to say.
+---@param result table
+---@param codes { old: string, new: string }
+---@param real raft.upgrade.Fields? of the real conversion; nil: not at hand
+---@param load fun(): raft.upgrade.Player returns the state before it
+function unshared.note(result, codes, real, load)
+  if not is_at_risk(codes) then
+    return
+  elseif not (real and real.old and real.new) then
+    result.shared_unchecked = "the state is too large, or has no backup"
+    return
+  end
+  local ok, found = pcall(compare, load, codes.new, real)
+  if ok then
+    result.shared_differences = found[1] and found
+  elseif player.is_failure(found) then
+    result.shared_unchecked = "with a copy at each place: " .. found.message
+  elseif found == "not enough memory" then
+    result.shared_unchecked = found
+  else
+    error(found, 0) -- Ctrl-C
+  end
+end
+
+--- Returns the sentence for what unshared.note has added, if anything.
+---@param result table
+---@return string?
+function unshared.text(result)
+  if result.shared_differences then
+    return ("shared tables change the result of the conversion: %s. The second"
+      .. " value is what a copy at each place gives. Check that migrate"
+      .. " converts each shared table only once"):format(
+      printable.line(table.concat(result.shared_differences, "; ")))
+  elseif result.shared_unchecked then
+    return ("it was not checked that migrate converts each shared table only"
+      .. " once (%s)"):format(printable.line(result.shared_unchecked))
+  end
+end
+
+return unshared
