@@ -103,7 +103,7 @@ describe("a conversion of shared tables", function()
     assert.matches("no backup",
       upgrade { machine = migrating "", backup = false })
     assert(client:propose { "spread", 700 })
-    assert.matches("at each place: .*memory", upgrade { dry_run = true,
+    assert.matches("at each place: .*its limit", upgrade { dry_run = true,
       machine = migrating(EACH_PLACE), memory = "4MiB" })
   end)
 end)
