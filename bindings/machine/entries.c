@@ -28,6 +28,7 @@ struct entries_job {
   bool takes_entry; /* apply() may use its argument 'entry' */
   /* Set while metatables are searched for fields that the sandbox forbids. */
   bool is_checking;
+  uint64_t began_ns; /* when the current entry began */
 };
 
 /* ---- arguments and results --------------------------------------------- */
@@ -66,6 +67,11 @@ static void finish_entry (struct machine_job *job, int status) {
   result->status = status;
   result->offset = job->offset;
   result->size = job->request->bytes.size - job->offset;
+  if (job->request->now_ns != NULL) {
+    struct entries_job *entries = (struct entries_job *)job;
+    result->took_ns = job->request->now_ns () - entries->began_ns;
+    entries->began_ns += result->took_ns;
+  }
 }
 
 /* Returns whether the function on top of the stack may use a third argument.
@@ -229,6 +235,7 @@ void machine_perform_entries (struct lua_machine *self,
   struct entries_job entries = {
     .job = { .self = self, .request = request },
     .is_guarded = self->options.sandbox,
+    .began_ns = request->now_ns != NULL ? request->now_ns () : 0,
   };
   while (entries.job.position < request->entry_count
          && self->halted == RAFT_OK) {

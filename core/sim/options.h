@@ -92,6 +92,7 @@
   /* machine */                                                                \
   X(apply_us, 300, "us",                                                       \
     "longest ordinary duration of a request to a state machine")               \
+  X(apply_byte_us, 0, "us", "additional duration of each byte of a command")   \
   X(slow_apply, 0, "permille",                                                 \
     "requests to a state machine that take much longer")                       \
   X(slow_apply_us, 400000, "us",                                               \

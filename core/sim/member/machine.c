@@ -36,6 +36,19 @@ static raft_time latency (struct simulation *sim,
                        sim->options.apply_us + 1);
 }
 
+/* Sets the time that each command takes, and returns the sum. */
+static raft_time work (const struct simulation *sim,
+                       struct machine_request *request) {
+  raft_time sum = 0;
+  for (size_t i = 0; i < request->entry_count; i++) {
+    raft_time us
+      = request->entries[i].payload_size * sim->options.apply_byte_us;
+    request->results[i].took_ns = us * 1000;
+    sum += us;
+  }
+  return sum;
+}
+
 static void machine_submit (struct port_machine *port,
                             struct machine_request *request) {
   struct sim_machine *machine = of_port (port);
@@ -58,6 +71,8 @@ static void machine_submit (struct port_machine *port,
   machine->busy_until += latency (sim, subject);
   if (request->operation == MACHINE_SNAPSHOT) {
     machine->busy_until += sim->options.copy_us;
+  } else if (request->operation == MACHINE_APPLY) {
+    machine->busy_until += work (sim, request);
   }
   event->target = (uint32_t)member->id;
   event->process = member->process;

@@ -49,6 +49,7 @@ static void perform (void *owner, void *job) {
     return;
   }
   request->state.in_background = true;
+  request->now_ns = request->operation == MACHINE_APPLY ? uv_hrtime : NULL;
   apply->machine->perform (apply->machine, request);
   if (request->operation == MACHINE_APPLY) {
     apply->batch_us = (uv_hrtime () - started) / 1000;
