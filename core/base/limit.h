@@ -30,6 +30,8 @@
     "not yet acknowledged by one follower")                                   \
   X(unapplied_bytes, 64 * RAFT_MIB, "bytes",                                  \
     "appended but not applied; the leader refuses commands beyond it")        \
+  X(backlog_us, 100 * RAFT_MILLISECOND, "microseconds",                       \
+    "expected time to apply the leader's log; further commands wait")         \
   X(cached_bytes, 64 * RAFT_MIB, "bytes", "log entries kept in memory")       \
   X(snapshot_bytes, 64 * RAFT_MIB, "bytes",                                   \
     "applied since the last snapshot before the next one is taken")           \

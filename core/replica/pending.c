@@ -13,6 +13,7 @@
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/requests/lag.h"
+#include "replica/requests/lanes.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
@@ -44,6 +45,7 @@ static bool process_once (struct replica *replica) {
   moved |= replica_is_running (replica) && replica_process_features (replica);
   moved |= replica_is_running (replica) && replica_process_upgrade (replica);
   moved |= has (replica, ACTIVITY_TIMED) && replica_process_ticks (replica);
+  moved |= replica_is_running (replica) && replica_process_lanes (replica);
   return moved && replica_is_running (replica);
 }
 
@@ -72,6 +74,7 @@ raft_time replica_deadline (const struct replica *replica) {
   deadline = earlier (deadline, replica_apply_deadline (replica));
   deadline = earlier (deadline, replica_upgrade_deadline (replica));
   deadline = earlier (deadline, replica_probes_deadline (replica));
+  deadline = earlier (deadline, replica_lanes_deadline (replica));
   if (has (replica, ACTIVITY_TIMED)) {
     deadline = earlier (deadline, replica_ticks_deadline (replica));
   }

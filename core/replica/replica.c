@@ -192,11 +192,11 @@ void replica_free (struct replica *replica) {
   if (replica->members != NULL) {
     replica_members_free (replica);
   }
-  if (replica->replies != NULL) {
-    replica_replies_free (replica);
-  }
   if (replica->requests != NULL) {
     replica_requests_free (replica);
+  }
+  if (replica->replies != NULL) {
+    replica_replies_free (replica);
   }
   if (replica->upgrade != NULL) {
     replica_upgrade_free (replica);

@@ -23,6 +23,7 @@ struct replica_connection {
   /* The part of 'requests' and 'bytes' that is queries with a wait. */
   uint32_t waits;
   uint64_t wait_bytes;
+  struct replica_lane *lane; /* its proposals that wait, or NULL */
   /* The client has sent a greeting, so error responses to it may include
   ** details such as the leader's address. */
   bool greeted;

@@ -9,6 +9,7 @@
 #include "replica/replies/outcomes.h"
 #include "replica/replies/replies.h"
 #include "replica/replies/retries.h"
+#include "replica/replies/work.h"
 
 /* Counts the denied requests, and limits how many of them are traced
 ** (access.c). */
@@ -28,6 +29,7 @@ struct replica_replies {
   struct raft_buffer value;  /* the answer being encoded */
   /* When the next keep-alive is due; RAFT_TIME_MAX if none is needed. */
   raft_time keep_alive_at;
+  struct replica_work work;
 };
 
 RAFT_HIDDEN_BEGIN

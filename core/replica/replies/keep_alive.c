@@ -62,6 +62,7 @@ static void send_one_elsewhere (struct replica *replica,
                           " command again");
     caller->connection = 0;
     caller->outcomes = NULL;
+    caller->work_class = 0;
   }
 }
 

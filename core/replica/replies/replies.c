@@ -83,6 +83,16 @@ bool replica_is_connected (const struct replica *replica,
          != NULL;
 }
 
+struct replica_lane **replica_connection_lane (
+  const struct replica *replica, const struct replica_caller *caller) {
+  struct replica_connection *connection
+    = replica_connection_find (&replica->replies->calls, caller->connection);
+  if (connection == NULL || connection->serial != caller->serial) {
+    return NULL;
+  }
+  return &connection->lane;
+}
+
 /* ---- requests of a connection ----------------------------------------- */
 
 struct replica_caller replica_connection_caller (

@@ -18,6 +18,7 @@
 
 struct replica;
 struct replica_connection;
+struct replica_lane;
 struct replica_outcomes;
 struct replica_replies;
 struct status_map;
@@ -36,6 +37,7 @@ struct replica_caller {
   /* Bytes that the request counts towards its connection's limit. */
   uint32_t bytes;
   bool may_wait; /* a query with a wait, which has limits of its own */
+  uint16_t work_class; /* under which it counts as pending (work.h), or 0 */
   struct replica_outcomes *outcomes; /* where the answer is counted, or NULL */
   raft_time arrived;
 };
@@ -83,6 +85,10 @@ void replica_connection_admit (struct replica *replica,
                                struct replica_caller *caller, uint32_t size);
 void replica_connection_withdraw (struct replica_connection *connection,
                                   struct replica_caller *caller);
+/* Returns where the caller's connection keeps its lane (requests/lanes.c), or
+** NULL if the connection has closed. */
+struct replica_lane **replica_connection_lane (
+  const struct replica *replica, const struct replica_caller *caller);
 bool replica_is_connected (const struct replica *replica,
                            const struct replica_caller *caller);
 

@@ -18,6 +18,7 @@ static struct replica_connection *answer_settle (
   const char *text) {
   struct replica_connection *connection
     = replica_connection_find (&replica->replies->calls, caller->connection);
+  replica_work_remove (replica, caller);
   if (caller->outcomes != NULL) {
     replica_outcomes_add (caller->outcomes, status, text, caller->arrived,
                           replica->now);

@@ -7,6 +7,7 @@
 
 #include "replica/requests/features.h"
 #include "replica/requests/lag.h"
+#include "replica/requests/lanes.h"
 #include "replica/requests/queue.h"
 #include "replica/requests/reads.h"
 #include "replica/requests/requests.h"
@@ -35,6 +36,7 @@ struct replica_waits {
 /* The state that the files in replica/requests share. */
 struct replica_requests {
   struct replica_queue queue;
+  struct replica_lanes lanes;
   struct replica_reads reads;
   struct replica_waits waits;
   struct replica_lag lag;

@@ -168,6 +168,7 @@ void replica_flush_proposals (struct replica *replica) {
     raft_block_release (replica->requests->batch);
     replica->requests->batch = NULL;
   }
+  replica->requests->lanes.needs_flush = false;
   queue->proposal_count = 0;
   queue->proposal_next = 0;
   queue->payloads.size = 0;

@@ -25,6 +25,7 @@ struct replica_requests *replica_requests_new (const struct replica *replica) {
 void replica_requests_free (struct replica *replica) {
   struct replica_requests *requests = replica->requests;
   struct raft_memory *memory = replica->memory;
+  replica_lanes_free (replica);
   replica_queue_free (&requests->queue);
   replica_reads_free (&requests->reads);
   raft_release (memory, requests->ids,
@@ -40,6 +41,7 @@ void replica_requests_fail (struct replica *replica) {
                           RAFT_ECLOSED, NULL);
   }
   queue->proposal_next = queue->proposal_count;
+  replica_lanes_refuse (replica, RAFT_ECLOSED);
   replica_fail_calls (replica);
   replica_fail_reads (replica, RAFT_ECLOSED);
 }
@@ -56,7 +58,8 @@ void replica_requests_get_status (const struct replica *replica,
                                   struct replica_status *status) {
   const struct replica_requests *requests = replica->requests;
   status->pending_proposals
-    = requests->queue.proposal_count + replica_waiting_count (replica);
+    = requests->queue.proposal_count + requests->lanes.count
+      + replica_waiting_count (replica);
   status->pending_reads = replica_reads_waiting (&requests->reads);
   status->waiting_reads = requests->reads.waited_count;
 }
@@ -68,6 +71,7 @@ void replica_requests_map (const struct replica *replica,
   const struct replica_reads *reads = &replica->requests->reads;
   map_number (map, "pending_proposals",
               queue->proposal_count - queue->proposal_next
+                + replica->requests->lanes.count
                 + replica_waiting_count (replica));
   map_number (map, "pending_reads", replica_reads_waiting (reads));
   if (reads->buckets != NULL) {

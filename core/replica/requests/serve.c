@@ -74,8 +74,7 @@ static void propose (struct replica *replica,
   }
   if (status == RAFT_OK) {
     service_admit (replica, request);
-    status = replica_queue_propose (&replica->requests->queue,
-                                    &request->caller, entry);
+    status = replica_lanes_propose (replica, &request->caller, entry);
     if (status != RAFT_OK) {
       replica_connection_withdraw (request->connection, &request->caller);
     }

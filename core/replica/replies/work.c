@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: MIT
+**
+** work.c - learns what commands cost, and sums that over the pending ones. */
+
+#include "base/checksum.h"
+#include "replica/inside.h"
+#include "replica/replies/inside.h"
+#include "wire/value.h"
+
+/* The guess for a class that has never run. By default a first burst thus
+** begins with 20 commands. The guess counts as the first sample of the mean. */
+#define UNKNOWN_NS 5000000
+#define SAMPLES_MAX 64 /* older samples fade */
+/* Each class may use this part of the limit, whatever the others use. */
+#define OWN_PART 16
+
+uint16_t replica_work_class (const uint8_t *command, size_t size) {
+  struct wire_cursor cursor = { command, size, 0 };
+  struct wire_value value;
+  uint64_t name = 0, scale = 0;
+  if (wire_cursor_next (&cursor, &value) == RAFT_OK && value.type == WIRE_ARRAY
+      && wire_cursor_next (&cursor, &value) == RAFT_OK
+      && value.type == WIRE_STRING) {
+    name = raft_checksum (value.data, value.count, 0) % WORK_NAMES;
+  }
+  for (; size >= 64 && scale < WORK_SIZES - 1; size /= 4) {
+    scale++;
+  }
+  return (uint16_t)(1 + name * WORK_SIZES + scale);
+}
+
+static uint64_t cost_ns (const struct work_class *class) {
+  return class->samples > 0 ? class->mean_ns : UNKNOWN_NS;
+}
+
+void replica_work_learn (struct replica *replica, uint16_t number,
+                         uint64_t took_ns) {
+  struct replica_work *work = &replica->replies->work;
+  struct work_class *class = &work->classes[number];
+  uint64_t before = cost_ns (class);
+  if (class->samples < SAMPLES_MAX) {
+    class->samples++;
+  }
+  class->mean_ns = (before * class->samples + took_ns) / (class->samples + 1);
+  work->pending_ns -= class->pending * before;
+  work->pending_ns += class->pending * class->mean_ns;
+}
+
+bool replica_work_has_room (const struct replica *replica, uint16_t number) {
+  const struct replica_work *work = &replica->replies->work;
+  const struct work_class *class = &work->classes[number];
+  raft_time limit = replica->options.limits.backlog_us;
+  return work->pending_ns / 1000 < limit
+         || class->pending * cost_ns (class) / 1000 <= limit / OWN_PART;
+}
+
+void replica_work_add (struct replica *replica, struct replica_caller *caller,
+                       uint16_t number) {
+  struct replica_work *work = &replica->replies->work;
+  caller->work_class = number;
+  if (number != 0) {
+    work->classes[number].pending++;
+    work->pending_ns += cost_ns (&work->classes[number]);
+  }
+}
+
+void replica_work_remove (struct replica *replica,
+                          const struct replica_caller *caller) {
+  struct replica_work *work = &replica->replies->work;
+  struct work_class *class = &work->classes[caller->work_class];
+  if (caller->work_class != 0) {
+    raft_assert (class->pending > 0);
+    class->pending--;
+    work->pending_ns -= cost_ns (class);
+    work->changes++;
+  }
+}
+
+uint64_t replica_work_changes (const struct replica *replica) {
+  return replica->replies->work.changes;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+**
+** lanes.h - the proposals that wait until the machine has time for them. */
+
+#ifndef RAFT_REPLICA_REQUESTS_LANES_H
+#define RAFT_REPLICA_REQUESTS_LANES_H
+
+#include "replica/replies/replies.h"
+
+struct lane_list {
+  struct replica_lane *first, *last;
+};
+
+struct replica_lanes {
+  struct lane_list turns; /* the first lane is served next */
+  size_t count;           /* proposals in all lanes */
+  uint64_t bytes;         /* their weight */
+  uint64_t work_changes;  /* replica_work_changes when they were last served */
+  bool needs_flush;       /* the queue has proposals from lanes */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Queues a client's proposal, or lets it wait in the lane of its connection.
+** The caller answers after an error: RAFT_ENOMEM, RAFT_EOVERLOADED. */
+int replica_lanes_propose (struct replica *replica,
+                           struct replica_caller *caller,
+                           const struct wire_entry *entry);
+/* Queues the waiting proposals for which the machine has time now. */
+bool replica_process_lanes (struct replica *replica);
+raft_time replica_lanes_deadline (const struct replica *replica);
+/* Answers all waiting proposals with the error 'status'. */
+void replica_lanes_refuse (struct replica *replica, int status);
+void replica_lanes_free (struct replica *replica);
+
+RAFT_HIDDEN_END
+
+#endif
