@@ -23,6 +23,7 @@
 #include "replica/machine/inside.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
+#include "replica/replies/work.h"
 #include "session/keys.h"
 
 /* A result buffer larger than this is freed after use instead of being
@@ -159,6 +160,18 @@ static int keep_first (struct replica *replica) {
            : RAFT_OK;
 }
 
+static void learn_costs (struct replica *replica,
+                         const struct machine_request *request) {
+  for (size_t i = 0; i < request->entry_count; i++) {
+    const struct machine_entry *entry = &request->entries[i];
+    if (!entry->is_tick) {
+      replica_work_learn (
+        replica, replica_work_class (entry->payload, entry->payload_size),
+        request->results[i].took_ns);
+    }
+  }
+}
+
 static void on_applied (struct machine_request *request) {
   struct replica *replica = request->owner;
   replica_enter (replica);
@@ -166,6 +179,7 @@ static void on_applied (struct machine_request *request) {
   replica_output_write (replica, request);
   if (replica_is_running (replica) && request->status == RAFT_OK) {
     replica_ticks_applied (replica, request);
+    learn_costs (replica, request);
   }
   replica_leave (replica);
 }

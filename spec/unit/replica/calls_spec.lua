@@ -156,7 +156,7 @@ describe("replica: calls", function ()
   end)
 
   it("of one loop iteration share a batch, a sync and an apply job", function ()
-    local made = harness.new { traces = true }
+    local made = harness.new { traces = true, limits = { backlog_us = 1e7 } }
     local client = harness.client(made, 1)
     local before = made:status(1)
     made:traces()

@@ -207,7 +207,7 @@ describe("replica: stalls", function ()
 
   it("are measured from the oldest unapplied commit", function ()
     local made = harness.new { limits = { apply_stall_us = 1000000,
-      apply_entries = 32 } }
+      apply_entries = 32, backlog_us = 1e7 } }
     local client = harness.client(made, 1)
     made:hold_machine(1, true)
     for _ = 1, 150 do
