@@ -10,6 +10,7 @@
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
+#include "replica/requests/lanes.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
@@ -67,7 +68,8 @@ static void map_queues (const struct replica *replica,
                         const struct raft_status *raft,
                         struct status_map *map) {
   const struct raft_limits *limits = &replica->options.limits;
-  map_number (map, "unapplied_bytes", raft->unapplied_bytes);
+  map_number (map, "unapplied_bytes",
+              raft->unapplied_bytes + replica_lanes_bytes (replica));
   map_number (map, "unapplied_bytes_limit", limits->unapplied_bytes);
   map_number (map, "pending_reads_limit", limits->reads);
   map_number (map, "waiting_reads_limit", limits->waits);

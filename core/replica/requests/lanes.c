@@ -112,6 +112,10 @@ int replica_lanes_propose (struct replica *replica,
   return hold (replica, lane, &(struct held){ NULL, *caller, *entry, class });
 }
 
+uint64_t replica_lanes_bytes (const struct replica *replica) {
+  return replica->requests->lanes.bytes;
+}
+
 /* ---- leaving a lane ---------------------------------------------------- */
 
 /* Frees the first proposal of a lane that has been popped. The lane then waits

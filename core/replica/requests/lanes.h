@@ -26,6 +26,7 @@ RAFT_HIDDEN_BEGIN
 int replica_lanes_propose (struct replica *replica,
                            struct replica_caller *caller,
                            const struct wire_entry *entry);
+uint64_t replica_lanes_bytes (const struct replica *replica);
 /* Queues the waiting proposals for which the machine has time now. */
 bool replica_process_lanes (struct replica *replica);
 raft_time replica_lanes_deadline (const struct replica *replica);

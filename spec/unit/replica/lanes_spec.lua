@@ -74,6 +74,8 @@ describe("replica: commands that wait for the machine", function ()
     send(a, LONG, LONG, LONG, LONG, LONG)
     send(b, "b")
     assert.same({ "overloaded" }, codes(made))
+    made:settle()
+    assert.is_true(b:ask("status", {}).result.unapplied_bytes > 500)
     assert.same({ LONG, "b", LONG, LONG, LONG }, catch_up(made))
   end)
 
@@ -91,6 +93,20 @@ describe("replica: commands that wait for the machine", function ()
     harness.cut_off(made, a.id, true)
     made:run(2e6)
     assert.same({ "not_leader", "not_leader" }, codes(made))
+  end)
+
+  it("are all refused at once during a transfer of leadership", function ()
+    local made, a = behind({}, 3)
+    local successor = a.id % 3 + 1
+    for _ = 1, 100 do
+      send(a, "a")
+    end
+    made:run(1e5)
+    harness.cut_off(made, successor, true)
+    a:administer("transfer", { successor })
+    made:hold_machine(a.id, false)
+    made:run(1000)
+    assert.equal("overloaded", codes(made)[100])
   end)
 
   it("are each answered once if an allocation fails", function ()
