@@ -93,6 +93,7 @@ describe("a service of commit 93dc9ac4", function()
       assert.same({ credit = 7, has_plan = true, order = { true, false },
         ticket = { false, true } }, rig:ask("user", user, "paid"))
       assert.equal(is_upgraded and 2 or 1, rig:ask("runs", "bill")[user])
+      assert.equal(1, rig:ask("runs", "expire")[user]) -- it has refused
       if is_upgraded then
         assert.equal(user .. " pays in EUR", events("bills")[i])
       end
