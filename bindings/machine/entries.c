@@ -6,6 +6,9 @@
 ** The error becomes the result of that entry, and a new lua_pcall continues
 ** with the next entry. */
 
+#include <stdatomic.h>
+#include <stdio.h>
+
 #include "bindings/machine/services.h"
 #include "bindings/value/value.h"
 #include "wire/value.h"
@@ -167,6 +170,11 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   }
 }
 
+static void count_begun (const struct machine_job *job) {
+  atomic_store_explicit (&job->request->begun, job->position + 1,
+                         memory_order_relaxed);
+}
+
 static void run_entries (lua_State *L, struct machine_job *job) {
   struct entries_job *entries = (struct entries_job *)job;
   struct machine_request *request = job->request;
@@ -187,6 +195,7 @@ static void run_entries (lua_State *L, struct machine_job *job) {
          && job->self->halted == RAFT_OK) {
     const struct machine_entry *entry = &request->entries[job->position];
     job->offset = request->bytes.size;
+    count_begun (job);
     if (kv == NULL || entry->is_tick
         || !machine_kv_perform (L, kv, request->operation == MACHINE_QUERY,
                                 entry, &request->bytes)) {
@@ -230,6 +239,9 @@ void machine_perform_entries (struct lua_machine *self,
     .job = { .self = self, .request = request },
     .is_guarded = self->options.sandbox,
   };
+  /* In the simulator and in lint, any halt is a finding that ends the run. */
+  bool is_served = self->options.sandbox && request->state.in_background;
+  self->interrupt.thread = is_served ? self->L : NULL;
   while (entries.job.position < request->entry_count
          && self->halted == RAFT_OK) {
     if (machine_protected_call (&entries.job, run_entries)
@@ -239,9 +251,17 @@ void machine_perform_entries (struct lua_machine *self,
   }
   if (self->has_signals && request->operation == MACHINE_APPLY
       && self->halted == RAFT_OK) {
+    count_begun (&entries.job);
     machine_ask_next_tick (&entries.job);
   }
-  if (self->halted != RAFT_OK) {
-    machine_report_halt (self, request);
+  self->interrupt.thread = NULL;
+  if (self->halted == RAFT_OK) {
+    return;
+  }
+  self->is_spoiled = is_served && request->operation == MACHINE_QUERY;
+  machine_report_halt (self, request);
+  if (is_served && self->interrupt.place[0] != '\0') {
+    (void)snprintf (request->message, sizeof request->message, "%.160s (at %s)",
+                    self->why, self->interrupt.place);
   }
 }

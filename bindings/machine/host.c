@@ -184,6 +184,7 @@ static bool raised_by_machine (lua_State *L, lua_State *of, int level) {
 static void check_error (lua_State *L, struct lua_machine *self, int index,
                          lua_State *of, int level) {
   if (is_overflow (L, index) && !raised_by_machine (L, of, level)) {
+    machine_note_place (self, of);
     machine_halt (self, RAFT_EMACHINE, STACK_IS_FULL);
   } else if ((is_lack_of_memory (L, index) || is_stack_refused (L, self, index))
              && !raised_by_machine (L, of, level)) {
@@ -194,6 +195,7 @@ static void check_error (lua_State *L, struct lua_machine *self, int index,
 static int host_handler (lua_State *L) {
   struct lua_machine *self = self_of (L);
   self->handled = true;
+  machine_interrupt_follow (self, L);
   check_error (L, self, 1, L, 1);
   machine_note_error (L, self);
   machine_watch_error (L, self, lua_upvalueindex (2));
@@ -218,6 +220,7 @@ static int host_caught (lua_State *L) {
   struct lua_machine *self = self_of (L);
   bool handled = self->handled;
   self->handled = false;
+  machine_interrupt_follow (self, L);
   if (self->halted == RAFT_OK && !handled) {
     machine_halt_unhandled (L, self, 1);
   }

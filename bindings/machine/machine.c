@@ -29,12 +29,17 @@ static const char self_key = 0; /* its address is the key in the registry */
 /* The chunk names of luaraft's own Lua files begin with this prefix. */
 static const char ours[] = "@raft/";
 
-static void on_hook (lua_State *L, lua_Debug *debug) {
+struct lua_machine *machine_of (lua_State *L) {
   struct lua_machine *self;
   lua_pushlightuserdata (L, (void *)&self_key);
   lua_rawget (L, LUA_REGISTRYINDEX);
   self = lua_touserdata (L, -1);
   lua_pop (L, 1);
+  return self;
+}
+
+static void on_hook (lua_State *L, lua_Debug *debug) {
+  struct lua_machine *self = machine_of (L);
   if (debug->event != LUA_HOOKCOUNT) {
     machine_holes_on_call (L, &self->holes, debug);
     return;
@@ -76,14 +81,23 @@ void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled) {
   }
 }
 
+static bool is_counted (const struct lua_machine *self) {
+  return self->options.instructions > 0 || self->cancelled != NULL;
+}
+
+void machine_reset_hook (lua_State *L, const struct lua_machine *self) {
+  int mask = LUA_MASKCOUNT | (self->holes.is_on ? LUA_MASKCALL : 0);
+  lua_sethook (L, on_hook, is_counted (self) ? mask : 0, COUNT_STEP);
+}
+
 void machine_begin_call (struct lua_machine *self) {
   self->handled = false;
   self->instructions = 0;
   self->refused_size = 0;
   self->tracebacks.message = 0;
-  if (self->options.instructions > 0 || self->cancelled != NULL) {
-    int calls = self->holes.is_on ? LUA_MASKCALL : 0;
-    lua_sethook (self->L, on_hook, LUA_MASKCOUNT | calls, COUNT_STEP);
+  self->interrupt.place[0] = '\0';
+  if (is_counted (self)) {
+    machine_reset_hook (self->L, self);
   }
 }
 
@@ -123,6 +137,7 @@ int machine_protected_call (struct machine_job *job,
   if (status == LUA_OK) {
     return self->halted;
   }
+  machine_interrupt_follow (self, L);
   lua_replace (L, MACHINE_SLOT_ERROR);
   if (self->halted == RAFT_OK && !self->handled) {
     machine_halt_unhandled (L, self, MACHINE_SLOT_ERROR);
@@ -145,6 +160,7 @@ static void *allocate (void *context, void *block, size_t old_size,
   }
   if (size > old_size && !machine_fits (self, size - old_size)) {
     self->refused_size = size;
+    machine_interrupt_on_refusal (self, block, size);
     return NULL;
   }
   moved = machine_heap_resize (&self->heap, block, old_size, size);
@@ -157,6 +173,9 @@ static void *allocate (void *context, void *block, size_t old_size,
   }
   self->bytes = self->bytes - old_size + size;
   if (self->bytes > self->peak) {
+    if ((self->bytes ^ self->peak) >= MACHINE_SAMPLE_BYTES) {
+      machine_interrupt (self);
+    }
     self->peak = self->bytes;
   }
   machine_collector_on_resize (&self->collector, self->L, block, self->bytes);
@@ -170,6 +189,7 @@ static int prepare (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, 1);
   machine_collector_configure (L, self->options.sandbox);
   luaL_openlibs (L);
+  machine_interrupt_open (L, self);
   lua_pushlightuserdata (L, (void *)&self_key);
   lua_pushlightuserdata (L, self);
   lua_rawset (L, LUA_REGISTRYINDEX);
@@ -269,6 +289,10 @@ static void perform_open (struct lua_machine *self,
   close_state (self);
   self->halted = RAFT_OK;
   self->checks_to_skip = 0;
+  if (self->is_spoiled) {
+    self->is_spoiled = false;
+    self->peak = 0; /* so that lines are noted again (interrupt.h) */
+  }
   /* The memory limit does not apply while the standard libraries are opened.
   ** LuaJIT crashes when lua_newstate runs out of memory, and Lua 5.1 closes the
   ** stdout of this process if memory runs out while it creates io.stdout. */
@@ -329,6 +353,25 @@ static void perform_opened (struct lua_machine *self,
   }
 }
 
+/* A snapshot that was frozen before the query is intact, unless Lua code has
+** yet to produce its pieces. */
+static void perform_spoiled (struct lua_machine *self,
+                             struct machine_request *request) {
+  enum machine_operation operation = request->operation;
+  if (operation == MACHINE_DROP
+      || (operation == MACHINE_PULL && !self->has_pieces)) {
+    machine_perform_snapshot (self, request);
+    return;
+  }
+  machine_report_halt (self, request);
+  if (operation == MACHINE_SNAPSHOT || operation == MACHINE_PULL) {
+    request->status = RAFT_EAPPLY_FAILED;
+    request->state.should_retry = true;
+    (void)snprintf (request->message, sizeof request->message,
+                    "a query has failed: the snapshot is taken again");
+  }
+}
+
 void machine_state_perform (struct lua_machine *self,
                             struct machine_request *request) {
   locale_t outer = uselocale (self->locale);
@@ -339,6 +382,8 @@ void machine_state_perform (struct lua_machine *self,
   } else if (request->operation == MACHINE_CLOSE
              && (self->halted != RAFT_OK || self->L == NULL)) {
     close_state (self);
+  } else if (self->is_spoiled) {
+    perform_spoiled (self, request);
   } else if (self->halted != RAFT_OK) {
     machine_report_halt (self, request);
   } else if (self->L == NULL) {

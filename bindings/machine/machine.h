@@ -35,6 +35,7 @@ struct binding_machine_options {
   bool sandbox;
   uint64_t memory_bytes;      /* 0: MACHINE_MEMORY_DEFAULT */
   uint64_t instructions;      /* limit per command or other call; 0: no limit */
+  bool interpreted;           /* LuaJIT compiles nothing, so that hooks run */
   /* Set if the code is a generator of test commands for 'luaraft lint' instead
   ** of a machine. Its apply() then returns the next command. */
   bool commands;

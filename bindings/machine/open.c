@@ -37,6 +37,7 @@ static void push_options (lua_State *L, const struct machine_job *job) {
   field_set_boolean (L, "sandbox", options->sandbox);
   field_set_boolean (L, "unversioned", options->unversioned);
   field_set_boolean (L, "counted", options->instructions > 0
+                                     || options->interpreted
                                      || job->self->cancelled != NULL);
   if (options->machine != NULL) {
     field_set_string (L, "machine", options->machine);

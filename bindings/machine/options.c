@@ -26,10 +26,12 @@ int binding_machine_from_lua (lua_State *L, int index,
   int status;
   table = field_open (L, lua_absindex (L, index), "machine options",
                       "machine options sandbox memory instructions unsteady "
-                      "commands unversioned semantics describes repairs ");
+                      "commands unversioned semantics describes repairs "
+                      "interpreted ");
   options.machine = field_string (&table, "machine");
   options.unversioned = field_boolean (&table, "unversioned");
   options.describes = field_boolean (&table, "describes");
+  options.interpreted = field_boolean (&table, "interpreted");
   options.semantics = field_number (&table, "semantics", 0, WIRE_SEMANTICS);
   options.repairs = field_number (&table, "repairs", 0, RAFT_INDEX_MAX);
   if (options.machine == NULL && !options.unversioned) {

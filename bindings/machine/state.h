@@ -15,6 +15,7 @@
 #include <locale.h>
 
 #include "bindings/machine/compact/compact.h"
+#include "bindings/machine/interrupt.h"
 #include "bindings/machine/links/links.h"
 #include "bindings/machine/machine.h"
 #include "bindings/machine/memory/collector.h"
@@ -102,6 +103,8 @@ struct lua_machine {
   struct machine_links links;
   int halted;             /* 0, or the error code that halted the machine */
   char why[256];
+  bool is_spoiled;        /* a query has halted it (port/machine.h) */
+  struct machine_interrupt interrupt;
   struct machine_job *job; /* the current protected call */
   bool handled;           /* the message handler has seen the latest error */
   uint64_t instructions;  /* approximate count for the current call */
@@ -159,6 +162,10 @@ void machine_state_perform (struct lua_machine *self,
 /* Makes later calls abort as soon as *cancelled is true. Passing NULL switches
 ** this off. */
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
+/* Returns the machine to which a Lua state or coroutine belongs. */
+struct lua_machine *machine_of (lua_State *L);
+/* Gives 'L' the hook that the machine's calls need, or none. */
+void machine_reset_hook (lua_State *L, const struct lua_machine *self);
 /* Returns the version of the code that was last loaded into this state. */
 struct machine_version machine_state_version (const struct lua_machine *self);
 /* Returns the lua_machine that applies commands now, not the one that an

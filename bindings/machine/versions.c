@@ -254,7 +254,8 @@ static bool can_fork (const struct lua_machine *running,
                       struct machine_version version) {
   struct wire_view bytes = { version.code, version.code_size };
   struct wire_code code;
-  return running->options.sandbox && wire_code_decode (bytes, &code) == RAFT_OK
+  return running->options.sandbox && !running->is_spoiled
+         && wire_code_decode (bytes, &code) == RAFT_OK
          && code.is_sandboxed && machine_spare_memory ("") / 3 > running->bytes;
 }
 
@@ -295,6 +296,12 @@ static void perform_preflight (struct versioned_machine *self,
 
 /* ---- requests ---------------------------------------------------------- */
 
+/* Gives a spoiled machine a new Lua state. If that fails, it stays halted. */
+static void reopen (struct lua_machine *state,
+                    struct machine_request *request) {
+  (void)open_state (state, machine_state_version (state), request);
+}
+
 static void perform (struct machine *machine,
                      struct machine_request *request) {
   struct versioned_machine *self = (struct versioned_machine *)machine;
@@ -316,6 +323,8 @@ static void perform (struct machine *machine,
     if (operation == MACHINE_OPEN || operation == MACHINE_CLOSE) {
       discard (self);
       close_state (self->running);
+    } else if (operation == MACHINE_RESTORE && self->running->is_spoiled) {
+      reopen (self->running, request);
     }
     if (operation == MACHINE_OPEN) {
       machine_open_running (self->running, request);
@@ -330,6 +339,13 @@ static void perform (struct machine *machine,
   /* Without the sandbox, a machine may use a library that must always be called
   ** from the same thread. */
   machine->runs_on_any_thread = self->running->options.sandbox;
+  request->is_spoiled = self->running->is_spoiled;
+}
+
+static void interrupt (struct machine *machine, struct machine_place *place) {
+  struct lua_machine *running = machine_running (machine);
+  running->interrupt.wanted = place;
+  machine_interrupt (running);
 }
 
 void binding_machine_usage (const struct machine *machine,
@@ -395,6 +411,7 @@ int binding_machine_new (struct machine **machine,
   self->machine.perform = perform;
   self->machine.free = release;
   self->machine.report = make_report;
+  self->machine.interrupt = interrupt;
   self->options = *options;
   if (self->options.memory_bytes == 0) {
     self->options.memory_bytes = MACHINE_MEMORY_DEFAULT;

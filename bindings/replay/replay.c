@@ -135,38 +135,6 @@ static int replay_limit (lua_State *L) {
   return 0;
 }
 
-/* Applies the entry to the session table. Sets *is_fresh if it is a command
-** that the machine must apply, as opposed to a retry. Returns RAFT_OK, or the
-** error code with which a member would refuse the entry. */
-static int admit (struct replay *self, const struct wire_entry *entry,
-                  bool *is_fresh) {
-  struct session_table *table = &self->meta.sessions;
-  struct session_record *record = NULL;
-  int status = RAFT_OK;
-  if (entry->kind == RAFT_ENTRY_SESSION_OPEN) {
-    uint64_t id, expired;
-    status = replica_admit_open (table, entry, self->meta.agreed, &id,
-                                 &expired);
-  } else if (entry->kind == RAFT_ENTRY_AGREED) {
-    struct wire_cursor cursor = { entry->payload, entry->payload_size, 0 };
-    uint64_t features;
-    if (wire_cursor_unsigned (&cursor, UINT64_MAX, &features) == RAFT_OK) {
-      self->meta.agreed |= features;
-    }
-  } else if (entry->kind == RAFT_ENTRY_SESSION_CLOSE) {
-    status = replica_admit_close (table, entry);
-  } else if (entry->kind == RAFT_ENTRY_COMMAND) {
-    status = replica_admit_command (table, entry, &record, is_fresh);
-  } else if (entry->kind == RAFT_ENTRY_TICK) {
-    *is_fresh = true;
-  }
-  /* The result of a command with an idempotency key is not stored, because a
-  ** replay only has to recognise retries of the command, and never answers
-  ** them. */
-  self->record = *is_fresh && entry->key.size == 0 ? record : NULL;
-  return status;
-}
-
 static void end_entry (struct replay *self) {
   struct session_table *table = &self->meta.sessions;
   while (self->index % SESSION_TRIM_ENTRIES == 0
@@ -192,9 +160,8 @@ static int replay_admit (lua_State *L) {
     return luaL_error (L, "out of memory");
   }
   self->index = entry.index;
-  while (replica_session_time (table, entry.time) != 0) {
-  }
-  status = admit (self, &entry, &is_fresh);
+  status = replica_admit_again (table, &self->meta.agreed, &entry,
+                                &self->record, &is_fresh);
   if (status != RAFT_OK) {
     replica_digest_result (&self->digest, entry.index, status, NULL, 0);
   }

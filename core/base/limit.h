@@ -49,6 +49,8 @@
   X(waits, 16384, "reads", "queries that wait for a topic or an index")       \
   X(wait_us, 60 * RAFT_SECOND, "microseconds",                                \
     "a query is answered after this time, even if it may wait longer")        \
+  X(query_time_us, 0, "microseconds",                                         \
+    "a query fails if the machine runs it for longer; by default none does")  \
   X(connections, 1024, "connections", "client connections of one member")     \
   X(greeting_us, 10 * RAFT_SECOND, "microseconds",                            \
     "from accepting a connection to the end of its first message")            \

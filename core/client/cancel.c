@@ -3,9 +3,10 @@
 ** cancel.c - frees the places that cancelled queries have at a member.
 **
 ** The client sends their ids in the notification "cancel", and the member
-** answers those queries. An older member ignores the notification, and counts
-** the queries against the connection's limit until their waits end. If it
-** reaches that limit, the client makes a new connection. */
+** answers those queries, or interrupts one that keeps running. An older member
+** ignores the notification, and counts the queries against the connection's
+** limit until their waits end. If it reaches that limit, the client makes a new
+** connection. */
 
 #include "client/inside.h"
 #include "wire/value.h"
@@ -43,7 +44,9 @@ void client_cancels_send (struct client *client) {
 void client_cancels_add (struct client *client,
                          const struct client_call *call) {
   struct client_cancels *cancels = &client->cancels;
-  if (call->lane != CLIENT_LANE_WAIT || call->place != CLIENT_SENT) {
+  bool is_wait = call->lane == CLIENT_LANE_WAIT;
+  if (call->kind != CLIENT_QUERY || call->place != CLIENT_SENT
+      || !(is_wait || client->options.cancels_queries)) {
     return;
   }
   if (cancels->count == WIRE_CANCEL_MAX
@@ -52,7 +55,7 @@ void client_cancels_add (struct client *client,
   }
   cancels->endpoint = call->endpoint;
   cancels->ids[cancels->count++] = call->id;
-  client->endpoints[call->endpoint].abandoned++;
+  client->endpoints[call->endpoint].abandoned += is_wait;
 }
 
 void client_cancels_on_late (struct client *client, unsigned endpoint) {

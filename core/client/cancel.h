@@ -17,7 +17,7 @@ struct client_cancels {
 };
 
 /* ---- cancel.c ----------------------------------------------------------- */
-/* Called before a call is cancelled. */
+/* Called before a call is cancelled or times out. */
 void client_cancels_add (struct client *client, const struct client_call *call);
 /* Tells the member of the cancelled queries. */
 void client_cancels_send (struct client *client);

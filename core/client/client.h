@@ -54,6 +54,9 @@ struct client_options {
   /* Connect to addresses[0] first instead of a random address, and prefer it
   ** for reads that any member can answer. */
   bool starts_at_first;
+  /* Tell the member of every query that is given up, not only of cancelled
+  ** waits. A simulated machine could not be interrupted anyway. */
+  bool cancels_queries;
 };
 
 RAFT_HIDDEN_BEGIN

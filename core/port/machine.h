@@ -19,7 +19,13 @@
 ** with MACHINE_SWITCH or MACHINE_DISCARD. During an upgrade the member neither
 ** takes or restores a snapshot nor applies an entry. Until the upgrade ends,
 ** queries and digests use the old version's state, unless MACHINE_PREPARE had
-** to close that state (see 'closes_first'). */
+** to close that state (see 'closes_first').
+**
+** A query that runs out of memory or stack, or is cancelled, may leave a cache
+** half written. Its machine is then "spoiled", and fails every request that
+** needs the state. MACHINE_OPEN, MACHINE_RESTORE and MACHINE_SWITCH replace
+** that state. A snapshot that has begun goes on, or fails with
+** 'should_retry'. */
 
 #ifndef RAFT_PORT_MACHINE_H
 #define RAFT_PORT_MACHINE_H
@@ -197,9 +203,14 @@ struct machine_request {
   /* PREPARE: also check that the new code can take a snapshot and restore it,
   ** as a restart would require. */
   bool checks_restart;
-  /* PREPARE: the member's thread sets this flag to cancel the running request.
-  ** The machine then stops soon, even if its code is in an endless loop. */
+  /* PREPARE, QUERY: the member's thread sets this flag to cancel the running
+  ** request. The machine then stops soon, even if its code is in an endless
+  ** loop. A query looks at the flag only when it is interrupted. */
   _Atomic bool is_cancelled;
+  bool is_spoiled; /* the machine is spoiled, by this request or before it */
+  /* APPLY, QUERY: the number of entries that the machine has begun, if it
+  ** counts them. The call of next_tick() counts as one more. */
+  _Atomic size_t begun;
   /* OPEN sets this to the hash of the machine's source code, and DIGEST to the
   ** hash of its state. */
   uint64_t hash;
@@ -229,6 +240,14 @@ struct port_machine {
   const struct machine_report *report;
 };
 
+#define MACHINE_PLACE_BYTES 80
+
+/* The line at which an interrupted machine was, such as "shop.lua:12". */
+struct machine_place {
+  _Atomic bool is_known; /* the machine no longer writes to 'text' */
+  char text[MACHINE_PLACE_BYTES];
+};
+
 /* A state machine. 'perform' executes one request synchronously on the calling
 ** thread and sets its results and status. It does not call 'done'. */
 struct machine {
@@ -236,6 +255,10 @@ struct machine {
   void (*free) (struct machine *machine);
   /* Fills in *report, on the thread of 'perform'. NULL: it makes no reports. */
   void (*report) (struct machine *machine, struct machine_report *report);
+  /* Called by a signal handler on the thread that performs an APPLY or a QUERY,
+  ** if 'runs_on_any_thread' is set. The machine soon ends a cancelled query,
+  ** and fills in *place unless that is known. May be NULL. */
+  void (*interrupt) (struct machine *machine, struct machine_place *place);
   /* If true, APPLY and QUERY need not run on the same thread as earlier
   ** requests. Only 'perform' changes this flag. */
   bool runs_on_any_thread;

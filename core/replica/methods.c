@@ -16,7 +16,7 @@
 **   backup, backup_read                see snapshot/backup.c
 **   first_entry    []                  -> entry 1, for members that join
 **
-** The notification "cancel" ends queries that wait (requests/cancel.c).
+** The notification "cancel" ends queries (requests/cancel.c).
 **
 ** Only for operators, who have the role admin or connect through the socket in
 ** the member's directory:
@@ -255,7 +255,7 @@ static int serve (struct replica *replica, uint64_t number,
   } else if (is_named (rpc.method, WIRE_GREETING_METHOD)) {
     return serve_greeting (replica, connection, rpc.params);
   } else if (is_named (rpc.method, WIRE_CANCEL_METHOD)) {
-    replica_cancel_waits (replica, connection, rpc.params);
+    replica_cancel_reads (replica, connection, rpc.params);
   }
   return RAFT_OK;
 }

@@ -14,6 +14,7 @@
 #include "replica/replies/replies.h"
 #include "replica/requests/lag.h"
 #include "replica/requests/requests.h"
+#include "replica/requests/runaway.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
 #include "replica/upgrade/upgrade.h"
@@ -34,6 +35,10 @@ static bool process_once (struct replica *replica) {
   moved |= replica_is_running (replica) && replica_process_snapshots (replica);
   moved |= replica_is_running (replica) && replica_process_apply (replica);
   moved |= replica_is_running (replica) && replica_process_sessions (replica);
+  if (has (replica, ACTIVITY_RUNAWAY)) {
+    moved |= replica_process_rebuild (replica);
+    replica_process_runaway (replica);
+  }
   moved |= has (replica, ACTIVITY_WAIT) && replica_process_waits (replica);
   moved |= replica_is_running (replica) && replica_process_reads (replica);
   moved |= replica_is_running (replica) && replica_process_stall (replica);
@@ -74,6 +79,9 @@ raft_time replica_deadline (const struct replica *replica) {
   deadline = earlier (deadline, replica_probes_deadline (replica));
   if (has (replica, ACTIVITY_TIMED)) {
     deadline = earlier (deadline, replica_ticks_deadline (replica));
+  }
+  if (has (replica, ACTIVITY_REST)) {
+    deadline = earlier (deadline, replica_rest_deadline (replica));
   }
   if (has (replica, ACTIVITY_WAIT)) {
     deadline = earlier (deadline, replica_waits_deadline (replica));

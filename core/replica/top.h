@@ -27,6 +27,10 @@ void replica_process_pending (struct replica *replica);
 
 bool replica_process_apply (struct replica *replica);
 
+/* ---- rebuild.c -------------------------------------------------------- */
+
+bool replica_process_rebuild (struct replica *replica);
+
 /* ---- stall.c ---------------------------------------------------------- */
 
 bool replica_process_stall (struct replica *replica);

@@ -5,7 +5,9 @@
 
 #include "session/admit.h"
 
+#include "raft/message.h"
 #include "session/keys.h"
+#include "wire/value.h"
 #include "wire/version.h"
 
 #define DRAWN_MIN UINT64_C (10000000000000)
@@ -67,6 +69,36 @@ int replica_admit_close (struct session_table *table,
   }
   return replica_session_close (table, entry->session) ? RAFT_OK
                                                        : RAFT_ESESSION_EXPIRED;
+}
+
+int replica_admit_again (struct session_table *table, uint64_t *agreed,
+                         const struct wire_entry *entry,
+                         struct session_record **record, bool *is_fresh) {
+  int status = RAFT_OK;
+  *record = NULL;
+  *is_fresh = entry->kind == RAFT_ENTRY_TICK;
+  while (replica_session_time (table, entry->time) != 0) {
+  }
+  if (entry->kind == RAFT_ENTRY_SESSION_OPEN) {
+    uint64_t id, expired;
+    status = replica_admit_open (table, entry, *agreed, &id, &expired);
+  } else if (entry->kind == RAFT_ENTRY_AGREED) {
+    struct wire_cursor cursor = { entry->payload, entry->payload_size, 0 };
+    uint64_t features;
+    if (wire_cursor_unsigned (&cursor, UINT64_MAX, &features) == RAFT_OK) {
+      *agreed |= features;
+    }
+  } else if (entry->kind == RAFT_ENTRY_SESSION_CLOSE) {
+    status = replica_admit_close (table, entry);
+  } else if (entry->kind == RAFT_ENTRY_COMMAND) {
+    status = replica_admit_command (table, entry, record, is_fresh);
+  }
+  /* The result of a command with an idempotency key is not stored, because a
+  ** replay only has to recognise retries of the command. */
+  if (!*is_fresh || entry->key.size > 0) {
+    *record = NULL;
+  }
+  return status;
 }
 
 uint64_t replica_session_expire_excess (struct session_table *table) {

@@ -43,6 +43,13 @@ int replica_admit_command (struct session_table *table,
 ** session), RAFT_ESESSION_EXPIRED (there is no such session). */
 int replica_admit_close (struct session_table *table,
                          const struct wire_entry *entry);
+/* Applies an entry of any kind to the table and to the features in *agreed, for
+** a replay that answers no client. Sets *is_fresh if the machine must apply the
+** entry, and *record to the record for its result, or to NULL. Returns RAFT_OK,
+** or the error with which a member refuses the entry. */
+int replica_admit_again (struct session_table *table, uint64_t *agreed,
+                         const struct wire_entry *entry,
+                         struct session_record **record, bool *is_fresh);
 /* If the table has more sessions than its limit allows, expires the least
 ** recently used session and returns its id. Otherwise returns 0. After a new
 ** machine version has lowered the limit, call this function until it returns

@@ -518,6 +518,7 @@ int real_client_init (struct real_client *caller,
   inner->retry_us = options->retry_us;
   inner->no_session = options->no_session;
   inner->starts_at_first = options->starts_at_first;
+  inner->cancels_queries = true;
   return client_new (&caller->client, inner);
 }
 

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "replica/slow.h"
 #include "uv/inside.h"
 
 /* A report near the memory limit collects garbage. The next one waits this many
@@ -81,6 +82,10 @@ static void on_report (struct machine_request *request) {
   struct real_server *server = request->owner;
   struct real_report *report = &server->report;
   const struct machine_report *made = &server->apply.report;
+  if (replica_is_spoiled (server->replica)) {
+    report->is_pending = false; /* the report is not of the present state */
+    return;
+  }
   log_news (server, made);
   report->latest = *made;
   if (made->is_collecting && server->state == REAL_STATE_SERVING) {

@@ -2,6 +2,7 @@
 **
 ** sweep.c - the checks that a member runs every REAL_SWEEP_MS. */
 
+#include "replica/slow.h"
 #include "uv/inside.h"
 
 static void on_directory_removed (struct fs_request *request) {
@@ -9,10 +10,46 @@ static void on_directory_removed (struct fs_request *request) {
   real_server_fail (request->owner, request->status, &why);
 }
 
+/* One sweep asks the machine for its line, and the next one warns. */
+static void name_stalled_call (struct real_server *server,
+                               const struct machine_request *request) {
+  struct real_apply *apply = &server->apply;
+  apply->stalled_sweeps++;
+  if (apply->stalled_sweeps == 1) {
+    apply->place.is_known = false;
+    real_apply_interrupt (apply, request);
+  } else if (apply->stalled_sweeps == 2) {
+    replica_warn_of_call (server->replica, request,
+                          apply->place.is_known ? apply->place.text : "");
+  }
+}
+
+static void check_running_call (struct real_server *server, void *argument) {
+  raft_time ran_us;
+  struct machine_request *request
+    = real_worker_stuck (&server->apply.worker, &ran_us);
+  (void)argument;
+  if (request == NULL || (request->operation != MACHINE_APPLY
+                          && request->operation != MACHINE_QUERY)) {
+    return;
+  }
+  if (request->operation == MACHINE_QUERY
+      && replica_should_cancel (server->replica, request, ran_us)) {
+    request->is_cancelled = true;
+    real_apply_interrupt (&server->apply, request);
+  }
+  if (ran_us >= server->options.limits.apply_stall_us) {
+    name_stalled_call (server, request);
+  }
+}
+
 void real_on_sweep (uv_timer_t *timer) {
   struct real_server *server = timer->data;
   if (server->state == REAL_STATE_SERVING) {
     real_disk_watch (&server->disk, on_directory_removed);
+  }
+  if (server->has_apply_thread) {
+    real_server_enter (server, check_running_call, NULL);
   }
   real_security_refresh (server);
   real_disk_measure (&server->disk);

@@ -104,6 +104,7 @@ function node.start(given)
     listen = o.listen, mixed_vm = o.mixed_vm,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
+      interpreted = limits ~= nil and limits.query_time_us ~= nil,
       memory = o.memory, instructions = o.instructions, unversioned = true,
       repairs = o.repair,
     },

@@ -76,6 +76,7 @@ struct cluster_member {
   /* how long the machine reports that taking a snapshot has paused it */
   raft_time copy_us;
   uint64_t queries;       /* how many the machine has run */
+  bool is_spoiled;
   bool is_restoring;      /* it has got a part of a snapshot */
   raft_time query_us;     /* how long it reports that a query took */
   uint64_t image_hash;    /* state hash that snapshots report; 0: none */

@@ -13,6 +13,7 @@
 #include "base/panic.h"
 #include "bindings/compat.h"
 #include "bindings/value/field.h"
+#include "replica/slow.h"
 #include "wire/upgrade.h"
 #include "wire/value.h"
 
@@ -282,9 +283,44 @@ static void note_request (struct cluster_member *member,
   }
 }
 
+/* The query "runaway…" writes to the state, and spoils the machine. Returns
+** whether the request has failed because of that. */
+static bool is_refused_as_spoiled (struct cluster_member *member,
+                                   struct machine_request *request) {
+  enum machine_operation operation = request->operation;
+  struct wire_value value;
+  if (member->is_spoiled
+      && (operation == MACHINE_OPEN || operation == MACHINE_RESTORE)) {
+    member->is_spoiled = false;
+    cluster_machine_clear (member);
+  } else if (member->is_spoiled && operation == MACHINE_SWITCH) {
+    member->is_spoiled = false;
+    free (member->applied[--member->applied_count].payload);
+  } else if (!member->is_spoiled && operation == MACHINE_QUERY
+             && begins_with (request->entries->payload,
+                             request->entries->payload_size, "runaway",
+                             &value)) {
+    member->is_spoiled = true;
+    add_applied (member, request->entries);
+    request->took_us = member->query_us;
+  }
+  request->is_spoiled = member->is_spoiled;
+  if (!member->is_spoiled || operation == MACHINE_PULL
+      || operation == MACHINE_DROP || operation == MACHINE_DISCARD) {
+    return false;
+  }
+  request->state.should_retry = operation == MACHINE_SNAPSHOT;
+  request->status
+    = operation == MACHINE_SNAPSHOT ? RAFT_EAPPLY_FAILED : RAFT_ENOMEM;
+  return true;
+}
+
 void cluster_machine_perform (struct cluster_member *member,
                               struct machine_request *request) {
   note_request (member, request->operation);
+  if (is_refused_as_spoiled (member, request)) {
+    return;
+  }
   request->status = RAFT_OK;
   request->signals.has_ticks = member->has_ticks;
   request->signals.next_tick_us = 10 * RAFT_MILLISECOND;
@@ -405,6 +441,16 @@ static int cluster_l_flush_late (lua_State *L) {
   return 0;
 }
 
+/* cluster:should_cancel (id, us) returns whether the member would cut off the
+** query that its held machine has got, after it has run for so long. */
+static int cluster_l_should_cancel (lua_State *L) {
+  const struct cluster_member *member = cluster_member_at (L, 2);
+  raft_time ran_us = (raft_time)luaL_checknumber (L, 3);
+  lua_pushboolean (
+    L, replica_should_cancel (member->replica, member->requests[0], ran_us));
+  return 1;
+}
+
 static int cluster_l_skew (lua_State *L) {
   cluster_member_at (L, 2)->skew_from = (raft_index)luaL_checknumber (L, 3);
   return 0;
@@ -482,6 +528,7 @@ void cluster_machine_add_methods (lua_State *L) {
     { "lose_file", cluster_l_lose_file },
     { "performed", cluster_l_performed },
     { "flush_late", cluster_l_flush_late },
+    { "should_cancel", cluster_l_should_cancel },
     { "skew", cluster_l_skew },
     { "set_image_hash", cluster_l_set_image_hash },
     { "set_copy_us", cluster_l_set_copy_us },

@@ -15,8 +15,8 @@
 
 _Static_assert (ACTIVITY_COUNT <= 32, "one bit for each activity");
 
-#define NO_STATE (A (UNLOADED) | A (RELOAD))
-#define CHANGING_CODE (A (CONVERT) | A (RELOAD))
+#define NO_STATE (A (UNLOADED) | A (RELOAD) | A (SPOILED))
+#define CHANGING_CODE (A (CONVERT) | A (RELOAD) | A (SPOILED))
 #define HOLD_PROPOSALS (A (FIRST) | A (DECIDE))
 
 /* What must have ended before an activity begins. An activity without a row
@@ -27,7 +27,8 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
   [ACTIVITY_APPLY] = A (APPLY) | A (FREEZE) | NO_STATE | A (CONVERT),
   /* A conversion occupies the machine's thread, so queries stay queued. */
   [ACTIVITY_QUERY]
-    = NO_STATE | A (AHEAD) | A (RESTORE) | A (CONVERT) | A (REPLACED),
+    = NO_STATE | A (AHEAD) | A (RESTORE) | A (CONVERT) | A (REPLACED)
+      | A (REST),
   /* Commands could not be applied, or the code is about to change. */
   [ACTIVITY_TICK] = HOLD_PROPOSALS | NO_STATE | A (AHEAD) | A (AWAIT)
                     | A (INSTALL) | A (CONVERTED),
@@ -36,7 +37,8 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
   /* RESTORE has no row. install.c waits until the machine has done all that
   ** changes its state, and earlier queries simply run first. */
   [ACTIVITY_RELOAD]
-    = A (APPLY) | A (SAVE) | A (AWAIT) | A (INSTALL) | A (RELOAD),
+    = A (APPLY) | A (SAVE) | A (AWAIT) | A (INSTALL) | A (RELOAD)
+      | A (SPOILED),
   [ACTIVITY_CONVERT] = A (APPLY) | A (SAVE) | A (INSTALL) | CHANGING_CODE,
   /* The old state stays, so a snapshot of it that is being written goes on. */
   [ACTIVITY_DISCARD] = A (APPLY) | A (FREEZE) | A (INSTALL) | CHANGING_CODE,
@@ -44,6 +46,10 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
   /* While the leader takes a snapshot, the other members are probably taking
   ** theirs, and could not convert their states. */
   [ACTIVITY_UPGRADE] = A (SAVE) | A (PREFLIGHT),
+  /* A rebuild reads snapshot and log, which SAVE and INSTALL replace. */
+  [ACTIVITY_REBUILD] = A (OPEN) | A (QUERY) | A (SAVE) | A (INSTALL)
+                       | A (RELOAD) | A (CONVERT) | A (REBUILD),
+  [ACTIVITY_INSTALL] = A (REBUILD),
   /* A closing member has ended its work on snapshots before it asks. */
   [ACTIVITY_CLOSE] = A (OPEN) | A (APPLY) | A (QUERY) | A (CONVERT)
                      | A (PREFLIGHT) | A (CLOSE),

@@ -46,6 +46,12 @@ enum replica_activity {
   ACTIVITY_UPGRADE,   /* an operator's upgrade has not been answered yet */
   ACTIVITY_PREFLIGHT, /* the machine tries new code in the background */
   ACTIVITY_DECIDE,    /* the next entry must be the verdict on an upgrade */
+  /* machine/, after a query was cut off (rebuild.c) */
+  ACTIVITY_SPOILED,   /* the state may be half written */
+  ACTIVITY_REBUILD,   /* it is being built again from snapshot and log */
+  /* requests/, after such a query (runaway.c) */
+  ACTIVITY_RUNAWAY,   /* the query is remembered */
+  ACTIVITY_REST,      /* commands have the machine for themselves */
   ACTIVITY_COUNT
 };
 

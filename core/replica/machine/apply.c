@@ -162,8 +162,12 @@ static int keep_first (struct replica *replica) {
 static void on_applied (struct machine_request *request) {
   struct replica *replica = request->owner;
   replica_enter (replica);
-  replica->machine->apply.is_answered = true;
-  replica_output_write (replica, request);
+  if (request->is_spoiled) {
+    replica->machine->apply.is_returned = true;
+  } else {
+    replica->machine->apply.is_answered = true;
+    replica_output_write (replica, request);
+  }
   if (replica_is_running (replica) && request->status == RAFT_OK) {
     replica_ticks_applied (replica, request);
   }
@@ -492,9 +496,7 @@ bool replica_apply_continue (struct replica *replica, uint64_t *entry_bytes) {
       return false;
     }
     if (apply->request.status != RAFT_OK && apply->count > 0) {
-      replica_stop (replica, apply->request.status,
-                    apply->request.message[0] != '\0'
-                      ? apply->request.message : NULL);
+      replica_stop_in_call (replica, &apply->request);
       return false;
     }
     if (!apply->has_part || !apply_results (replica, entry_bytes)) {

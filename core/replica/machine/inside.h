@@ -12,6 +12,7 @@
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/output.h"
+#include "replica/machine/replay.h"
 #include "replica/machine/result_hash.h"
 #include "replica/machine/ticks.h"
 #include "replica/machine/versions.h"
@@ -58,6 +59,7 @@ struct replica_apply {
   raft_index batch_end; /* end (exclusive) of the batch; 0: no batch is
                            pending */
   bool is_answered;     /* the machine has answered the batch */
+  bool is_returned;     /* a spoiled machine has returned the batch undone */
   /* The applied index has yet to be reported to the engine. */
   bool must_report;
   raft_index done;      /* results up to here (exclusive) are handled */
@@ -101,6 +103,10 @@ struct replica_machine {
   struct machine_code code;
   struct machine_ticks ticks;
   struct replica_output output;
+  /* The versions as they were stored for version 1, if this member has applied
+  ** its entry. A replay may have to begin before that entry. */
+  struct raft_slice oldest_versions;
+  struct replica_replay *replay; /* NULL unless a rebuild is under way */
 
   /* These fields must come last. To save time, replica_machine_new zeroes this
   ** struct only up to apply.plans, and initialises the rest selectively. */
@@ -115,6 +121,10 @@ void replica_apply_free (struct replica *replica);
 
 /* ---- machine.c -------------------------------------------------------- */
 
+/* Returns the bounds of the sessions while the version 'current' is in use. */
+struct session_bounds replica_machine_bounds (
+  const struct replica *replica, struct wire_session_limits limits,
+  const struct decoded_version *current);
 void replica_machine_set_limits (struct replica *replica,
                                  struct wire_session_limits limits);
 /* Expires the least recently used sessions until their number is within the
@@ -145,13 +155,17 @@ int replica_versions_decode (struct raft_slice stored,
 ** size. They do if the current machine version uses revision 2 or later of the
 ** sandbox. Under revision 1, a session does not store a result that exceeds the
 ** member's own limit entry_bytes. */
-bool replica_version_keeps_results (const struct replica *replica);
+bool replica_version_keeps_results (const struct decoded_version *current);
 /* Replaces this member's machine versions with 'stored', the encoded versions
 ** of a snapshot. replica_code_load must have accepted 'stored' before. */
 void replica_versions_adopt (struct replica *replica,
                              struct raft_slice stored);
 
 /* ---- plan.c: one function for each kind of entry ---------------------- */
+/* Fills in what the machine gets for a command. */
+void replica_describe_entry (const struct session_table *sessions,
+                             const struct wire_entry *entry,
+                             struct machine_entry *given);
 void replica_plan_command (struct replica *replica,
                            const struct wire_entry *entry,
                            struct replica_plan *plan);

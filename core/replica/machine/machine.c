@@ -39,6 +39,8 @@ void replica_machine_free (struct replica *replica) {
   struct replica_machine *machine = replica->machine;
   replica_session_table_free (&machine->sessions);
   replica_apply_free (replica);
+  replica_replay_free (replica);
+  raft_slice_release (&machine->oldest_versions);
   raft_slice_release (&machine->versions.stored);
   raft_slice_release (&machine->code.bytes);
   raft_slice_release (&machine->first.entry);
@@ -167,7 +169,7 @@ bool replica_machine_is_open (const struct replica *replica) {
 
 bool replica_machine_close (struct replica *replica) {
   struct replica_machine *machine = replica->machine;
-  if (machine->apply.is_answered) {
+  if (machine->apply.is_answered || machine->apply.is_returned) {
     replica_release (replica, ACTIVITY_APPLY); /* nobody needs the results */
   }
   if (replica_may (replica, ACTIVITY_CLOSE)) {
@@ -235,6 +237,7 @@ void replica_machine_switched (struct replica *replica,
   uint64_t version = request->version.number;
   replica->machine->version = version > 0 ? version : 1;
   replica->machine->hash = request->hash;
+  replica_release (replica, ACTIVITY_SPOILED);
   replica->machine->ticks.is_supported = request->signals.has_ticks;
   replica_claim_if (replica, ACTIVITY_TIMED, request->signals.has_ticks);
   replica_ticks_forget (replica);
@@ -242,17 +245,24 @@ void replica_machine_switched (struct replica *replica,
                     replica->machine->held_version > replica->machine->version);
 }
 
-void replica_machine_set_limits (struct replica *replica,
-                                 struct wire_session_limits limits) {
+struct session_bounds replica_machine_bounds (
+  const struct replica *replica, struct wire_session_limits limits,
+  const struct decoded_version *current) {
   struct raft_limits all = replica->options.limits;
 #define X(name) all.name = limits.name;
   WIRE_SESSION_LIMITS (X)
 #undef X
-  if (replica_version_keeps_results (replica)
+  if (replica_version_keeps_results (current)
       && all.entry_bytes < MACHINE_RESULT_MAX) {
     all.entry_bytes = MACHINE_RESULT_MAX;
   }
-  replica->machine->sessions.bounds = replica_session_bounds (&all);
+  return replica_session_bounds (&all);
+}
+
+void replica_machine_set_limits (struct replica *replica,
+                                 struct wire_session_limits limits) {
+  replica->machine->sessions.bounds = replica_machine_bounds (
+    replica, limits, &replica->machine->versions.current);
 }
 
 void replica_machine_expire_excess (struct replica *replica) {
@@ -286,6 +296,7 @@ void replica_machine_continue (struct replica *replica, raft_index index,
   machine->applied = machine->last_command = index;
   machine->applied_time = time;
   machine->apply.next = machine->apply.end = index + 1;
+  replica_release (replica, ACTIVITY_SPOILED);
   replica_ticks_forget (replica);
 }
 

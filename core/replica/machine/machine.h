@@ -139,6 +139,14 @@ bool replica_answer_applied (struct replica *replica,
 ** large. A small buffer is kept for reuse. */
 void replica_request_done (struct machine_request *request);
 
+/* ---- blame.c ---------------------------------------------------------- */
+/* Names the call that an APPLY or a QUERY has begun last, such as "the command
+** 'slice' of entry 7". */
+struct raft_detail replica_name_call (const struct machine_request *request);
+/* Stops the member because this APPLY has halted the machine. */
+void replica_stop_in_call (struct replica *replica,
+                           const struct machine_request *request);
+
 /* ---- divergence.c ----------------------------------------------------- */
 /* Sends the latest result hashes to a new leader. */
 void replica_report_hashes (struct replica *replica);

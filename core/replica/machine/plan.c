@@ -10,15 +10,26 @@
 #include "session/admit.h"
 #include "wire/rpc.h"
 
+void replica_describe_entry (const struct session_table *sessions,
+                             const struct wire_entry *entry,
+                             struct machine_entry *given) {
+  struct wire_view client
+    = entry->is_from_owner ? replica_session_owner (sessions, entry->session)
+                           : entry->client;
+  given->index = entry->index;
+  given->time = entry->time;
+  given->random = entry->random;
+  given->payload = entry->payload;
+  given->payload_size = entry->payload_size;
+  given->client = client.data;
+  given->client_size = client.size;
+  given->is_tick = false;
+}
+
 static void plan_machine (struct replica *replica,
                           const struct wire_entry *entry,
                           struct replica_plan *plan) {
   struct replica_apply *apply = &replica->machine->apply;
-  struct machine_entry *given = &apply->entries[apply->count];
-  struct wire_view client
-    = entry->is_from_owner
-        ? replica_session_owner (&replica->machine->sessions, entry->session)
-        : entry->client;
   if (entry->index <= replica->machine->held_index) {
     /* The state that the machine keeps on disk already includes this command,
     ** but its result was not stored. */
@@ -29,14 +40,8 @@ static void plan_machine (struct replica *replica,
   plan->kind = PLAN_MACHINE;
   plan->slot = apply->count++;
   apply->results[plan->slot].separate_block = NULL;
-  given->index = entry->index;
-  given->time = entry->time;
-  given->random = entry->random;
-  given->payload = entry->payload;
-  given->payload_size = entry->payload_size;
-  given->client = client.data;
-  given->client_size = client.size;
-  given->is_tick = false;
+  replica_describe_entry (&replica->machine->sessions, entry,
+                          &apply->entries[plan->slot]);
 }
 
 void replica_plan_command (struct replica *replica,

@@ -67,8 +67,8 @@ struct wire_session_limits replica_version_limits (
   return own;
 }
 
-bool replica_version_keeps_results (const struct replica *replica) {
-  return replica->machine->versions.current.code.semantics >= 2;
+bool replica_version_keeps_results (const struct decoded_version *current) {
+  return current->code.semantics >= 2;
 }
 
 /* Warns if a session limit set in this member's options is overridden by the
@@ -155,6 +155,10 @@ static bool activate (struct replica *replica, struct wire_view payload,
   next.proposed.size = 0;
   if (!store (replica, &next, replaced.number != 0 ? &replaced : NULL)) {
     return false;
+  }
+  if (versions->current.number == 1) {
+    raft_slice_release (&replica->machine->oldest_versions);
+    replica->machine->oldest_versions = raft_slice_retain (versions->stored);
   }
   replica_machine_expire_excess (replica);
   replica_trace (replica, RAFT_TRACE_VERSION, versions->current.number, index,

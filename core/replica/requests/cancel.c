@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** cancel.c - ends the waiting queries that their client has given up.
+** cancel.c - ends the queries that their client has given up.
 **
 ** A cancelled query is still answered, so the client knows that its place is
 ** free. One notification names many queries, because it costs a pass over all
@@ -47,6 +47,7 @@ static void cancel (struct replica *replica, uint32_t slot) {
   struct replica_caller caller = read->caller;
   if (read->state == READ_ASKED) {
     read->wait_until = 0; /* the machine has it, and its answer is sent */
+    read->is_cancelled = true;
     return;
   }
   caller.outcomes = NULL; /* no failure of the member */
@@ -54,7 +55,7 @@ static void cancel (struct replica *replica, uint32_t slot) {
   replica_answer_error (replica, &caller, RAFT_ECANCELLED, NULL);
 }
 
-void replica_cancel_waits (struct replica *replica,
+void replica_cancel_reads (struct replica *replica,
                            const struct replica_connection *connection,
                            struct wire_view params) {
   const struct replica_reads *reads = &replica->requests->reads;
@@ -65,10 +66,18 @@ void replica_cancel_waits (struct replica *replica,
   read_ids (params, &cancelled);
   for (uint32_t slot = 1; slot < reads->used; slot++) {
     const struct replica_read *read = replica_reads_at (reads, slot);
-    if (read->state != READ_FREE && read->caller.may_wait
+    if (read->state != READ_FREE && read->question.size > 0
         && read->caller.serial == serial
         && is_listed (&cancelled, read->caller.id)) {
       cancel (replica, slot);
     }
   }
+}
+
+bool replica_is_given_up (const struct replica *replica,
+                          const struct machine_request *query) {
+  const struct replica_reads *reads = &replica->requests->reads;
+  const struct replica_read *read
+    = replica_reads_at (reads, reads->asked[query - reads->requests]);
+  return read->is_cancelled || !replica_is_connected (replica, &read->caller);
 }

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: MIT
 **
-** cancel.h - ends the waiting queries that their client has given up. */
+** cancel.h - ends the queries that their client has given up. */
 
 #ifndef RAFT_REPLICA_REQUESTS_CANCEL_H
 #define RAFT_REPLICA_REQUESTS_CANCEL_H
 
+#include "port/machine.h"
 #include "replica/replies/replies.h"
 
 RAFT_HIDDEN_BEGIN
 
 /* Handles the notification "cancel". 'params' lists ids of requests on this
-** connection. Ids that name no unanswered query with a wait are ignored. */
-void replica_cancel_waits (struct replica *replica,
+** connection. Ids that name no unanswered query are ignored. */
+void replica_cancel_reads (struct replica *replica,
                            const struct replica_connection *connection,
                            struct wire_view params);
+/* Returns whether no client waits for this query, which the machine has. */
+bool replica_is_given_up (const struct replica *replica,
+                          const struct machine_request *query);
 
 RAFT_HIDDEN_END
 

@@ -10,6 +10,7 @@
 #include "replica/requests/queue.h"
 #include "replica/requests/reads.h"
 #include "replica/requests/requests.h"
+#include "replica/requests/runaway.h"
 #include "replica/requests/ticks.h"
 #include "wal/wal.h"
 
@@ -38,6 +39,7 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_waits waits;
   struct replica_lag lag;
+  struct replica_runaway runaway;
   struct replica_features features;
   struct replica_ticks ticks;
   /* This member warns once per term that log entries in stored format 1 cannot

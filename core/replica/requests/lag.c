@@ -60,9 +60,11 @@ bool replica_is_read_stalled (const struct replica *replica) {
   return is_overdue (replica, replica->requests->lag.asked_at);
 }
 
+/* The rebuild after a runaway counts as a query. */
 bool replica_is_query_stalled (const struct replica *replica) {
   const struct replica_reads *reads = &replica->requests->reads;
-  return reads->asked_count > 0
+  return (reads->asked_count > 0
+          || replica->requests->runaway.forgets_at == RAFT_TIME_MAX)
          && replica->now - reads->progress_at
               >= replica->options.limits.apply_stall_us;
 }

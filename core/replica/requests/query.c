@@ -299,7 +299,6 @@ static void on_answered (struct machine_request *request) {
   uint32_t slot = reads->asked[i];
   replica_enter (replica);
   replica_output_write (replica, request);
-  reads->asked[i] = 0;
   reads->asked_count--;
   reads->cost_us = reads->cost_us * 7 / 8;
   if (request->took_us > reads->cost_us) {
@@ -310,7 +309,12 @@ static void on_answered (struct machine_request *request) {
   if (may_share (replica_reads_at (reads, slot))) {
     share_answer (replica, replica_reads_at (reads, slot), request);
   }
-  conclude (replica, slot, request);
+  if (request->is_spoiled && replica_is_running (replica)) {
+    replica_runaway_on_returned (replica, slot, request);
+  } else {
+    conclude (replica, slot, request);
+  }
+  reads->asked[i] = 0;
   replica_request_done (request);
   replica_leave (replica);
 }
@@ -354,6 +358,10 @@ static void ask (struct replica *replica, uint32_t slot) {
     replica_reads_end (reads, slot); /* it would only delay the others */
     return;
   }
+  if (replica->requests->runaway.hash != 0
+      && replica_runaway_refuses (replica, slot)) {
+    return;
+  }
   while (reads->asked[i] != 0) {
     i++;
     raft_assert (i < READS_ASKED_MAX);
@@ -373,6 +381,9 @@ static void ask (struct replica *replica, uint32_t slot) {
   replica_read_describe (read, &reads->questions[i]);
   request->signals.topic = 0;
   request->took_us = 0;
+  if (request->is_cancelled) { /* an atomic store costs more than the test */
+    request->is_cancelled = false;
+  }
   request->entries = &reads->questions[i];
   request->entry_count = 1;
   request->results = &reads->results[i];

@@ -76,6 +76,7 @@ struct replica_read {
   uint64_t topic;
   bool has_waited;
   bool has_turn;
+  bool is_cancelled;        /* while the machine had it */
 };
 
 struct read_list {

@@ -4,6 +4,9 @@
 
 #include "uv/thread/machine.h"
 
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +17,70 @@
 ** least this size is copied by the thread that applied the command, not by the
 ** event loop, because allocating and filling a new MiB takes milliseconds. */
 #define APART_BYTES (16 * RAFT_KIB)
+
+/* ---- interrupting a call ------------------------------------------------ */
+
+/* A Lua state may be touched only by its own thread, so a signal takes the
+** request there. SIGURG is ignored by default, and those who use it must expect
+** spurious ones. The handler is installed only when a call runs too long. */
+static struct {
+  uv_once_t once;
+  struct sigaction earlier;
+} signal_process = { .once = UV_ONCE_INIT };
+static _Thread_local struct {
+  struct real_apply *volatile apply; /* whose call runs on this thread */
+  bool is_unblocked;
+} signal_thread;
+
+static void on_signal (int number, siginfo_t *info, void *context) {
+  const struct sigaction *earlier = &signal_process.earlier;
+  struct real_apply *apply
+    = info->si_code == SI_TKILL ? signal_thread.apply : NULL;
+  if (apply != NULL) {
+    apply->machine->interrupt (apply->machine, &apply->place);
+  } else if (earlier->sa_handler == SIG_DFL
+             || earlier->sa_handler == SIG_IGN) {
+    return;
+  } else if ((earlier->sa_flags & SA_SIGINFO) != 0) {
+    earlier->sa_sigaction (number, info, context);
+  } else {
+    earlier->sa_handler (number);
+  }
+}
+
+static void install_handler (void) {
+  struct sigaction action
+    = { .sa_flags = SA_SIGINFO | SA_RESTART | SA_ONSTACK };
+  action.sa_sigaction = on_signal;
+  (void)sigemptyset (&action.sa_mask);
+  (void)sigaction (SIGURG, &action, &signal_process.earlier);
+}
+
+void real_apply_interrupt (struct real_apply *apply,
+                           const struct machine_request *request) {
+  if (apply->is_interruptible) {
+    uv_once (&signal_process.once, install_handler);
+    real_worker_signal (&apply->worker, request, SIGURG);
+  }
+}
+
+static void perform_interruptibly (struct real_apply *apply,
+                                   struct machine_request *request) {
+  if (!signal_thread.is_unblocked) {
+    sigset_t signals;
+    (void)sigemptyset (&signals);
+    (void)sigaddset (&signals, SIGURG);
+    (void)pthread_sigmask (SIG_UNBLOCK, &signals, NULL);
+    signal_thread.is_unblocked = true;
+  }
+  signal_thread.apply = apply;
+  atomic_store_explicit (&apply->is_interruptible, true, memory_order_relaxed);
+  apply->machine->perform (apply->machine, request);
+  atomic_store_explicit (&apply->is_interruptible, false, memory_order_relaxed);
+  signal_thread.apply = NULL;
+}
+
+/* ---- requests ----------------------------------------------------------- */
 
 static void submit (struct port_machine *port,
                     struct machine_request *request) {
@@ -39,6 +106,18 @@ static void set_apart (const struct raft_buffer *bytes,
   result->separate_block = block;
 }
 
+/* Returns whether a request may run on the event loop's thread. The worker
+** calls this only while the machine is idle, so reading 'runs_on_any_thread' is
+** not a data race. */
+static bool is_short (void *owner, const void *job, const void *previous) {
+  const struct real_apply *apply = owner;
+  const struct machine_request *request = job;
+  (void)previous;
+  return apply->machine->runs_on_any_thread
+         && (request->operation == MACHINE_APPLY
+             || request->operation == MACHINE_QUERY);
+}
+
 static void perform (void *owner, void *job) {
   struct real_apply *apply = owner;
   struct machine_request *request = job;
@@ -49,7 +128,11 @@ static void perform (void *owner, void *job) {
     return;
   }
   request->state.in_background = true;
-  apply->machine->perform (apply->machine, request);
+  if (apply->machine->interrupt != NULL && is_short (apply, request, NULL)) {
+    perform_interruptibly (apply, request);
+  } else {
+    apply->machine->perform (apply->machine, request);
+  }
   if (request->operation == MACHINE_APPLY) {
     apply->batch_us = (uv_hrtime () - started) / 1000;
   } else if (request->operation == MACHINE_QUERY) {
@@ -65,24 +148,13 @@ static void perform (void *owner, void *job) {
   }
 }
 
-/* Returns whether a request may run on the event loop's thread. The worker
-** calls this only while the machine is idle, so reading 'runs_on_any_thread' is
-** not a data race. */
-static bool is_short (void *owner, const void *job, const void *previous) {
-  const struct real_apply *apply = owner;
-  const struct machine_request *request = job;
-  (void)previous;
-  return apply->machine->runs_on_any_thread
-         && (request->operation == MACHINE_APPLY
-             || request->operation == MACHINE_QUERY);
-}
-
 static void complete (void *owner, void *job) {
   struct real_apply *apply = owner;
   const struct machine_request *request = job;
   if (request->operation == MACHINE_APPLY) {
     raft_durations_add (&apply->took, apply->batch_us);
   }
+  apply->stalled_sweeps = 0;
   apply->complete (apply->owner, job);
 }
 

@@ -26,6 +26,9 @@ struct real_apply {
   struct machine_request report_job;
   struct machine_report report;
   raft_time report_us;      /* each such job adds its duration */
+  _Atomic bool is_interruptible; /* the running request is */
+  struct machine_place place; /* where real_apply_interrupt found the machine */
+  unsigned stalled_sweeps;    /* sweeps that found the running call stalled */
   void *owner;
   /* Called on the event loop's thread for each finished request. The code that
   ** starts the machine's thread sets this callback, which must call
@@ -46,6 +49,11 @@ int real_apply_start (struct real_apply *apply, uv_loop_t *loop);
 ** report may be pending. */
 void real_apply_report (struct real_apply *apply,
                         void (*done) (struct machine_request *request));
+
+/* Calls the machine's function 'interrupt' in the middle of 'request'. Does
+** nothing if that is not running, or cannot be interrupted. */
+void real_apply_interrupt (struct real_apply *apply,
+                           const struct machine_request *request);
 
 /* Ends the thread and frees the machine. If the thread is still busy after
 ** 'bound_us', returns false and does not free the machine. */

@@ -61,6 +61,7 @@ static void note_duration (struct real_worker *worker, uint64_t took_ns) {
 static bool perform_first (struct real_worker *worker) {
   void *job = take (worker, &worker->first);
   worker->performing = job;
+  worker->performer = pthread_self ();
   worker->since = uv_hrtime ();
   uv_mutex_unlock (&worker->mutex);
   worker->perform (worker->owner, job);
@@ -204,9 +205,17 @@ void real_worker_submit (struct real_worker *worker, void *job) {
   }
 }
 
-const void *real_worker_stuck (struct real_worker *worker,
-                               raft_time *for_us) {
-  const void *job;
+void real_worker_signal (struct real_worker *worker, const void *job,
+                         int number) {
+  uv_mutex_lock (&worker->mutex);
+  if (worker->performing == job) {
+    (void)pthread_kill (worker->performer, number);
+  }
+  uv_mutex_unlock (&worker->mutex);
+}
+
+void *real_worker_stuck (struct real_worker *worker, raft_time *for_us) {
+  void *job;
   uv_mutex_lock (&worker->mutex);
   job = worker->performing;
   *for_us = job != NULL ? (uv_hrtime () - worker->since) / 1000 : 0;

@@ -14,7 +14,7 @@
 ** The worker wakes the event loop when a job has finished. Further jobs that
 ** finish before the loop responds need no further wakeup. If the callback
 ** 'can_wait' returns true, the worker puts off the wakeup until the next job
-** has finished. The worker's thread blocks all POSIX signals.
+** has finished. The worker's thread starts with all POSIX signals blocked.
 **
 ** With a runner (uv/runner.h), short jobs run "inline": the "runner thread",
 ** which normally runs the event loop, performs them between two iterations
@@ -57,7 +57,8 @@ struct real_worker {
   uint64_t typical_ns;     /* moving average of the durations of jobs */
   bool is_ending;
   bool has_ended;          /* the thread no longer accesses any memory */
-  const void *performing;  /* the current job; NULL: idle */
+  void *performing;        /* the current job; NULL: idle */
+  uv_thread_t performer;   /* the thread of the current job */
   uint64_t since;          /* when the current job started, in nanoseconds */
   uint64_t wakes;          /* how often the loop was woken */
   size_t link;             /* offset of 'runtime_data' in a job */
@@ -92,10 +93,12 @@ void real_worker_submit (struct real_worker *worker, void *job);
 ** memory that the thread and its jobs use. */
 bool real_worker_end (struct real_worker *worker, raft_time bound_us);
 
-/* After real_worker_end has returned false: returns the job that did not
-** finish and sets *for_us to how long it has been running. Returns NULL if no
-** job is running. */
-const void *real_worker_stuck (struct real_worker *worker, raft_time *for_us);
+/* Returns the running job, or NULL, and sets *for_us to how long it has been
+** running. Also works after real_worker_end has returned false. */
+void *real_worker_stuck (struct real_worker *worker, raft_time *for_us);
+/* Sends a signal to the thread that performs 'job', if that is running. */
+void real_worker_signal (struct real_worker *worker, const void *job,
+                         int number);
 
 /* Returns how often the loop was woken. */
 uint64_t real_worker_wakes (struct real_worker *worker);

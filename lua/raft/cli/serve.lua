@@ -71,8 +71,10 @@ end
 local function memory_hint(given)
   local memory = given.memory or DEFAULT_MEMORY
   return ("The machine may use --memory %s, if the host has that much free.\n"
-    .. "Nothing is lost. Start this member again with more, such as --memory"
-    .. " %s,\nand the other members too: they hold the same state.\n"):format(
+    .. "Nothing is lost. More memory cannot help a command that allocates"
+    .. " without end.\nIf the state has grown, start this member again with"
+    .. " more, such as --memory %s,\nand the other members too: they hold the"
+    .. " same state.\n"):format(
     quantity.size_text(memory), quantity.size_text(2 * memory))
 end
 

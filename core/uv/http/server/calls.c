@@ -7,6 +7,7 @@
 #include "uv/http/server/inside.h"
 #include "uv/http/server/json.h"
 #include "wire/entry.h"
+#include "wire/value.h"
 
 #define KEY_BYTES_MOST 255
 
@@ -65,6 +66,26 @@ void http_call_query (struct http_connection *connection, const char *method,
                       const struct wire_query *query) {
   struct raft_buffer *params = &connection->daemon->params;
   call_encoded (connection, method, params, wire_query_encode (params, query));
+}
+
+/* If memory runs out, the query ends only with its connection. */
+void http_call_cancel (struct http_connection *connection) {
+  struct raft_buffer *ids = &connection->daemon->params;
+  struct raft_buffer *bytes = &connection->daemon->value;
+  struct http_message *message = NULL;
+  if (wire_value_array (ids, 1) == RAFT_OK
+      && wire_value_unsigned (ids, connection->call) == RAFT_OK
+      && wire_rpc_notification (bytes, WIRE_CANCEL_METHOD, view_of (ids))
+           == RAFT_OK) {
+    message = http_message_new (bytes->data, bytes->size);
+  }
+  http_buffer_clear (ids);
+  http_buffer_clear (bytes);
+  if (message != NULL) {
+    message->access = connection->request.access;
+    http_queue_put (connection->daemon->context->to_member, message, HTTP_CALL,
+                    connection->link);
+  }
 }
 
 void http_call_on_answer (struct http_connection *connection,

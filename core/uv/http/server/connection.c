@@ -288,6 +288,7 @@ static void expire_phase (struct http_connection *connection) {
     return;
   }
   if (phase == HTTP_CALLING) {
+    http_call_cancel (connection);
     (void)http_refuse (connection, 0, RAFT_ETIMEOUT, "%s",
                        raft_error_text (RAFT_ETIMEOUT));
     return;

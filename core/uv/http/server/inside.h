@@ -222,6 +222,8 @@ void http_call (struct http_connection *connection, const char *method,
                 struct wire_view params);
 void http_call_query (struct http_connection *connection, const char *method,
                       const struct wire_query *query);
+/* Gives up the pending call. The member ignores that unless it is a query. */
+void http_call_cancel (struct http_connection *connection);
 void http_call_on_answer (struct http_connection *connection,
                           const struct http_message *answer);
 void http_health_on_result (struct http_connection *connection,

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT
+**
+** rebuild.c - decides when a query is cut off, and when the machine that it has
+** spoiled is rebuilt from the newest snapshot and the log. */
+
+#include "replica/common/activity.h"
+#include "replica/machine/machine.h"
+#include "replica/machine/replay.h"
+#include "replica/requests/cancel.h"
+#include "replica/slow.h"
+#include "replica/snapshot/snapshot.h"
+#include "replica/top.h"
+
+#define GRACE_US RAFT_SECOND
+#define REBUILT_BYTES_PER_US 16 /* a guess at the speed of a rebuild */
+
+/* A query without a client may be about to end by itself. So it gets about as
+** much time as the rebuild would cost. */
+bool replica_should_cancel (const struct replica *replica,
+                            const struct machine_request *query,
+                            raft_time ran_us) {
+  raft_time limit = replica->options.limits.query_time_us;
+  raft_time grace
+    = GRACE_US + replica_rebuild_bytes (replica) / REBUILT_BYTES_PER_US;
+  if (!replica_is_running (replica) || (limit != 0 && ran_us >= limit)) {
+    return true;
+  }
+  return ran_us >= grace && replica_is_given_up (replica, query);
+}
+
+bool replica_is_spoiled (const struct replica *replica) {
+  return replica_is_active (replica, ACTIVITY_SPOILED);
+}
+
+static void on_opened (struct replica *replica) {
+  if (replica_is_running (replica)) {
+    replica_replay_from (replica, 0, NULL);
+  }
+}
+
+bool replica_process_rebuild (struct replica *replica) {
+  if (!replica_is_spoiled (replica)) {
+    return false;
+  }
+  if (replica_snapshot_index (replica) > replica_applied (replica)) {
+    return replica_replay_forgo (replica); /* it is being installed */
+  }
+  if (!replica_replay_begin (replica)) {
+    return false;
+  }
+  replica_convert_reset (replica); /* opening drops a converted state */
+  if (replica_snapshot_index (replica) == 0) {
+    replica_replay_open (replica, raft_slice_borrowed (NULL, 0), on_opened);
+  } else {
+    replica_restore_and_replay (replica);
+  }
+  return true;
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT
+**
+** runaway.c - limits the harm of queries that spoil the machine.
+**
+** The "lost time" lasts from the start of such a query to the end of the
+** rebuild. The member remembers the query for a multiple of that time.
+**
+** Rule: the query fails with apply_failed, which no client repeats.
+** Rule: while it is remembered, an equal query fails without running. That does
+**       not hold if its client gave up, since the next one may wait longer.
+** Rule: after a second runaway in that time, all queries pause for the lost
+**       time. So commands keep half of the machine's time. */
+
+#include "replica/requests/runaway.h"
+
+#include "base/checksum.h"
+#include "replica/common/activity.h"
+#include "replica/inside.h"
+#include "replica/machine/machine.h"
+#include "replica/machine/replay.h"
+#include "replica/requests/cancel.h"
+#include "replica/requests/inside.h"
+
+#define LOST_MAX_US (10 * RAFT_SECOND) /* more is not counted */
+#define REMEMBERED_TIMES 10
+
+/* An upgrade may have mended the query, so the code is part of the hash. */
+static uint64_t hash_of (const struct replica *replica,
+                         const struct replica_read *read) {
+  uint64_t hash = raft_checksum (read->client.data, read->client.size,
+                                 replica_machine_hash (replica));
+  return raft_checksum (read->question.data, read->question.size, hash) | 1;
+}
+
+static void fail (struct replica *replica, uint32_t slot, int status,
+                  const char *text) {
+  struct replica_reads *reads = &replica->requests->reads;
+  struct replica_caller caller = replica_reads_at (reads, slot)->caller;
+  replica_reads_end (reads, slot);
+  replica_answer_error (replica, &caller, status, text);
+}
+
+static void remember (struct replica *replica, const struct replica_read *read,
+                      const struct machine_request *request) {
+  struct replica_runaway *self = &replica->requests->runaway;
+  const char *reason = "";
+  struct raft_detail warning;
+  self->hash = hash_of (replica, read);
+  if (request->status == RAFT_ECANCELLED) {
+    reason = ": it ran longer than the limit query_time";
+    if (replica_is_given_up (replica, request)) {
+      reason = ": its client has given up";
+      self->hash = 0;
+    }
+  }
+  (void)raft_fail (&self->why, RAFT_OK, "%s%s", request->message, reason);
+  (void)raft_fail (&warning, RAFT_OK, "rebuilding the machine after %s: %s",
+                   replica_name_call (request).text, self->why.text);
+  replica_warn (replica, warning.text);
+  self->began_at = replica->now - request->took_us;
+  self->is_repeated = self->began_at < self->forgets_at;
+  self->forgets_at = RAFT_TIME_MAX;
+  replica_claim (replica, ACTIVITY_RUNAWAY);
+}
+
+void replica_runaway_on_returned (struct replica *replica, uint32_t slot,
+                                  const struct machine_request *request) {
+  struct replica_reads *reads = &replica->requests->reads;
+  if (!replica_is_active (replica, ACTIVITY_SPOILED)) {
+    replica_machine_spoil (replica);
+    remember (replica, replica_reads_at (reads, slot), request);
+    fail (replica, slot, RAFT_EAPPLY_FAILED,
+          replica->requests->runaway.why.text);
+  } else if (replica_is_given_up (replica, request)) {
+    fail (replica, slot, RAFT_ECANCELLED, NULL);
+  } else {
+    replica_reads_move (reads, slot, READ_READY);
+  }
+}
+
+bool replica_runaway_refuses (struct replica *replica, uint32_t slot) {
+  const struct replica_runaway *self = &replica->requests->runaway;
+  const struct replica_reads *reads = &replica->requests->reads;
+  if (hash_of (replica, replica_reads_at (reads, slot)) != self->hash) {
+    return false;
+  }
+  fail (replica, slot, RAFT_EAPPLY_FAILED, self->why.text);
+  return true;
+}
+
+void replica_process_runaway (struct replica *replica) {
+  struct replica_runaway *self = &replica->requests->runaway;
+  if (self->forgets_at == RAFT_TIME_MAX
+      && !replica_is_active (replica, ACTIVITY_SPOILED)) {
+    raft_time lost = replica->now - self->began_at;
+    lost = lost < LOST_MAX_US ? lost : LOST_MAX_US;
+    self->rests_until = self->is_repeated ? replica->now + lost : 0;
+    self->forgets_at = replica->now + REMEMBERED_TIMES * lost;
+  }
+  replica_claim_if (replica, ACTIVITY_REST, replica->now < self->rests_until);
+  if (replica->now >= self->forgets_at) {
+    self->hash = 0;
+    replica_release (replica, ACTIVITY_RUNAWAY);
+  }
+}
+
+raft_time replica_rest_deadline (const struct replica *replica) {
+  return replica->requests->runaway.rests_until;
+}
