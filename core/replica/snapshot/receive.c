@@ -308,6 +308,9 @@ static bool process_whole (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   const struct replica_meta *meta = &receive->meta;
   int status = RAFT_EMALFORMED;
+  if (!replica_may (replica, ACTIVITY_INSTALL)) {
+    return false;
+  }
   if (meta->configuration_index > 0
       && meta->configuration_index <= receive->what.index) {
     status = step_install (replica);

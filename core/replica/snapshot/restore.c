@@ -11,6 +11,7 @@
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/replay.h"
 #include "replica/machine/versions.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
@@ -188,6 +189,8 @@ static void take_block (struct replica *replica, struct wire_view data) {
     fail (replica, status);
   } else if (!restore->has_meta) {
     next_block (replica);
+  } else if (!had_meta && replica_is_active (replica, ACTIVITY_REBUILD)) {
+    replica_replay_open (replica, restore->meta.machine, on_code);
   } else if (!had_meta) {
     replica_code_load (replica, restore->meta.machine, on_code);
   } else {
@@ -290,6 +293,19 @@ void replica_restore_machine (struct replica *replica,
   restore->meta.machine = raft_slice_retain (versions);
   restore->is_known = true;
   restore->restored = done;
+}
+
+static void on_base_restored (struct replica *replica, int status) {
+  struct replica_restore *restore = &replica->snapshots->restore;
+  if (status != RAFT_OK) {
+    replica_stop (replica, status, restore->detail.text);
+  } else if (replica_is_running (replica)) {
+    replica_replay_from (replica, replica->snapshots->index, &restore->meta);
+  }
+}
+
+void replica_restore_and_replay (struct replica *replica) {
+  replica_restore_start (replica, replica->snapshots->index, on_base_restored);
 }
 
 void replica_restore_reuse (struct replica *replica,

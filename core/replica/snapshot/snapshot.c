@@ -80,6 +80,10 @@ raft_index replica_snapshot_index (const struct replica *replica) {
   return replica->snapshots->index;
 }
 
+uint64_t replica_rebuild_bytes (const struct replica *replica) {
+  return replica->snapshots->bytes + replica->snapshots->take.log_bytes;
+}
+
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status) {
   status->snapshot = replica->snapshots->index;

@@ -39,6 +39,8 @@ void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes);
 raft_index replica_snapshot_index (const struct replica *replica);
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status);
+/* Returns the size of the newest snapshot and of the entries applied since. */
+uint64_t replica_rebuild_bytes (const struct replica *replica);
 void replica_snapshots_map (const struct replica *replica,
                             struct status_map *map);
 
@@ -70,6 +72,8 @@ void replica_take_failed (struct replica *replica, int status,
 void replica_restore_machine (struct replica *replica,
                               struct raft_slice versions,
                               void (*done) (struct replica *replica));
+/* Rebuilds a spoiled machine from the newest snapshot (machine/replay.h). */
+void replica_restore_and_replay (struct replica *replica);
 
 /* ---- backup.c --------------------------------------------------------- */
 /* Serves the request 'open_snapshot'. */
