@@ -72,11 +72,14 @@ function object.purity(ring, base)
   return found
 end
 
--- Only three global variables are allowed. 'current' is thread-local, and tells
+-- Only these global variables are allowed. 'current' is thread-local, and tells
 -- a failed assertion where to jump (base/panic.h). 'raft_memory_plain' is the
 -- allocator that calls malloc, and is never written. 'forks' counts the calls
--- of fork() that led to this process (uv/fork.h).
-local ALLOWED_STATE = set "current forks raft_memory_plain"
+-- of fork() that led to this process (uv/fork.h). 'signal_process' and
+-- 'signal_thread' are the context of a signal handler (uv/thread/machine.c).
+local ALLOWED_STATE = set [[
+  current forks raft_memory_plain signal_process signal_thread
+]]
 
 --- Checks that no directory has global or static variables.
 function object.state(symbols)
