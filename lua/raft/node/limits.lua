@@ -108,11 +108,15 @@ function bounds.limits(where, given, level)
   end
   schema.entry_bytes = ENTRY
   schema.snapshot_bytes = LOG
+  schema.query_time = { "microseconds", min = 0, max = HOUR }
   schema.key_expire = { "microseconds", min = 1, max = 30 * 24 * HOUR }
   local read, limits = options.check(where .. ": limits", given, schema,
     level), {}
   for _, limit in ipairs(core.limits) do
     limits[limit.name] = read[bounds.public_name(limit)]
+  end
+  if limits.query_time_us == 0 then
+    limits.query_time_us = nil -- the default: no limit
   end
   return limits
 end

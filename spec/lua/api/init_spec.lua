@@ -57,7 +57,7 @@ describe('require "raft"', function ()
 
   it("lists each limit with its unit and reason", function ()
     for _, row in ipairs(raft.core.limits) do
-      assert.is_true(row.value >= 1)
+      assert.is_true(row.value >= 1 or row.name == "query_time_us")
       assert.is_true(#row.name > 0 and #row.unit > 0 and #row.reason > 0)
     end
     assert.equal("entry_bytes", raft.core.limits[1].name)

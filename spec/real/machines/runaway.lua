@@ -48,6 +48,14 @@ function S.command:add()
   return self.count
 end
 
+function S.command:add_soon()
+  self:after("20ms", "ring")
+end
+
+function S.timer:ring()
+  self.count = self.count + 1
+end
+
 function S.question:look()
   return { cache, self.count }
 end

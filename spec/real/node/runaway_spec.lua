@@ -53,11 +53,15 @@ describe("a real member", function ()
     end)
   end
 
-  it("rebuilds its machine from a snapshot", function ()
-    start()
+  it("rebuilds its machine from a snapshot and later ticks", function ()
+    start { query_time = 0 }
     assert.equal(0, (cluster:luaraft("snapshot --dir %s", cluster:dir_of(1))))
+    assert(client:propose { "add_soon" })
+    cluster:wait("the timer", function ()
+      return select(2, client:query { "look" })[2] == 2
+    end)
     failure { "ask", "block" }
-    assert_whole()
+    assert.same({ true, { "whole", 2 } }, { client:query { "look" } })
   end)
 
   it("rebuilds its machine through an upgrade", function ()
