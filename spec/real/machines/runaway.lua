@@ -8,7 +8,7 @@ local cache = "whole"
 local WAYS = {}
 
 function WAYS.memory()
-  local rows = {}
+  local rows = {} -- luacheck: ignore 241
   while true do rows[#rows + 1] = { #rows } end
 end
 
