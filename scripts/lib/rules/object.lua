@@ -72,12 +72,15 @@ function object.purity(ring, base)
   return found
 end
 
--- Only four global variables are allowed. 'current' is thread-local, and tells
+-- Only these global variables are allowed. 'current' is thread-local, and tells
 -- a failed assertion where to jump (base/panic.h). 'raft_memory_plain' is the
 -- allocator that calls malloc, and is never written. 'forks' counts the calls
--- of fork() that led to this process (uv/fork.h). 'compiled_chunks' has the
--- bytecode of luaraft's own files (bindings/machine/chunks.h).
-local ALLOWED_STATE = set "compiled_chunks current forks raft_memory_plain"
+-- of fork() that led to this process (uv/fork.h). 'signal_process' and
+-- 'signal_thread' are the context of a signal handler (uv/thread/machine.c).
+-- 'compiled_chunks' has the bytecode of our files (bindings/machine/chunks.h).
+local ALLOWED_STATE = set [[
+  compiled_chunks current forks raft_memory_plain signal_process signal_thread
+]]
 
 --- Checks that no directory has global or static variables.
 function object.state(symbols)
