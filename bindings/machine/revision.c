@@ -43,10 +43,12 @@ static void open_loading (struct lua_machine *state,
       return;
     } else if (*semantics < WIRE_SEMANTICS_DEFAULT) {
       ++*semantics;
-    } else if (*semantics < WIRE_SEMANTICS && state->given->sandbox) {
-      *semantics = WIRE_SEMANTICS;
-    } else {
+    } else if (*semantics == WIRE_SEMANTICS || !state->given->sandbox) {
       return;
+    } else if (*semantics < WIRE_SEMANTICS_OFFERED) {
+      *semantics = WIRE_SEMANTICS_OFFERED;
+    } else {
+      ++*semantics;
     }
   }
 }
@@ -72,16 +74,22 @@ static bool try_file (const struct binding_machine_options *options,
   return has_signals;
 }
 
-/* Under the newest semantics a file may require other modules, or fail. So the
-** code that a new cluster could use comes from a real attempt. */
+/* Under newer semantics a file may require other modules, or fail. So each
+** offer for a new cluster comes from a real attempt. */
 void machine_open_running (struct lua_machine *state,
                            struct machine_request *request) {
-  struct binding_machine_options newest = *state->given;
+  struct binding_machine_options newer = *state->given;
   open_loading (state, request);
-  if (request->status == RAFT_OK && request->version.number == 0
-      && newest.unversioned && newest.sandbox) {
-    newest.unversioned = false;
-    (void)try_file (&newest, &request->bytes);
+  if (request->status != RAFT_OK || request->version.number != 0
+      || !newer.unversioned || !newer.sandbox) {
+    return;
+  }
+  newer.unversioned = false;
+  for (newer.semantics = WIRE_SEMANTICS_OFFERED;
+       newer.semantics <= WIRE_SEMANTICS; newer.semantics++) {
+    if (newer.semantics > state->semantics) {
+      (void)try_file (&newer, &request->bytes);
+    }
   }
 }
 

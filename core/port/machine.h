@@ -119,10 +119,9 @@ enum machine_operation {
   **
   ** If version.number is 0, load the code from the machine file on this host
   ** instead. A machine that supports versions then appends that code to 'bytes'
-  ** as a MessagePack map, so that the member can store the code in the log. A
-  ** second and a third map may follow, with the code for a new cluster of any
-  ** builds, and for one whose members all have the newest semantics. If the log
-  ** has no command yet, the member stores one of those instead of the first.
+  ** as a MessagePack map, so that the member can store the code in the log.
+  ** More maps may follow, the offers for a new cluster: first the code for
+  ** members of any build, then that for each newer semantics in turn.
   ** If there is neither a version nor a file, the request sets 'vm' and
   ** fails with RAFT_ENOT_FOUND. The member then waits until it receives the
   ** code from the cluster. */

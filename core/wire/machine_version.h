@@ -41,6 +41,9 @@
 /* Under these semantics all machines have signals (port/machine.h). Under later
 ** ones, only those whose code has the flag 'ticks'. */
 #define WIRE_SEMANTICS_SIGNALS 3
+/* A sandboxed machine gets these and all later semantics without asking, if the
+** members support them. */
+#define WIRE_SEMANTICS_OFFERED 4
 /* Maximum size of a VERSION entry's payload, not counting the code, in
 ** bytes. */
 #define WIRE_VERSION_ENVELOPE 64

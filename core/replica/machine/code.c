@@ -33,11 +33,6 @@ uint64_t replica_code_number (const struct replica *replica) {
   return replica->machine->code.running.number;
 }
 
-bool replica_assumes_format_2 (const struct replica *replica) {
-  return replica->options.assumes_format_2
-         || replica->machine->code.running.code.has_signals;
-}
-
 bool replica_code_is_missing (const struct replica *replica) {
   return replica->machine->code.is_missing;
 }
@@ -59,7 +54,7 @@ static void set_running (struct machine_code *code, struct raft_slice bytes,
   raft_slice_release (&code->bytes);
   code->bytes = raft_slice_retain (bytes);
   code->running = *version;
-  code->fresh.size = code->newest.size = 0;
+  code->offer_count = 0;
   code->is_missing = false;
 }
 
@@ -78,6 +73,8 @@ static void keep_own (struct replica *replica, struct wire_view own) {
   struct machine_code *code = &replica->machine->code;
   struct decoded_version *running = &code->running;
   struct wire_cursor cursor;
+  struct wire_view offer;
+  struct wire_code decoded;
   raft_slice_release (&code->bytes);
   if (raft_slice_copy (replica->memory, own.data, own.size, &code->bytes)
       != RAFT_OK) {
@@ -95,10 +92,11 @@ static void keep_own (struct replica *replica, struct wire_view own) {
     replica_stop (replica, RAFT_EMACHINE, "the machine asks for semantics 3, "
                   "which needs format 2: start without --format 1");
   }
-  if (wire_cursor_value (&cursor, &code->fresh) != RAFT_OK) {
-    code->fresh.size = 0;
-  } else if (wire_cursor_value (&cursor, &code->newest) != RAFT_OK) {
-    code->newest.size = 0;
+  while (code->offer_count < WIRE_SEMANTICS
+         && wire_cursor_value (&cursor, &offer) == RAFT_OK
+         && wire_code_decode (offer, &decoded) == RAFT_OK) {
+    code->offers[code->offer_count++]
+      = (struct machine_offer){ offer, decoded.semantics };
   }
 }
 

@@ -30,16 +30,21 @@ struct machine_versions {
   struct decoded_version proposed;
 };
 
+/* The member's source file with the newest raft.kv, under one semantics. */
+struct machine_offer {
+  struct wire_view code;
+  uint64_t semantics;
+};
+
 /* code.c: the code that the machine runs. */
 struct machine_code {
   struct raft_slice bytes;         /* the views here point into it */
   /* running.number is 0 if the code is from the local source file. */
   struct decoded_version running;
-  /* The code of the source file that this member was started with, with the
-  ** newest raft.kv. A leader proposes one of these as machine version 1 if the
-  ** log has no commands yet. Each may be empty. */
-  struct wire_view fresh;  /* for members of any build */
-  struct wire_view newest; /* with the semantics WIRE_SEMANTICS */
+  /* The candidates for version 1 of a new cluster, by ascending semantics. The
+  ** first suits every member that can load the file. */
+  struct machine_offer offers[WIRE_SEMANTICS];
+  size_t offer_count;
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing; /* the member was started without a source file */
   void (*done) (struct replica *replica); /* called when it is opened */
@@ -100,9 +105,6 @@ void replica_code_load (struct replica *replica, struct raft_slice stored,
 /* Returns the number of the code version that the machine runs, or 0 if it runs
 ** the member's local source file. */
 uint64_t replica_code_number (const struct replica *replica);
-/* Returns whether no member can run a build without stored format 2: the option
-** assumes_format_2 says so, or such a build could not load the machine. */
-bool replica_assumes_format_2 (const struct replica *replica);
 /* Returns whether the member has no code for its state machine, neither from a
 ** local source file nor from the log. */
 bool replica_code_is_missing (const struct replica *replica);

@@ -5,6 +5,7 @@
 
 #include "replica/inside.h"
 #include "replica/members/inside.h"
+#include "wire/machine_version.h"
 
 uint64_t replica_features (const struct replica *replica) {
   return replica->members->features;
@@ -27,6 +28,22 @@ raft_id replica_features_holder (const struct replica *replica) {
     }
   }
   return RAFT_ID_NONE;
+}
+
+uint64_t replica_common_semantics (const struct replica *replica,
+                                   uint64_t unheard) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  uint64_t common = WIRE_SEMANTICS;
+  for (uint32_t i = 0; i < all->member_count; i++) {
+    raft_id id = all->members[i].id;
+    const struct replica_peer *peer = replica_peer_of (replica, id);
+    bool is_heard = peer != NULL && peer->version.protocol != 0;
+    uint64_t supported = is_heard ? peer->semantics : unheard;
+    if (id != replica->identity.member && supported < common) {
+      common = supported;
+    }
+  }
+  return common;
 }
 
 bool replica_has_all_features (struct replica *replica) {

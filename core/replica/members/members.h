@@ -179,6 +179,10 @@ void replica_admin_pair (struct replica *replica,
 uint64_t replica_features (const struct replica *replica);
 /* Returns the version of the on-disk format that the cluster uses: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
+/* Returns the highest semantics that all members support. A member that has not
+** connected yet counts with 'unheard'. */
+uint64_t replica_common_semantics (const struct replica *replica,
+                                   uint64_t unheard);
 /* Returns a member that holds the cluster at the features and the semantics
 ** that are in use, or 0 if none is known to. */
 raft_id replica_features_holder (const struct replica *replica);

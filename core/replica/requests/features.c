@@ -33,7 +33,7 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
-#include "replica/machine/versions.h"
+#include "replica/machine/start.h"
 #include "replica/members/members.h"
 #include "replica/members/peer.h"
 #include "replica/replies/replies.h"
@@ -71,7 +71,7 @@ bool replica_has_applied_own_term (const struct replica *replica) {
 static uint64_t assumed_features (const struct replica *replica) {
   raft_time until = replica->requests->features.expected_until;
   uint64_t assumed = 0;
-  if (replica_assumes_format_2 (replica) && replica_last_command (replica) == 0
+  if (replica_starts_by_majority (replica)
       && replica_has_applied_own_term (replica)) {
     assumed |= WIRE_FEATURE_AGREE | WIRE_FEATURE_FORMAT_2;
   }

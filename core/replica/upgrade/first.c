@@ -135,11 +135,9 @@ static bool change_code (struct replica *replica) {
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why) {
   const struct replica_upgrade *upgrade = replica->upgrade;
-  const struct machine_code *code = replica_code (replica);
-  size_t size = code->running.value.code.size;
+  size_t size = replica_start_choice (replica).code.size;
   raft_id holder = replica_features_holder (replica);
   int status;
-  size = size > code->fresh.size ? size : code->fresh.size;
   if (!knows_versions (replica)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs with --format "
                       "1", (unsigned long long)replica->identity.member);
@@ -223,7 +221,7 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 ** most three such timeouts, because clients do not expect to wait longer. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
-  if (replica_majority_is_enough (replica)) {
+  if (replica_start_rule (replica)->is_majority_enough) {
     return replica->upgrade->first.since + EXPECT_MAJORITY_US;
   }
   return replica->upgrade->first.since
@@ -258,86 +256,34 @@ static bool maybe_yield (struct replica *replica) {
   return replica_transfer (replica, rival, NULL) == RAFT_OK;
 }
 
-/* Chooses the code for version 1 of a new cluster. It gets the newest semantics
-** if all members support them. A member that has not been heard may be an older
-** build, so the leader waits a moment for it. A machine with signals does not
-** wait, and does without such a build: services rely on the newest semantics.
-** Returns false while the leader waits. */
-static bool choose_code (const struct replica *replica, struct wire_view *out) {
-  const struct wire_configuration *all = replica_configuration (replica);
-  const struct machine_code *code = replica_code (replica);
-  bool is_unknown = false;
-  if (replica_features_holder (replica) != RAFT_ID_NONE) {
-    return true;
-  }
-  if (code->fresh.size > 0) {
-    *out = code->fresh;
-  }
-  if (code->newest.size == 0
-      || code->newest.size > replica_version_code_max (replica)) {
-    return true;
-  }
-  for (uint32_t i = 0; i < all->member_count; i++) {
-    raft_id id = all->members[i].id;
-    const struct replica_peer *peer = replica_peer_of (replica, id);
-    if (id == replica->identity.member) {
-      continue;
-    }
-    if (peer == NULL || peer->version.protocol == 0) {
-      is_unknown = true;
-    } else if (peer->semantics < WIRE_SEMANTICS) {
-      return true;
-    }
-  }
-  if (is_unknown && !code->running.code.has_signals) {
-    return replica->now >= replica->upgrade->first.since + EXPECT_US;
-  }
-  *out = code->newest;
-  return true;
-}
-
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
 ** the leader waits until the whole log is applied, to learn whether the log
 ** holds a command. Version 1 may use the newest revision of the sandbox only if
 ** no command precedes it. */
 static bool lead (struct replica *replica) {
-  const struct machine_code *code = replica_code (replica);
-  struct wire_machine_version version = { 0 };
-  bool is_new = replica_last_command (replica) == 0;
+  struct upgrade_first *first = &replica->upgrade->first;
+  struct start_choice choice = replica_start_choice (replica);
+  struct wire_machine_version version = { .code = choice.code };
   int status = replica_first_obstacle (replica, NULL);
-  replica->upgrade->first.is_holding
-    = (is_new || replica_has_ticks (replica)) && status != RAFT_EUNSUPPORTED;
-  if (is_new && replica_applied (replica) < replica_last (replica)) {
+  first->is_holding = replica_start_rule (replica)->holds_commands
+                      && status != RAFT_EUNSUPPORTED;
+  if (replica_is_new (replica)
+      && replica_applied (replica) < replica_last (replica)) {
     return false;
   }
   if (status != RAFT_OK) {
     return status == RAFT_EBUSY && maybe_yield (replica);
   }
-  version.limits = replica_version_limits (replica);
-  version.code = code->running.value.code;
-  if (is_new && !choose_code (replica, &version.code)) {
+  if (choice.may_improve && replica->now < first->since + EXPECT_US) {
     return false;
   }
+  version.limits = replica_version_limits (replica);
   if (replica_version_propose (replica, version) != RAFT_OK) {
     return false; /* retried after the next event, such as a heartbeat */
   }
   replica_first_version_note (
     replica, replica_log_cached (replica, replica_last (replica)));
   return true;
-}
-
-/* An entry that is not cached counts as a command, except for entry 1: that is
-** the configuration which 'init' wrote. */
-static bool has_logged_command (const struct replica *replica) {
-  for (raft_index i = replica_last (replica);
-       i > replica_applied (replica) && i > 1; i--) {
-    struct raft_slice bytes = replica_log_cached (replica, i);
-    if (bytes.data == NULL
-        || wire_entry_kind (bytes.data) == RAFT_ENTRY_COMMAND) {
-      return true;
-    }
-  }
-  return replica_last_command (replica) != 0;
 }
 
 /* A leader without the feature MAJORITY serves without ticks as soon as one
@@ -349,7 +295,7 @@ static bool distrusts_leader (const struct replica *replica) {
          && (replica->version.features & WIRE_FEATURE_MAJORITY) != 0
          && !replica_peer_has_feature (replica, replica->leader,
                                        WIRE_FEATURE_MAJORITY)
-         && !has_logged_command (replica);
+         && replica_is_log_new (replica);
 }
 
 static void maybe_announce (struct replica *replica) {

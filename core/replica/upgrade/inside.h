@@ -11,6 +11,7 @@
 #define RAFT_REPLICA_UPGRADE_INSIDE_H
 
 #include "replica/inside.h"
+#include "replica/machine/start.h"
 #include "replica/machine/versions.h"
 #include "replica/members/peer.h"
 #include "replica/replies/replies.h"
@@ -203,8 +204,6 @@ int replica_first_obstacle (const struct replica *replica,
 bool replica_first_blocks_ticks (const struct replica *replica);
 
 /* ---- majority.c ------------------------------------------------------- */
-/* Returns whether version 1 needs only a majority of the voters. */
-bool replica_majority_is_enough (const struct replica *replica);
 /* Returns the message that announces this member's code. */
 struct wire_upgrade_report replica_own_report (const struct replica *replica);
 /* On the leader: checks that enough members run its code. 'expects_more' says

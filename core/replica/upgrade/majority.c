@@ -1,25 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
 ** majority.c - compares the code that the members run, while the log has no
-** version of it. first.c acts on the result.
-**
-** Rule: usually all members must run the leader's code. A majority of the
-**       voters is enough in a new cluster without older builds, where no member
-**       can have applied a command with other code. It is always enough for a
-**       machine with ticks, which cannot serve without a version. The other
-**       members then take the code from the log. */
+** version of it. machine/start.c says whether all members or only a majority
+** must run the leader's code. first.c acts on the result. */
 
 #include "base/checksum.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/ticks.h"
 #include "replica/members/members.h"
 #include "replica/upgrade/inside.h"
-
-bool replica_majority_is_enough (const struct replica *replica) {
-  return replica_has_ticks (replica)
-         || (replica_assumes_format_2 (replica)
-             && replica_last_command (replica) == 0);
-}
 
 struct wire_upgrade_report replica_own_report (const struct replica *replica) {
   const struct wire_code *code = &replica_code (replica)->running.code;
@@ -67,7 +56,7 @@ static bool has_majority (const struct replica *replica, raft_id id) {
 
 raft_id replica_majority_rival (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
-  if (!replica_majority_is_enough (replica)
+  if (!replica_start_rule (replica)->is_majority_enough
       || has_majority (replica, replica->identity.member)) {
     return RAFT_ID_NONE;
   }
@@ -164,7 +153,7 @@ int replica_majority_check (const struct replica *replica, bool expects_more,
       return RAFT_EUNSUPPORTED;
     }
   }
-  return replica_majority_is_enough (replica)
+  return replica_start_rule (replica)->is_majority_enough
            ? check_majority (replica, expects_more, why)
            : check_all (replica, expects_more, why);
 }

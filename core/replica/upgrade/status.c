@@ -21,20 +21,11 @@
 /* A member that has not connected yet is assumed to support only the version of
 ** the sandbox rules that is already in use. */
 uint64_t replica_upgrade_semantics (const struct replica *replica) {
-  const struct wire_configuration *all = replica_configuration (replica);
   uint64_t used = replica_versions (replica)->current.code.semantics;
   uint64_t least = used > 1 ? used : 1;
-  uint64_t common = WIRE_SEMANTICS;
+  uint64_t common = replica_common_semantics (replica, 0);
   if (replica_features_holder (replica) != RAFT_ID_NONE) {
     return least;
-  }
-  for (uint32_t i = 0; i < all->member_count; i++) {
-    raft_id id = all->members[i].id;
-    const struct replica_peer *peer = replica_peer_of (replica, id);
-    uint64_t announced = peer != NULL ? peer->semantics : 0;
-    if (id != replica->identity.member && announced < common) {
-      common = announced;
-    }
   }
   return common > least ? common : least;
 }
@@ -222,6 +213,7 @@ void replica_upgrade_map (const struct replica *replica,
            wire_value_string (&map->values, current->code.name.data,
                               current->code.name.size));
   if (current->code.is_sandboxed) {
+    map_number (map, "machine_semantics", current->code.semantics);
     map_add (map, "machine_library",
              put_library (replica, current->value.code, &map->values));
   }

@@ -112,7 +112,7 @@ bool replica_upgrade_apply (struct replica *replica,
   }
   replica_convert_reset (replica);
   if (replica_versions (replica)->current.number != before
-      && (before != 0 || replica_last_command (replica) != 0)) {
+      && (before != 0 || !replica_is_new (replica))) {
     replica_snapshot_compare_at (replica, entry->index);
   }
   return true;

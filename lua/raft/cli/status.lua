@@ -10,6 +10,7 @@ local core = require "raft.core"
 local json = require "raft.support.json"
 local library = require "raft.upgrade.library"
 local metrics = require "raft.node.metrics"
+local outdated = require "raft.upgrade.outdated"
 local output = require "raft.support.output"
 local target = require "raft.cli.target"
 local troubles = require "raft.node.troubles"
@@ -173,6 +174,18 @@ local function held_line(rows)
   return ""
 end
 
+---@param rows table[] the status of each member that answered
+---@return string line empty if the machine has the newest semantics
+local function sandbox_line(rows)
+  for _, row in ipairs(rows) do
+    local text = outdated.text(row)
+    if text then
+      return "sandbox: " .. text .. "\n"
+    end
+  end
+  return ""
+end
+
 -- Lists a member's current troubles, and its last warning or error.
 ---@param row table
 ---@return string
@@ -235,6 +248,13 @@ local function page(row)
     row.applied, row.segments, bytes_text(row.log_bytes))
   if row.machine_version then
     line("machine", "%s", machine_text(row))
+  end
+  local old_sandbox = outdated.text(row)
+  if old_sandbox then
+    line("sandbox", "%s. Then:", old_sandbox)
+    for _, gain in ipairs(outdated.gains(row.machine_semantics)) do
+      line("", "- %s", gain)
+    end
   end
   if library.differs(row.machine_library) then
     line("library", "version %.0f has another raft.kv or service library than"
@@ -327,7 +347,7 @@ function cli_status.status(console, client, given, failed)
     end
   end)
   if tell == status_line then
-    console.out(machine_lines(rows) .. held_line(rows))
+    console.out(machine_lines(rows) .. sandbox_line(rows) .. held_line(rows))
   end
   return reached > 0 and 0 or 1
 end

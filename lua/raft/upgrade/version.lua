@@ -72,6 +72,30 @@ local function options_of(given, old)
   return next(options) and options or core.map {}
 end
 
+-- Returns the semantics to try for a file, in order. The first is the newest
+-- that a file gets without asking. The others only find out what a file needs
+-- that fails under the first.
+---@param common integer the newest semantics that all members support
+---@param sandbox boolean?
+---@return integer[]
+local function candidates(common, sandbox)
+  local numbers = { math.min(common, semantics.DEFAULT) }
+  if sandbox == false then
+    if common < semantics.DEFAULT then
+      numbers[2] = semantics.DEFAULT
+    end
+    return numbers
+  end
+  for number = semantics.SIGNALS + 1, semantics.NEWEST do
+    if number <= common then
+      numbers[1] = number
+    else
+      numbers[#numbers + 1] = number
+    end
+  end
+  return numbers
+end
+
 --- Loads a machine's source files, without calling its new(), and encodes them
 --- for storage in the log. The options and the sandbox setting default to those
 --- of the active version.
@@ -90,17 +114,15 @@ function version.collect(given, in_force)
   elseif sandbox == nil then
     sandbox = old.sandbox
   end
-  local function open(number)
-    return core.machine_open { machine = given.machine, options = options,
-      sandbox = sandbox, semantics = number, describes = true,
-      instructions = version.INSTRUCTIONS }
-  end
+  local common = in_force.semantics or semantics.NEWEST
   local machine, message
-  if in_force.semantics and in_force.semantics < semantics.NEWEST then
-    machine = open(math.min(in_force.semantics, semantics.DEFAULT))
-  end
-  if not machine then
-    machine, message = open(nil)
+  for _, number in ipairs(candidates(common, sandbox)) do
+    machine, message = core.machine_open { machine = given.machine,
+      options = options, sandbox = sandbox, semantics = number,
+      describes = true, instructions = version.INSTRUCTIONS }
+    if machine then
+      break
+    end
   end
   if not machine then
     return nil, (message:gsub("^machine: ", "")), "machine"
@@ -108,11 +130,10 @@ function version.collect(given, in_force)
   local code = machine:code()
   machine:close()
   local needed = version.decode(code).semantics
-  if needed > (in_force.semantics or needed) then
+  if needed > common then
     return nil, ("%s needs semantics %.0f, but the leader knows only that all"
       .. " members have %.0f: update luaraft on all, and start them without"
-      .. " --hold-features"):format(given.machine, needed, in_force.semantics),
-      "machine"
+      .. " --hold-features"):format(given.machine, needed, common), "machine"
   end
   return code
 end

@@ -3,7 +3,7 @@
 -- watch.lua - compares the machine file that a member was started with to the
 -- cluster's active version. If they differ, it logs a warning or, with the
 -- option 'upgrade', proposes the file as a new version. It also warns if the
--- cluster runs without any version.
+-- cluster runs without any version, or under older semantics.
 --
 -- A starting member passes through older machine versions while it replays its
 -- log. So the comparison waits until the member has applied its log and reports
@@ -13,6 +13,7 @@ local core = require "raft.core"
 local difference = require "raft.upgrade.difference"
 local json = require "raft.support.json"
 local keep = require "raft.upgrade.keep"
+local outdated = require "raft.upgrade.outdated"
 local semantics = require "raft.machine.semantics"
 local served = require "raft.upgrade.served"
 local settings = require "raft.upgrade.settings"
@@ -55,15 +56,16 @@ end
 ---@param self raft.upgrade.Watch
 ---@param status table
 ---@param text string?
-local function report(self, status, text)
+---@param kind string? default: "machine.file"
+local function report(self, status, text, kind)
   if not text or not self.given.is_reported then
     return
   end
   local record = { time = core.now(), level = "warn", member = status.id,
-    group = 0, term = status.term, kind = "machine.file", text = text }
+    group = 0, term = status.term, kind = kind or "machine.file", text = text }
   record.json = json.encode(record)
   record.wall, record.fields = core.wall(), { text = text }
-  record.text = "machine.file " .. text
+  record.text = record.kind .. " " .. text
   self.given.on_log(record)
 end
 
@@ -219,7 +221,11 @@ local function advance(self, ask, status)
   elseif not self.code then
     local ok, now = ask("version", {}, ANSWER_US)
     report(self, status, ok and compare(self, now) or nil)
-    return ok == true and not self.code
+    if not ok or self.code then
+      return false
+    end
+    report(self, status, outdated.text(status), "machine.semantics")
+    return true
   end
   return status.machine_version ~= self.replaces.number
     or propose(self, ask, status)

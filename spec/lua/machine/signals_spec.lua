@@ -7,6 +7,7 @@ local core = require "raft.core"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
+local NEWEST = require("raft.machine.semantics").NEWEST
 local ASK = 'require "raft.semantics_3"\n'
 local KEYS = [[local function keys(t)
   local list = {}
@@ -37,7 +38,7 @@ describe("semantics 3", function()
   for _, options in ipairs { {}, { unversioned = true },
                              { sandbox = false } } do
     local how = next(options) or "default"
-    local asked, unasked = 4, 4
+    local asked, unasked = NEWEST, NEWEST
     if options.unversioned then
       asked, unasked = 3, 1
     elseif options.sandbox == false then
@@ -83,13 +84,26 @@ describe("semantics 3", function()
       { machine = "docs/examples/lease.lua" }, { semantics = 3 }))))
   end)
 
+  it("gives way to the newest semantics that all members have", function()
+    local function collected(given, common)
+      return version.decode(version.collect(given, { semantics = common }))
+        .semantics
+    end
+    for common = 4, NEWEST do
+      assert.equal(common, collected({ machine = "raft.services" }, common))
+      assert.equal(common, collected({ machine = "raft.kv" }, common))
+      assert.equal(2,
+        collected({ machine = "raft.kv", sandbox = false }, common))
+    end
+  end)
+
   it("is a flag of a version with later semantics", function()
     local asks = { [ASK] = true, ['require "raft.ticks" '] = true,
       ['require "raft.semantics_4" '] = false }
     for ask, has_ticks in pairs(asks) do
       local code = assert(open(TICKS, {}, ask)):code()
       local stored = assert(core.machine_open({ unversioned = true }, code, 1))
-      assert.equal(4, semantics_of(stored))
+      assert.equal(NEWEST, semantics_of(stored))
       assert.equal(has_ticks, stored:status().has_ticks)
     end
   end)

@@ -40,7 +40,7 @@ describe("a name that the sandbox lacks", function()
   end)
 end)
 
-describe("a file that loads only under the newest semantics", function()
+describe("a file that loads only from semantics 4 on", function()
   it("gets them although the log has no version", function()
     local machine = assert(workshop.open(workshop.around("", LOOKS),
       { unversioned = true }))

@@ -55,9 +55,18 @@ describe("the newest semantics #once", function ()
     assert.equal(2, semantics_of(cluster))
     cluster:start(3)
     cluster:ready()
+    local function status(flag)
+      return (select(2, cluster:luaraft("status --to %s %s",
+        cluster.addresses[1], flag)))
+    end
+    local CURE = "version 1 has semantics 2; luaraft upgrade brings 5"
+    cluster:await_log(1, CURE)
+    assert.matches(CURE, status "")
+    assert.matches(CURE .. ".*raft.is_empty.*keeps floats", status "--long")
     assert(raft.admin(cluster:dir_of(1))
       :upgrade { machine = "raft.kv", backup = false })
-    assert.equal(4, semantics_of(cluster))
+    assert.equal(5, semantics_of(cluster))
+    assert.not_matches("semantics", status "--long")
   end)
 
   it("come with a service as soon as a majority runs", function ()
@@ -86,6 +95,38 @@ describe("the newest semantics #once", function ()
     cluster:start_all()
     assert.equal(2, semantics_of(cluster))
   end)
+
+  -- Member 1 leads.
+  for old_id = 1, 2 do
+    it("are 4 while member " .. old_id .. " runs 1.0.0 #full", function ()
+      local old = earlier.build "93dc9ac4"
+      local cluster = Cluster.new { steady = true,
+        member = { machine = "raft.kv" } }
+      finally(function () cluster:close() end)
+      local function start(more)
+        cluster:kill(old_id)
+        cluster:start(old_id, nil, more)
+      end
+      local function upgrade(round)
+        cluster:ready()
+        assert(raft.admin(cluster:dir_of(3)):upgrade { backup = false,
+          machine = "raft.kv", machine_options = { round = round } })
+        return semantics_of(cluster)
+      end
+      old:start(cluster, old_id)
+      cluster:start(3 - old_id)
+      cluster:start(3)
+      assert.equal(4, semantics_of(cluster))
+      assert.equal(4, upgrade(1))
+      start { hold_features = true }
+      assert.equal(4, upgrade(2))
+      cluster:kill(old_id)
+      old:start(cluster, old_id)
+      assert.equal(4, upgrade(3))
+      start()
+      assert.equal(5, upgrade(4))
+    end)
+  end
 
   it("are not given beside a member of commit c24d013f #full", function ()
     local old = earlier.build "c24d013f"

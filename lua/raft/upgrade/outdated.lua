@@ -1,0 +1,52 @@
+-- SPDX-License-Identifier: MIT
+--
+-- outdated.lua - tells operators that a machine runs under an older revision of
+-- the sandbox (machine/semantics.lua), and what an upgrade would change.
+
+local semantics = require "raft.machine.semantics"
+
+local outdated = {}
+
+local GAINS = {
+  [2] = { "raft.ordered has count and compact" },
+  [3] = {}, -- only for machines that ask
+  [4] = {
+    "print and raft.is_empty exist",
+    "a service keeps shared tables and classes",
+  },
+  [5] = {
+    "a snapshot keeps floats and -0.0",
+    "constants keep their identity across files and under any key",
+    "a failed table.sort keeps all elements",
+    "%q of a table is an error on LuaJIT",
+    "a client's empty object takes a class",
+  },
+}
+
+--- Names the semantics of a member's machine and the cure, if they are old.
+---@param status table
+---@return string?
+function outdated.text(status)
+  local used = status.machine_semantics
+  if not used or used >= semantics.NEWEST then
+    return nil
+  end
+  return ("version %.0f has semantics %.0f; luaraft upgrade brings %d, once all"
+    .. " members run this luaraft without --hold-features"):format(
+    status.machine_version, used, semantics.NEWEST)
+end
+
+--- Lists what the newest semantics have over the semantics 'used'.
+---@param used integer
+---@return string[]
+function outdated.gains(used)
+  local list = {}
+  for number = used + 1, semantics.NEWEST do
+    for _, text in ipairs(GAINS[number]) do
+      list[#list + 1] = text
+    end
+  end
+  return list
+end
+
+return outdated
