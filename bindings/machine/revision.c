@@ -53,54 +53,71 @@ static void open_loading (struct lua_machine *state,
   }
 }
 
-/* Opens the local file in a Lua state of its own. If that succeeds, appends the
-** file's code to 'out', and returns whether the machine has signals. */
-static bool try_file (const struct binding_machine_options *options,
-                      struct raft_buffer *out) {
+/* Opens the local file in a Lua state of its own. Returns NULL on failure. */
+static struct lua_machine *try_file (
+  const struct binding_machine_options *options, lua_State **active) {
   struct machine_request request = { .operation = MACHINE_OPEN };
-  lua_State *active = NULL;
-  struct lua_machine *state = machine_state_new (options, &active);
-  bool has_signals = false;
-  raft_buffer_init (&request.bytes, &raft_memory_plain);
-  if (state != NULL) {
-    open_loading (state, &request);
-    if (request.status == RAFT_OK) {
-      has_signals = state->has_signals;
-      (void)raft_buffer_append (out, request.bytes.data, request.bytes.size);
-    }
+  struct lua_machine *state = machine_state_new (options, active);
+  if (state == NULL) {
+    return NULL;
   }
+  raft_buffer_init (&request.bytes, &raft_memory_plain);
+  open_loading (state, &request);
   raft_buffer_free (&request.bytes);
-  machine_state_free (state);
-  return has_signals;
+  if (request.status != RAFT_OK) {
+    machine_state_free (state);
+    return NULL;
+  }
+  return state;
+}
+
+/* A batch without entries only calls next_tick(). */
+static bool wants_tick (struct lua_machine *state) {
+  struct machine_request request = { .operation = MACHINE_APPLY };
+  if (state == NULL || !state->has_ticks) {
+    return false;
+  }
+  machine_state_perform (state, &request);
+  return request.signals.next_tick_us != MACHINE_NO_TICK;
 }
 
 /* Under newer semantics a file may require other modules, or fail. So each
 ** offer for a new cluster comes from a real attempt. */
-void machine_open_running (struct lua_machine *state,
-                           struct machine_request *request) {
+struct lua_machine *machine_open_running (struct lua_machine *state,
+                                          struct machine_request *request) {
   struct binding_machine_options newer = *state->given;
+  struct lua_machine *last = NULL;
   open_loading (state, request);
   if (request->status != RAFT_OK || request->version.number != 0
       || !newer.unversioned || !newer.sandbox) {
-    return;
+    return NULL;
   }
   newer.unversioned = false;
-  for (newer.semantics = WIRE_SEMANTICS_OFFERED;
-       newer.semantics <= WIRE_SEMANTICS; newer.semantics++) {
-    if (newer.semantics > state->semantics) {
-      (void)try_file (&newer, &request->bytes);
+  newer.semantics = state->semantics < WIRE_SEMANTICS_OFFERED
+                      ? WIRE_SEMANTICS_OFFERED : state->semantics + 1;
+  for (; newer.semantics <= WIRE_SEMANTICS; newer.semantics++) {
+    struct lua_machine *offer = try_file (&newer, state->active);
+    if (offer != NULL) {
+      (void)raft_buffer_append (&request->bytes, offer->code.data,
+                                offer->code.size);
+      offer->given = state->given; /* 'newer' ends with this call */
+      machine_state_free (last);
+      last = offer;
     }
   }
+  request->signals.begins_with_timer = wants_tick (last);
+  return last;
 }
 
 bool machine_file_has_signals (const struct binding_machine_options *given) {
   struct binding_machine_options options = *given;
-  struct raft_buffer unused;
+  struct lua_machine *state;
+  lua_State *active = NULL;
   bool has_signals;
   options.describes = true;
   options.instructions = ASKING_INSTRUCTIONS;
-  raft_buffer_init (&unused, &raft_memory_plain);
-  has_signals = try_file (&options, &unused);
-  raft_buffer_free (&unused);
+  state = try_file (&options, &active);
+  has_signals = state != NULL && state->has_signals;
+  machine_state_free (state);
   return has_signals;
 }

@@ -243,6 +243,7 @@ ROW (no_ticks) {
 ROW (no_version) {
   return number (facts, "machine_version") == 0
          && !number (facts, "ticks_blocked")
+         && !number (facts, "machine_version_deferred")
          && (number (facts, "features") & WIRE_FEATURE_FORMAT_2) != 0
          && number (facts, "leader_age_us") >= PATIENCE_US
          && SAY ("the machine cannot be upgraded, because the log has no "

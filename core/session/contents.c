@@ -37,6 +37,11 @@ uint32_t replica_meta_format (const struct replica_meta *meta) {
   return (meta->agreed & WIRE_FEATURE_FORMAT_2) != 0 ? 2 : 1;
 }
 
+/* Every command and every tick changes the hash, even if it fails. */
+bool replica_meta_is_blank (const struct replica_meta *meta) {
+  return meta->machine.size == 0 && meta->hash == 0 && !meta->is_hash_partial;
+}
+
 void replica_meta_free (struct replica_meta *meta) {
   raft_slice_release (&meta->machine);
   raft_slice_release (&meta->first);

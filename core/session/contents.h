@@ -122,6 +122,9 @@ RAFT_HIDDEN_BEGIN
 void replica_meta_init (struct replica_meta *meta);
 /* The format in which the metadata is stored: 1 or 2. */
 uint32_t replica_meta_format (const struct replica_meta *meta);
+/* Returns whether the snapshot precedes both version 1 and the first command.
+** Its machine state comes from code that the members may never agree on. */
+bool replica_meta_is_blank (const struct replica_meta *meta);
 void replica_meta_free (struct replica_meta *meta);
 /* Frees a limited amount of the metadata. Returns true once everything is
 ** freed. */

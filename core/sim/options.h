@@ -161,7 +161,9 @@
     "whether members run the upgradable test machine; needs format 2")         \
   X(forwards, 0, "yes or no", "any member takes upgrades; leaders try them")   \
   X(renamed, 0, "member",                                                      \
-    "this member's machine file has a different name until it restarts")       \
+    "this member's file has another name and first state until it restarts")   \
+  X(tls_start, 0, "yes or no",                                                 \
+    "a new cluster starts as with TLS: a majority can write version 1")        \
   X(priorities, 0, "yes or no",                                                \
     "whether members have different priorities as leader")                     \
   X(losses_max, 1, "members",                                                  \

@@ -21,7 +21,7 @@ enum wire_upgrade_subject {
   ** 'parts' of struct wire_upgrade_report. */
   WIRE_UPGRADE_RUNS,
   /* The leader's answer to WIRE_UPGRADE_RUNS if the cluster has no version of
-  ** the machine's code yet. */
+  ** the machine's code yet. 'hash' is 1 if the leader only defers it. */
   WIRE_UPGRADE_NO_VERSION,
   /* The sender has converted its state. 'hash' is the hash of the new state. */
   WIRE_UPGRADE_READY,

@@ -92,6 +92,7 @@ static void keep_own (struct replica *replica, struct wire_view own) {
     replica_stop (replica, RAFT_EMACHINE, "the machine asks for semantics 3, "
                   "which needs format 2: start without --format 1");
   }
+  code->begins_with_timer = replica->machine->life.signals.begins_with_timer;
   while (code->offer_count < WIRE_SEMANTICS
          && wire_cursor_value (&cursor, &offer) == RAFT_OK
          && wire_code_decode (offer, &decoded) == RAFT_OK) {

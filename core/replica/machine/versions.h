@@ -45,6 +45,7 @@ struct machine_code {
   ** first suits every member that can load the file. */
   struct machine_offer offers[WIRE_SEMANTICS];
   size_t offer_count;
+  bool begins_with_timer;          /* the offered machine wants a tick */
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing; /* the member was started without a source file */
   void (*done) (struct replica *replica); /* called when it is opened */

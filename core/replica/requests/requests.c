@@ -44,6 +44,10 @@ void replica_requests_fail (struct replica *replica) {
   replica_fail_reads (replica, RAFT_ECLOSED);
 }
 
+bool replica_has_proposals (const struct replica *replica) {
+  return replica->requests->queue.proposal_count > 0;
+}
+
 bool replica_has_requests (const struct replica *replica) {
   const struct replica_requests *requests = replica->requests;
   return requests->queue.proposal_count > 0

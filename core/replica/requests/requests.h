@@ -37,6 +37,8 @@ void replica_requests_free (struct replica *replica);
 ** entry was appended gets the error 'closed'. The others get 'unknown', because
 ** the entry may still be committed. */
 void replica_requests_fail (struct replica *replica);
+/* Returns whether proposals wait to be passed to the engine. */
+bool replica_has_proposals (const struct replica *replica);
 /* Returns whether proposals or reads have arrived since replica_flush last
 ** ran. */
 bool replica_has_requests (const struct replica *replica);

@@ -195,10 +195,10 @@ static void adopt (struct replica *replica) {
   if (replica->snapshots->restore.wants_machine) {
     replica_machine_was_reset (replica);
   }
+  replica_machine_continue (replica, index, receive->what.time);
   replica_restore_adopt (replica, &receive->meta.sessions);
   replica_convert_reset (replica);
   replica_machine_hash_from (replica, index);
-  replica_machine_continue (replica, index, receive->what.time);
   replica->snapshots->take.log_bytes = 0;
   replica->snapshots->take.error.text[0] = '\0';
   replica_mark_clear (replica);

@@ -11,6 +11,7 @@
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/start.h"
 #include "replica/machine/versions.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
@@ -97,11 +98,30 @@ static bool is_wanted (const struct replica *replica) {
   return replica->state == REPLICA_OPENING || replica->state == REPLICA_OPEN;
 }
 
+static bool is_blank (const struct replica *replica) {
+  const struct replica_meta *meta = &replica->snapshots->restore.meta;
+  if (meta->first.size == 0) {
+    /* A reload skips the metadata, which the member has adopted before. */
+    return meta->machine.size == 0 && replica_is_new (replica);
+  }
+  return replica_meta_is_blank (meta);
+}
+
+/* Other code may have written a blank snapshot. It holds no client's data, so a
+** machine that cannot restore it begins with a new state. */
+static void reopen (struct replica *replica) {
+  replica->snapshots->restore.wants_machine = false;
+  replica_code_unload (replica);
+  replica_code_load (replica, raft_slice_borrowed (NULL, 0), close_file);
+}
+
 static void go_on (struct replica *replica) {
   struct replica_restore *restore = &replica->snapshots->restore;
   int status = restore->request.status;
   if (restore->request.operation == MACHINE_DROP || !is_wanted (replica)) {
     close_file (replica);
+  } else if (status != RAFT_OK && status != RAFT_ENOMEM && is_blank (replica)) {
+    reopen (replica);
   } else if (status != RAFT_OK) {
     machine_failed (replica, status);
   } else if (restore->request.operation == MACHINE_RESTORED) {

@@ -13,6 +13,8 @@
 **       members have announced the leader's own code in this term (majority.c).
 **       If a majority is enough and runs other code, one of its members gets
 **       the leadership.
+** Rule: if an unheard member may allow newer semantics (machine/start.c), the
+**       leader defers version 1 until all are heard, or until it is needed.
 ** Rule: a machine with ticks gets none before version 1, so its leader appends
 **       no command before that version.
 ** Rule: a member whose log has no version applies nothing until it becomes
@@ -97,8 +99,8 @@ static void allow_file (struct replica *replica) {
 ** right, because all members were already running it. If none were applied, the
 ** truncated version may use a newer revision of the sandbox than the other
 ** members do. The result is then false, so that the member reloads its local
-** source file. A snapshot does not tell whether it holds a command, so only
-** commands after it count. */
+** source file. A reload restores the snapshot, so only commands after the
+** snapshot count. */
 static bool has_right_code (const struct replica *replica) {
   return replica_code_is (replica, &replica_first (replica)->version)
          || (replica_first (replica)->index == 0
@@ -173,12 +175,22 @@ int replica_first_obstacle (const struct replica *replica,
   if (status == RAFT_OK
       && (replica_features (replica) & WIRE_FEATURE_FORMAT_2) == 0) {
     status = raft_fail (why, RAFT_EBUSY, "format 2 is not agreed on yet");
+  } else if (status == RAFT_OK && replica_first_is_deferred (replica)) {
+    (void)raft_fail (why, RAFT_OK, "it is written when all members have been "
+                     "heard, or at the first command");
   }
   return status;
 }
 
+bool replica_first_is_deferred (const struct replica *replica) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  return first->is_deferred && first->term == replica->term
+         && has_no_version (replica);
+}
+
 bool replica_first_blocks_ticks (const struct replica *replica) {
   return replica_has_ticks (replica) && has_no_version (replica)
+         && !replica_first_is_deferred (replica)
          && (replica->role == RAFT_LEADER
              || replica->upgrade->first.may_run_file);
 }
@@ -187,7 +199,8 @@ static void follow_term (struct replica *replica) {
   struct upgrade_first *first = &replica->upgrade->first;
   if (first->term != replica->term) {
     first->term = replica->term;
-    first->since = first->announce_at = replica->now;
+    first->since = first->holds_since = first->announce_at = replica->now;
+    first->is_deferred = false;
     first->reports.count = 0;
     first->obstacle.text[0] = '\0';
   }
@@ -199,6 +212,7 @@ void replica_first_on_report (struct replica *replica, raft_id from,
   if (report->subject == WIRE_UPGRADE_NO_VERSION && from == replica->leader) {
     allow_file (replica);
     first->announce_at = replica->now + ANNOUNCE_US;
+    first->is_deferred = report->hash != 0;
     (void)raft_fail (&first->obstacle, RAFT_OK, "%.*s", (int)report->text.size,
                      (const char *)report->text.data);
   } else if (report->subject == WIRE_UPGRADE_RUNS
@@ -207,7 +221,11 @@ void replica_first_on_report (struct replica *replica, raft_id from,
     struct raft_detail why = { "" };
     follow_term (replica);
     replica_reports_put (replica, &first->reports, from, report);
-    (void)replica_first_obstacle (replica, &why);
+    if (replica_first_obstacle (replica, &why) == RAFT_OK
+        && replica_majority_has_odd (replica)) {
+      return; /* version 1 is due; an answer stops a member without a file */
+    }
+    answer.hash = first->is_deferred;
     answer.text = (struct wire_view){ (uint8_t *)why.text, strlen (why.text) };
     replica_upgrade_send (replica, from, &answer);
   }
@@ -215,17 +233,32 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* The leader of a new cluster delays commands so that it can log version 1
-** before them. Returns the time at which that delay ends. If the leader waits
-** for all members and the election timeout was set explicitly, the delay is at
-** most three such timeouts, because clients do not expect to wait longer. */
-static raft_time hold_end (const struct replica *replica) {
-  raft_time hold = 3 * replica->options.election_us;
-  if (replica_start_rule (replica)->is_majority_enough) {
-    return replica->upgrade->first.since + EXPECT_MAJORITY_US;
-  }
+/* If the election timeout was set explicitly, clients do not expect to wait for
+** more than three such timeouts. */
+static raft_time short_wait_end (const struct replica *replica) {
+  raft_time wait = 3 * replica->options.election_us;
   return replica->upgrade->first.since
-         + (hold != 0 && hold < EXPECT_US ? hold : EXPECT_US);
+         + (wait != 0 && wait < EXPECT_US ? wait : EXPECT_US);
+}
+
+/* Members that start together connect a moment apart. So even a needed version
+** 1 waits for the unheard members until this time. */
+static raft_time grace_end (const struct replica *replica) {
+  return replica_code (replica)->running.code.has_signals
+           ? short_wait_end (replica)
+           : replica->upgrade->first.since + EXPECT_US;
+}
+
+/* The leader of a new cluster delays commands so that it can log version 1
+** before them. Returns the time at which that delay ends. */
+static raft_time hold_end (const struct replica *replica) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  if (first->is_deferred) {
+    return replica->now < grace_end (replica) ? grace_end (replica)
+                                              : RAFT_TIME_MAX;
+  }
+  return replica_start_rule (replica)->is_majority_enough
+           ? first->holds_since + EXPECT_MAJORITY_US : short_wait_end (replica);
 }
 
 static bool holds (const struct replica *replica) {
@@ -256,6 +289,14 @@ static bool maybe_yield (struct replica *replica) {
   return replica_transfer (replica, rival, NULL) == RAFT_OK;
 }
 
+/* Returns whether anything has to wait for version 1. */
+static bool is_needed (const struct replica *replica) {
+  return replica_has_proposals (replica)
+         || replica_is_active (replica, ACTIVITY_UPGRADE)
+         || replica_code (replica)->begins_with_timer
+         || replica_majority_has_odd (replica);
+}
+
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
 ** the leader waits until the whole log is applied, to learn whether the log
 ** holds a command. Version 1 may use the newest revision of the sandbox only if
@@ -265,17 +306,21 @@ static bool lead (struct replica *replica) {
   struct start_choice choice = replica_start_choice (replica);
   struct wire_machine_version version = { .code = choice.code };
   int status = replica_first_obstacle (replica, NULL);
+  bool is_behind = replica_is_new (replica)
+                   && replica_applied (replica) < replica_last (replica);
+  if (first->is_deferred) {
+    first->holds_since = replica->now;
+  }
   first->is_holding = replica_start_rule (replica)->holds_commands
                       && status != RAFT_EUNSUPPORTED;
-  if (replica_is_new (replica)
-      && replica_applied (replica) < replica_last (replica)) {
+  first->is_deferred
+    = status == RAFT_OK && choice.may_improve
+      && (!is_needed (replica) || replica->now < grace_end (replica));
+  if (is_behind || first->is_deferred) {
     return false;
   }
   if (status != RAFT_OK) {
     return status == RAFT_EBUSY && maybe_yield (replica);
-  }
-  if (choice.may_improve && replica->now < first->since + EXPECT_US) {
-    return false;
   }
   version.limits = replica_version_limits (replica);
   if (replica_version_propose (replica, version) != RAFT_OK) {

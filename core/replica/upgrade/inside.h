@@ -62,10 +62,14 @@ struct upgrade_first {
   /* The leader's log has no machine version, so this member may apply entries
   ** with the source file that it was started with. */
   bool may_run_file;
+  bool must_renew; /* reload.c: the state from before version 1 is discarded */
   raft_term term;                 /* the term that the fields below belong to */
   raft_time since;                /* when that term's leader became known */
   raft_time announce_at;          /* on the leader: the next transfer */
   bool is_holding;
+  raft_time holds_since;
+  /* The leader could write version 1, but waits for the unheard members. */
+  bool is_deferred;
   struct upgrade_reports reports; /* on the leader: each member's code */
   /* On a follower, the leader's reason for not writing machine version 1
   ** yet. */
@@ -172,6 +176,11 @@ const struct upgrade_report *replica_reports_find (
 /* Reopens the machine and restores the newest snapshot. Call this only if no
 ** command has been applied since that snapshot. */
 void replica_code_reload (struct replica *replica);
+/* Discards the state from before version 1. Nothing uses the machine until
+** replica_code_maybe_renew has opened it again. That function returns false
+** while it has to wait. */
+void replica_code_discard (struct replica *replica);
+bool replica_code_maybe_renew (struct replica *replica);
 /* Opens the machine with the proposed code, without a conversion. Used if the
 ** state that the machine keeps on disk is already converted. */
 void replica_code_skip_ahead (struct replica *replica);
@@ -202,6 +211,8 @@ int replica_first_obstacle (const struct replica *replica,
 /* Returns whether the machine has ticks, but gets none because the leader's log
 ** has no version. */
 bool replica_first_blocks_ticks (const struct replica *replica);
+/* Returns whether the leader will write version 1 as soon as it is needed. */
+bool replica_first_is_deferred (const struct replica *replica);
 
 /* ---- majority.c ------------------------------------------------------- */
 /* Returns the message that announces this member's code. */
@@ -211,6 +222,8 @@ struct wire_upgrade_report replica_own_report (const struct replica *replica);
 ** replica_first_obstacle. */
 int replica_majority_check (const struct replica *replica, bool expects_more,
                             struct raft_detail *why);
+/* On the leader: returns whether a member has announced other code, or none. */
+bool replica_majority_has_odd (const struct replica *replica);
 /* On the leader: returns a voter whose code differs from the leader's, and has
 ** enough members to become version 1; or 0. */
 raft_id replica_majority_rival (const struct replica *replica);

@@ -54,6 +54,18 @@ static bool has_majority (const struct replica *replica, raft_id id) {
   return count > voters->count / 2;
 }
 
+bool replica_majority_has_odd (const struct replica *replica) {
+  const struct upgrade_reports *reports = &replica->upgrade->first.reports;
+  struct upgrade_report own = code_of (replica, replica->identity.member);
+  for (uint32_t i = 0; i < reports->count; i++) {
+    struct upgrade_report other = code_of (replica, reports->list[i].member);
+    if (other.member != RAFT_ID_NONE && !is_same (own, other)) {
+      return true;
+    }
+  }
+  return false;
+}
+
 raft_id replica_majority_rival (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
   if (!replica_start_rule (replica)->is_majority_enough

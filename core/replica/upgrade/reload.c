@@ -24,6 +24,22 @@ void replica_code_reload (struct replica *replica) {
   }
 }
 
+void replica_code_discard (struct replica *replica) {
+  replica->upgrade->first.must_renew = true;
+  replica_code_unload (replica);
+}
+
+/* If a snapshot was installed meanwhile, its code is loaded, and stays. */
+bool replica_code_maybe_renew (struct replica *replica) {
+  if (!replica_may (replica, ACTIVITY_RELOAD)) {
+    return false;
+  }
+  replica->upgrade->first.must_renew = false;
+  replica_claim (replica, ACTIVITY_RELOAD);
+  replica_code_load (replica, replica_versions_stored (replica), on_reloaded);
+  return true;
+}
+
 void replica_code_skip_ahead (struct replica *replica) {
   replica_claim (replica, ACTIVITY_RELOAD);
   replica_code_load_proposed (replica, on_reloaded);

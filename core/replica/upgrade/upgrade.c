@@ -42,6 +42,8 @@ bool replica_process_upgrade (struct replica *replica) {
   }
   if (replica_versions (replica)->current.number == 0) {
     moved = replica_process_first (replica);
+  } else if (upgrade->first.must_renew) {
+    moved = replica_code_maybe_renew (replica);
   } else if (replica_versions (replica)->proposed.number != 0) {
     moved = replica_process_convert (replica);
   }
@@ -102,8 +104,9 @@ bool replica_upgrade_admits (struct replica *replica, struct raft_slice next) {
 
 /* When a version takes effect, the member takes a snapshot, so that a restart
 ** does not need the earlier code. That snapshot also shows whether all members
-** begin the version with the same state. No snapshot is needed for version 1 if
-** the log has no commands yet. */
+** begin the version with the same state. Version 1 of a new cluster needs no
+** snapshot, except to replace an earlier one. The machine's state may come from
+** that earlier snapshot, and thus from other code, so it is discarded. */
 bool replica_upgrade_apply (struct replica *replica,
                             const struct wire_entry *entry) {
   uint64_t before = replica_versions (replica)->current.number;
@@ -111,10 +114,16 @@ bool replica_upgrade_apply (struct replica *replica,
     return false;
   }
   replica_convert_reset (replica);
-  if (replica_versions (replica)->current.number != before
-      && (before != 0 || !replica_is_new (replica))) {
-    replica_snapshot_compare_at (replica, entry->index);
+  if (replica_versions (replica)->current.number == before) {
+    return true;
   }
+  if (before == 0 && replica_is_new (replica)) {
+    if (replica_snapshot_index (replica) == 0) {
+      return true;
+    }
+    replica_code_discard (replica);
+  }
+  replica_snapshot_compare_at (replica, entry->index);
   return true;
 }
 

@@ -19,6 +19,9 @@
 /* size of the first field of a snapshot: the lineage, a number that every
 ** upgrade changes (editions.h) */
 #define LINEAGE_BYTES 8
+/* The first lineage of SIM_EDITION_RENAMED. No upgrade gives this number.
+** Hashes leave its bit out, since states may differ before version 1. */
+#define ODD_LINEAGE ((uint64_t)1 << 32)
 
 struct instance {
   uint64_t version; /* 0: closed */
@@ -31,6 +34,7 @@ struct editions {
   struct machine *registers;
   raft_id member;
   enum sim_edition file;
+  bool offers_newer;
   struct instance running;
   struct instance prepared;
   bool is_frozen;
@@ -82,6 +86,23 @@ static struct instance instance_of (const struct machine_version *version) {
   return (struct instance){ version->number, sim_edition_of (code), 0 };
 }
 
+/* Members may apply commands with the files FIRST and RENAMED side by side, so
+** these ignore the odd lineage. It shows if it reaches a new cluster's code. */
+static uint64_t lineage_of (const struct instance *state) {
+  return state->edition == SIM_EDITION_FIRST && state->lineage == ODD_LINEAGE
+           ? 0 : state->lineage;
+}
+
+/* The offer for a new cluster whose members all have newer semantics. */
+static int encode_newer (struct raft_buffer *out) {
+  struct wire_view name = name_of (SIM_EDITION_THIRD);
+  int status = wire_value_map (out, 2);
+  status |= wire_value_string (out, "name", 4);
+  status |= wire_value_string (out, name.data, name.size);
+  status |= wire_value_string (out, "semantics", 9);
+  return status | wire_value_unsigned (out, WIRE_SEMANTICS_OFFERED);
+}
+
 /* ---- requests ---------------------------------------------------------- */
 
 static void pass_on (struct editions *self, struct machine_request *request) {
@@ -98,13 +119,17 @@ static void perform_open (struct editions *self,
   } else if (self->file == SIM_EDITION_NONE) {
     request->status = RAFT_ENOT_FOUND;
   } else {
-    self->running = (struct instance){
-      1, self->file == SIM_EDITION_RENAMED ? SIM_EDITION_FIRST : self->file, 0
-    };
+    self->running = (struct instance){ 1, self->file, 0 };
+    if (self->file == SIM_EDITION_RENAMED) {
+      self->running = (struct instance){ 1, SIM_EDITION_FIRST, ODD_LINEAGE };
+    }
     request->status = sim_edition_encode (&request->bytes,
                                           name_of (self->file));
     request->status |= sim_edition_encode (&request->bytes,
                                            name_of (SIM_EDITION_SECOND));
+    if (self->offers_newer) {
+      request->status |= encode_newer (&request->bytes);
+    }
   }
 }
 
@@ -120,7 +145,7 @@ static void perform_entries (struct editions *self,
     int status = wire_value_array (out, 4);
     status |= wire_value_unsigned (out, self->running.version);
     status |= wire_value_unsigned (out, self->running.edition);
-    status |= wire_value_unsigned (out, self->running.lineage);
+    status |= wire_value_unsigned (out, lineage_of (&self->running));
     request->entries = &entries[i];
     request->results = &results[i];
     pass_on (self, request);
@@ -138,7 +163,7 @@ static void perform_entries (struct editions *self,
 static uint64_t hash_of (struct editions *self, const struct instance *state) {
   struct machine_request request = { .operation = MACHINE_DIGEST };
   pass_on (self, &request);
-  return request.hash ^ raft_mix (state->lineage);
+  return request.hash ^ raft_mix ((uint32_t)state->lineage);
 }
 
 static void perform_prepare (struct editions *self,
@@ -151,8 +176,8 @@ static void perform_prepare (struct editions *self,
     return;
   }
   salt += next.edition == SIM_EDITION_UNSTEADY ? self->member : 0;
-  next.lineage = (uint32_t)raft_mix (raft_mix (self->running.lineage + salt)
-                                     + self->running.edition);
+  salt += lineage_of (&self->running);
+  next.lineage = (uint32_t)raft_mix (raft_mix (salt) + self->running.edition);
   if (request->closes_first) {
     self->running.version = 0;
   }
@@ -206,7 +231,7 @@ static void perform_pull (struct editions *self,
   }
   pass_on (self, request);
   self->is_frozen = request->bytes.size > 0;
-  request->hash ^= raft_mix (raft_load_u64 (self->image));
+  request->hash ^= raft_mix ((uint32_t)raft_load_u64 (self->image));
 }
 
 static void perform_push (struct editions *self,
@@ -275,7 +300,8 @@ static void release (struct machine *machine) {
   free (self);
 }
 
-struct machine *sim_editions_new (raft_id member, enum sim_edition file) {
+struct machine *sim_editions_new (raft_id member, enum sim_edition file,
+                                  bool offers_newer) {
   struct editions *self = calloc (1, sizeof *self);
   if (self == NULL || (self->registers = sim_register_new (false)) == NULL) {
     free (self);
@@ -285,5 +311,6 @@ struct machine *sim_editions_new (raft_id member, enum sim_edition file) {
   self->machine.free = release;
   self->member = member;
   self->file = file;
+  self->offers_newer = offers_newer;
   return &self->machine;
 }

@@ -30,15 +30,17 @@ enum sim_edition {
   SIM_EDITION_RAISES,   /* an upgrade to this code raises an error */
   SIM_EDITION_ENDLESS,  /* an upgrade to this code never ends */
   SIM_EDITION_UNSTEADY, /* an upgrade gives each member a different state */
-  SIM_EDITION_RENAMED,  /* the code of FIRST under another file name */
+  SIM_EDITION_RENAMED,  /* FIRST with another file name and first lineage */
   SIM_EDITION_NONE
 };
 
 RAFT_HIDDEN_BEGIN
 
 /* Creates a machine that behaves as if its local file contained the
-** edition 'file'. Returns NULL if out of memory. */
-struct machine *sim_editions_new (raft_id member, enum sim_edition file);
+** edition 'file'. With 'offers_newer', a new cluster stores THIRD instead of
+** SECOND if all members are heard. Returns NULL if out of memory. */
+struct machine *sim_editions_new (raft_id member, enum sim_edition file,
+                                  bool offers_newer);
 
 const char *sim_edition_name (enum sim_edition edition);
 /* Appends the test machine's "code" to 'out'. The code consists only of 'name',

@@ -10,6 +10,7 @@
 #include "sim/check/versions.h"
 #include "sim/faults/upgrade.h"
 #include "sim/member/member.h"
+#include "sim/member/version.h"
 
 /* Pending requests are linked through their field 'runtime_data', which the
 ** runtime may use while a request is pending. */
@@ -82,8 +83,9 @@ int sim_machine_start (struct sim_machine *machine) {
   if (provider != NULL) {
     machine->machine = provider->make (provider, machine->member->id);
   } else if (sim_has_editions (machine->member->sim)) {
-    machine->machine = sim_editions_new (machine->member->id,
-                                         sim_upgrade_file (machine->member));
+    machine->machine = sim_editions_new (
+      machine->member->id, sim_upgrade_file (machine->member),
+      sim_assumes_format_2 (machine->member->sim));
   } else {
     machine->machine = sim_register_new (machine->member->sim->options.settings
                                          != SIM_SETTINGS_FIRST);

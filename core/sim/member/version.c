@@ -30,6 +30,11 @@ struct wire_version sim_member_build (const struct sim_member *member) {
   return version;
 }
 
+bool sim_assumes_format_2 (const struct simulation *sim) {
+  return sim->options.tls_start != 0 && sim->options.format >= 2
+         && sim->options.older == 0;
+}
+
 bool sim_member_may_lack_features (const struct simulation *sim,
                                    raft_id member) {
   return member > sim->options.members;

@@ -25,7 +25,7 @@ function dry_run.run(member, given)
   local ok, now, code, detail = request.send(member, "version", {}, ANSWER_US)
   if not ok then
     return nil, now, code, detail
-  elseif now.number == 0 then
+  elseif not now.code then
     return nil, "the log has no version yet: luaraft status --long says why",
       "unsupported"
   end
@@ -34,6 +34,11 @@ function dry_run.run(member, given)
     return nil, refusal, refusal_code
   end
   given.may_leave_sandbox = version.decode(now.code).sandbox == false
+  given.semantics = now.semantics
+  if now.number == 0 then
+    given.first = { number = 1, index = 0, code = now.code,
+      limits = now.limits }
+  end
   if member.dir then
     return rehearsal.run(member.dir, given)
   end

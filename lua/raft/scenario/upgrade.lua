@@ -47,7 +47,9 @@ local function await_version(cluster)
     local leader = cluster:leader()
     status = leader and cluster.handle:status(leader) or {}
     first = first and first.term == status.term and first or status
-    return (status.machine_version or 0) > 0 and status.applied >= first.last
+    local has_code = (status.machine_version or 0) > 0
+      or status.machine_version_deferred
+    return has_code and status.applied >= first.last
   end, ("%dus"):format(READY_US)) and status or nil
 end
 
@@ -65,6 +67,7 @@ local function propose(cluster, path, o)
   local first = assert(versions.machine)
   local code, message = version.collect({ machine = path,
     machine_options = o.machine_options, sandbox = first.sandbox }, {
+    semantics = status.upgrade_semantics,
     code = versions.codes[status.machine_version_hash]
       or version.encode { options = first.options } })
   if not code then

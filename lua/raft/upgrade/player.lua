@@ -12,6 +12,7 @@ local version = require "raft.upgrade.version"
 local player = {}
 
 local POLL_US = 2000
+local NO_RESULTS = ("0"):rep(16) -- the hash of results before any command
 
 ---@class raft.upgrade.Failure
 ---@field message string
@@ -34,6 +35,8 @@ local Failure = {}
 ---@field proposed table? the last applied entry, if it proposes a new machine
 --- version (a VERSION entry)
 ---@field index integer index of the last applied entry
+---@field blank_options table? for core.machine_open, if the replay began at a
+--- snapshot from before version 1 and the first command
 local Player = {}
 Player.__index = Player
 
@@ -108,6 +111,14 @@ function player.snapshot(directory, index)
     current and player.stored(current.index, current.payload), versions.proposed
 end
 
+---@param options table
+---@param stored raft.upgrade.Stored?
+---@return raft.core.Machine
+local function open(options, stored)
+  return need(core.machine_open(options, stored and stored.code,
+    stored and stored.number))
+end
+
 --- Creates a log replayer whose machine starts from a snapshot.
 ---@param directory raft.inspect.Directory
 ---@param index integer index of the snapshot; 0 starts with an empty machine
@@ -117,13 +128,18 @@ end
 ---@return raft.upgrade.Player
 function player.new(directory, index, options, first)
   local sessions, state, stored, proposed = player.snapshot(directory, index)
+  local is_blank = state and not stored and sessions:hash() == NO_RESULTS
   stored = stored or first
-  local machine = need(core.machine_open(options, stored and stored.code,
-    stored and stored.number))
+  local machine = open(options, stored)
   if machine:status().held_index > 0 then
     machine:close()
     need(nil, "expected a machine that starts empty, got one that opens stored"
       .. " state: a replay would overwrite it", "exists")
+  elseif is_blank then
+    if not machine:restore { state } then -- other code may have written it
+      machine:close()
+      machine = open(options, stored)
+    end
   elseif state then
     need(machine:restore { state })
   end
@@ -132,6 +148,7 @@ function player.new(directory, index, options, first)
   end
   return setmetatable({ directory = directory, sessions = sessions,
     machine = machine, stored = stored, proposed = proposed, index = index,
+    blank_options = is_blank and options or nil,
   }, Player)
 end
 
@@ -196,7 +213,14 @@ function Player:apply(entry)
   local proposed = self.proposed
   self.proposed = entry.kind == "version" and entry or nil
   self.index = entry.index
-  if proposed and player.is_switch(entry) then
+  if self.blank_options and entry.kind == "version" then
+    -- As on a member: without commands, version 1 creates the state.
+    if self.sessions:hash() == NO_RESULTS then
+      self.machine:close()
+      self.machine = open(self.blank_options, self.stored)
+    end
+    self.blank_options = nil
+  elseif proposed and player.is_switch(entry) then
     local stored = player.stored(proposed.index, proposed.payload)
     self:convert(stored.code, proposed)
     self.stored = stored

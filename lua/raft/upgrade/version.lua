@@ -27,7 +27,8 @@ local RETRY_US = 50 * 1000
 ---@field number integer the active machine version; 0: the log has no code yet
 ---@field hash string?
 ---@field index integer? index of the entry with this version
----@field code string? an encoded raft.machine.Code
+---@field code string? an encoded raft.machine.Code; with the number 0, that of
+--- a version 1 which the leader defers
 ---@field semantics integer? the newest revision of the sandbox rules that all
 --- members support, see machine/semantics.lua
 ---@field code_max integer? maximum size of the code in an entry, in bytes
@@ -190,6 +191,15 @@ local function is_change(code, limits, now)
   return code ~= now.code
 end
 
+-- Returns whether the option 'replaces' allows the upgrade. The leader writes
+-- version 1 before any upgrade.
+---@param given table
+---@param now raft.upgrade.InForce
+---@return boolean
+local function is_expected(given, now)
+  return not given.replaces or given.replaces == math.max(now.number, 1)
+end
+
 --- Returns the reason, if any, why the leader would refuse this upgrade
 -- outright. Dry runs use this check.
 ---@param given table the validated options of admin:upgrade
@@ -204,7 +214,7 @@ function version.refusal(given, now)
     return ("expected code of at most %.0f bytes (the limit entry_bytes), got"
       .. " %d; the largest files: %s"):format(now.code_max, #code,
       largest_files(code)), "too_large"
-  elseif (given.replaces or now.number) ~= now.number
+  elseif not is_expected(given, now)
      and is_change(code, given.limits, now) then
     return ("expected to replace version %.0f, but version %.0f is in force")
       :format(given.replaces, now.number), "conflict"
@@ -268,11 +278,11 @@ function version.upgrade(ask, given, before)
     if result then
       return nil, result, "invalid"
     elseif is_change(code, given.limits, now) and #code <= now.code_max
-       and (given.replaces or now.number) == now.number then
+       and is_expected(given, now) then
       before(now, code)
     end
     ok, result, why, detail = version.propose(ask, code,
-      given.replaces or now.number, given)
+      given.replaces or math.max(now.number, 1), given)
     -- A cluster that has just started may still be committing the machine's
     -- initial code. Only in that case is the request retried.
     if now.number > 0 or why ~= "busy" and why ~= "conflict"

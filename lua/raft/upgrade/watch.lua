@@ -138,7 +138,8 @@ end
 ---@param self raft.upgrade.Watch
 ---@param status table
 local function check_unversioned(self, status)
-  if status.leader ~= status.id or self.given.format == 1 then
+  if status.leader ~= status.id or self.given.format == 1
+     or status.machine_version_deferred then
     return
   end
   self.warn_at = self.warn_at or core.now() + UNVERSIONED_US

@@ -10,6 +10,14 @@ local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
 local PRINTS = workshop.around "print('got', command) return command"
+local SERVICE = [[
+  local raft = require "raft"
+  local S = require("raft.service").new()
+  function S:init() %s end
+  function S.timer:ring() self.has_rung = true end
+  function S.question:rang() return self.has_rung end
+  function S.question:is_empty() return raft.is_empty {} end
+  return S]]
 
 local function new_cluster(member, source)
   local cluster = Cluster.new { member = member }
@@ -28,6 +36,12 @@ local function semantics_of(cluster)
   local _, now = assert(request.send(raft.admin(cluster:dir_of(leader)),
     "version", {}, 60e6))
   return version.decode(now.code).semantics
+end
+
+local function write(cluster)
+  local client = cluster:client()
+  assert(client:propose { "set", "a", 1 })
+  client:close()
 end
 
 describe("the newest semantics #once", function ()
@@ -52,6 +66,7 @@ describe("the newest semantics #once", function ()
     local cluster = new_cluster { machine = "raft.kv", format = 2 }
     cluster:start(1)
     cluster:start(2)
+    write(cluster)
     assert.equal(2, semantics_of(cluster))
     cluster:start(3)
     cluster:ready()
@@ -69,11 +84,63 @@ describe("the newest semantics #once", function ()
     assert.not_matches("semantics", status "--long")
   end)
 
-  it("come with a service as soon as a majority runs", function ()
-    local cluster = new_cluster { machine = "raft.services" }
+  it("answer questions until the last member brings them", function ()
+    local cluster = new_cluster({}, SERVICE:format "")
     cluster:start(1)
     cluster:start(2)
+    local client = cluster:client()
+    assert.is_true((select(2, assert(client:query { "is_empty" }))))
+    client:close()
+    assert.is_true(select(2, cluster:ready()).machine_version_deferred)
+    cluster:start(3)
+    assert.equal(5, semantics_of(cluster))
+  end)
+
+  it("are not awaited by a timer of init", function ()
+    local cluster = new_cluster({}, SERVICE:format 'self:after("1ms", "ring")')
+    cluster:start(1)
+    cluster:start(2)
+    local client = cluster:client()
+    cluster:wait("the timer", function ()
+      return select(2, client:query { "rang" }) == true
+    end, client)
+    client:close()
     assert.equal(4, semantics_of(cluster))
+  end)
+
+  it("are awaited without a trouble, until an upgrade", function ()
+    local cluster = new_cluster { machine = "raft.services",
+      machine_options = { claim = "2s" } }
+    cluster:start(1)
+    cluster:start(2)
+    local follower = 3 - cluster:ready()
+    for id = 1, 2 do
+      local status = cluster:wait("the age of troubles", function ()
+        local now = cluster:status(id)
+        return now and (now.leader_age_us or 0) > 5e6 and now
+      end)
+      assert.is_true(status.machine_version_deferred)
+      for _, trouble in ipairs(status.troubles) do
+        assert.not_matches("version", trouble.text)
+      end
+    end
+    local admin = raft.admin(cluster:dir_of(follower))
+    assert(admin:upgrade { machine = "raft.services", dry_run = true })
+    local _, done = assert(admin:upgrade { machine = "raft.services" })
+    assert.same({ 1, false }, { done.number, done.changed })
+    assert.equal(4, semantics_of(cluster))
+  end)
+
+  it("are not awaited by a member without the file", function ()
+    local cluster = Cluster.new { count = 5, member = { format = 2 } }
+    finally(function () cluster:close() end)
+    for id = 1, 3 do
+      cluster:start(id, nil, { machine = "raft.kv" })
+    end
+    cluster:ready()
+    cluster:start(4)
+    assert.equal(2, semantics_of(cluster))
+    cluster:ready()
   end)
 
   it("are not given to a new cluster that holds its features", function ()

@@ -77,7 +77,7 @@ end
 function Session:ask_version()
   local leader = self.members:leader()
   local now = leader and leader:operate("version", {})
-  if now and now.code then
+  if now and now.number > 0 then
     self:note_version(now)
   end
 end
@@ -105,7 +105,7 @@ end
 local function have_code(members)
   for _, member in ipairs(members:running()) do
     local now = member:operate("version", {})
-    if not (now and now.code) then
+    if not (now and now.number > 0) then
       return false
     end
   end
