@@ -40,6 +40,8 @@ struct versioned_machine {
   struct machine_child *preflight;
   /* The state in which freeze/normalise.c test-restores a snapshot, or NULL. */
   struct lua_machine *normalised;
+  /* The state of the last offer of MACHINE_OPEN until a command, or NULL. */
+  struct lua_machine *offer;
   lua_State *active;        /* the Lua state that was called last, or NULL */
 };
 
@@ -318,7 +320,7 @@ static void perform (struct machine *machine,
       close_state (self->running);
     }
     if (operation == MACHINE_OPEN) {
-      machine_open_running (self->running, request);
+      self->offer = machine_open_running (self->running, request);
     } else {
       machine_state_perform (self->running, request);
     }
@@ -344,12 +346,39 @@ static void make_report (struct machine *machine,
   machine_demand_measure (machine_running (machine), report);
 }
 
+static void drop_offer (struct versioned_machine *self) {
+  machine_state_free (self->offer);
+  self->offer = NULL;
+}
+
+/* For a query with 'asks_offer', the offer stands in for the running state. */
+static void dispatch (struct machine *machine,
+                      struct machine_request *request) {
+  struct versioned_machine *self = (struct versioned_machine *)machine;
+  struct lua_machine *running = self->running;
+  enum machine_operation operation = request->operation;
+  if (self->offer != NULL
+      && (operation == MACHINE_APPLY || operation == MACHINE_OPEN
+          || operation == MACHINE_CLOSE || self->offer->halted != RAFT_OK)) {
+    drop_offer (self);
+  }
+  if (self->offer != NULL && operation == MACHINE_QUERY
+      && request->asks_offer) {
+    self->running = self->offer;
+    perform (machine, request);
+    self->running = running;
+  } else {
+    perform (machine, request);
+  }
+}
+
 /* ---- making and freeing ------------------------------------------------ */
 
 static void release (struct machine *machine) {
   struct versioned_machine *self = (struct versioned_machine *)machine;
   machine_state_free (self->next);
   machine_state_free (self->normalised);
+  drop_offer (self);
   machine_state_free (self->running);
   end_preflight (self);
   free ((void *)self->options.machine);
@@ -392,7 +421,7 @@ int binding_machine_new (struct machine **machine,
   if (self == NULL) {
     return RAFT_ENOMEM;
   }
-  self->machine.perform = perform;
+  self->machine.perform = dispatch;
   self->machine.free = release;
   self->machine.report = make_report;
   self->options = *options;

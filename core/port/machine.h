@@ -58,6 +58,7 @@ struct machine_entry {
 ** member. Other machines leave the struct unchanged. */
 struct machine_signals {
   bool has_ticks;            /* OPEN, SWITCH: the code has on_tick() */
+  bool begins_with_timer;    /* OPEN: the last offer's state wants a tick */
   /* APPLY, if the code has ticks: the steady time after the last tick at which
   ** it wants the next, or MACHINE_NO_TICK. If next_tick() has failed, the time
   ** is 0, and the request's 'message' has the error. */
@@ -202,6 +203,9 @@ struct machine_request {
   /* OPEN sets this to the hash of the machine's source code, and DIGEST to the
   ** hash of its state. */
   uint64_t hash;
+  /* QUERY: the cluster has neither version nor command. The last offer of OPEN
+  ** answers, since the query may need its semantics. */
+  bool asks_offer;
   /* QUERY: how long the machine ran, if the runtime measures that. */
   raft_time took_us;
   struct machine_state_request state; /* SNAPSHOT, PULL, DIGEST */

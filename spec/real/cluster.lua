@@ -365,6 +365,7 @@ end
 -- if the machine's code is too large for a log entry.
 function Cluster.has_caught_up(status, last)
   local has_version = status.machine_version >= 1
+    or status.machine_version_deferred
     or (status.machine_version_pending or ""):find "limit entry_bytes"
   return status.leader ~= 0 and has_version
     and status.last == last and status.applied == last

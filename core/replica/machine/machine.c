@@ -293,6 +293,9 @@ void replica_machine_adopt (struct replica *replica,
                             const struct replica_meta *meta,
                             struct session_table *old) {
   struct replica_machine *machine = replica->machine;
+  if (replica_meta_is_blank (meta)) {
+    machine->last_command = 0;
+  }
   *old = machine->sessions;
   machine->sessions = meta->sessions;
   machine->digest.hash = meta->hash;

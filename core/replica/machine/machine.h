@@ -59,7 +59,7 @@ void replica_machine_map (const struct replica *replica,
 
 /* ---- machine.c: versions ---------------------------------------------- */
 /* Returns the index of the last applied command, or of the restored snapshot if
-** that is later. Returns 0 if there is neither. */
+** that is later and not blank. Returns 0 if there is neither. */
 raft_index replica_last_command (const struct replica *replica);
 /* Records that the machine now runs the code of this MACHINE_OPEN or
 ** MACHINE_SWITCH request. */

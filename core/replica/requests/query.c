@@ -20,6 +20,7 @@
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/output.h"
+#include "replica/machine/start.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/requests/inside.h"
@@ -367,6 +368,7 @@ static void ask (struct replica *replica, uint32_t slot) {
   replica_reads_move (reads, slot, READ_ASKED);
   request = &reads->requests[i];
   request->operation = read->is_digest ? MACHINE_DIGEST : MACHINE_QUERY;
+  request->asks_offer = replica_starts_by_majority (replica);
   memset (&reads->results[i], 0, sizeof reads->results[i]);
   read->index = replica_machine_index (replica);
   read->time = replica_machine_time (replica);

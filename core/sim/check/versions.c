@@ -12,6 +12,7 @@
 #include "raft/membership.h"
 #include "sim/check/internal.h"
 #include "sim/faults/upgrade.h"
+#include "sim/member/version.h"
 #include "wire/machine_version.h"
 #include "wire/value.h"
 
@@ -216,7 +217,7 @@ void sim_check_version_entry (struct simulation *sim,
     check_verdict (sim, before);
   } else if (entry.kind == RAFT_ENTRY_VERSION
              && add_proposal (sim, &entry)->number == 1
-             && !asks_for_semantics (&entry)) {
+             && !asks_for_semantics (&entry) && !sim_assumes_format_2 (sim)) {
     replica_get_status (member->replica, &status);
     check_first (sim, status.raft.configuration);
   }

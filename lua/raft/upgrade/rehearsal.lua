@@ -306,7 +306,8 @@ local function compare_versions(run)
     end
   end)
   local stored = assert(old.stored)
-  local code = need(version.collect(run.given, stored))
+  local code = need(version.collect(run.given,
+    { code = stored.code, semantics = run.given.semantics }))
   local report = { machine = run.given.machine, version = stored.number,
     last = old.index, commands = 0, differing = 0, failing = 0,
     differences = {} }
@@ -337,6 +338,8 @@ end
 ---@param given table 'machine', 'machine_options' and 'sandbox' are as for
 --- admin:upgrade. 'commands' is how many of the latest commands to compare.
 --- 'may_leave_sandbox' allows the old code to run without the sandbox.
+--- 'semantics' is the newest that all members support. 'first' is a version 1
+--- that the leader has yet to write.
 ---@return true?
 ---@return raft.upgrade.Report|string report on failure: the error message
 ---@return string? code
@@ -361,6 +364,7 @@ function rehearsal.run_on(directory, given)
     players = {}, fork = 0 }
   local is_done, result = pcall(function()
     survey(run)
+    run.first = run.first or given.first
     local has_version = run.first
       or select(3, player.snapshot(run.directory, run.starts[#run.starts]))
     return (has_version and compare_versions or check_unversioned)(run)
