@@ -17,6 +17,10 @@
 #define RAFT_KIB ((uint64_t)1024)
 #define RAFT_MIB ((uint64_t)1024 * 1024)
 
+/* A version of the machine includes files of luaraft, which may grow with each
+** release. So its entry may have this size even if entry_bytes is lower. */
+#define RAFT_VERSION_BYTES RAFT_MIB
+
 /*  X(name, default, unit, reason). */
 #define RAFT_LIMITS(X)                                                        \
   X(entry_bytes, RAFT_MIB, "bytes", "one command including its envelope")     \

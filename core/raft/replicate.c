@@ -110,7 +110,9 @@ static int propose_is_allowed (const struct raft *raft,
   }
   for (uint32_t i = 0; i < event->as.propose.count; i++) {
     uint32_t size = event->as.propose.entries[i].size;
-    if (size > limits->entry_bytes) {
+    if (size > limits->entry_bytes
+        && (event->as.propose.entries[i].kind != RAFT_ENTRY_VERSION
+            || size > RAFT_VERSION_BYTES)) {
       return RAFT_ETOO_LARGE;
     }
     bytes += size;

@@ -101,6 +101,33 @@ int wire_code_decode (struct wire_view bytes, struct wire_code *code) {
   return RAFT_OK;
 }
 
+struct wire_library wire_library_of (struct wire_view code) {
+  struct wire_view all = wire_map_find (code, "sources");
+  struct wire_view module = wire_map_find (code, "module");
+  struct wire_cursor name = { module.data, module.size, 0 };
+  struct wire_library library = { .sources = { all.data, all.size, 0 } };
+  (void)wire_cursor_string (&name, &library.main_module);
+  (void)wire_cursor_map (&library.sources, &library.left);
+  return library;
+}
+
+bool wire_library_next (struct wire_library *library) {
+  static const char prefix[] = "raft.";
+  while (library->left > 0
+         && wire_cursor_string (&library->sources, &library->name) == RAFT_OK
+         && wire_cursor_string (&library->sources, &library->text) == RAFT_OK) {
+    library->left--;
+    if (library->name.size == 0) {
+      library->name = library->main_module;
+    }
+    if (library->name.size > strlen (prefix)
+        && memcmp (library->name.data, prefix, strlen (prefix)) == 0) {
+      return true;
+    }
+  }
+  return false;
+}
+
 bool wire_switch_is_yes (struct wire_view payload) {
   return payload.size == 1 && payload.data[0] == WIRE_SWITCH_YES;
 }

@@ -31,6 +31,7 @@
 #define RAFT_WIRE_MACHINE_VERSION_H
 
 #include "wire/rpc.h"
+#include "wire/value.h"
 
 /* The highest version of the sandbox rules ('semantics') that this build
 ** supports. */
@@ -101,7 +102,19 @@ struct wire_versions {
   uint64_t proposed_random;
 };
 
+/* Iterates over the modules of luaraft, such as raft.kv, that a code stores. */
+struct wire_library {
+  struct wire_cursor sources;
+  uint32_t left;
+  struct wire_view main_module;
+  struct wire_view name, text; /* of the current module */
+};
+
 RAFT_HIDDEN_BEGIN
+
+struct wire_library wire_library_of (struct wire_view code);
+/* Moves to the next module. Returns false if there is none. */
+bool wire_library_next (struct wire_library *library);
 
 /* Appends the payload of a VERSION entry. Errors: RAFT_ENOMEM. */
 int wire_machine_version_encode (struct raft_buffer *out,

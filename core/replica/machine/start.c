@@ -83,7 +83,7 @@ struct start_choice replica_start_choice (const struct replica *replica) {
   }
   for (size_t i = 0; i < code->offer_count; i++) {
     const struct machine_offer *offer = &code->offers[i];
-    bool fits = offer->code.size <= replica_version_code_max (replica);
+    bool fits = offer->code.size <= replica_version_room (replica, offer->code);
     if (i == 0 || (fits && offer->semantics <= assumed)) {
       choice.code = offer->code;
       choice.semantics = offer->semantics;

@@ -13,6 +13,11 @@
 
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
+#include "replica/members/members.h"
+
+/* Builds before these semantics close the connection if a message exceeds their
+** limits entry_bytes and append_bytes by more than an envelope. */
+#define LARGE_VERSION_SEMANTICS 5
 
 const struct machine_versions *replica_versions (
   const struct replica *replica) {
@@ -195,10 +200,33 @@ bool replica_versions_reject (struct replica *replica) {
   return store (replica, &next, NULL);
 }
 
-size_t replica_version_code_max (const struct replica *replica) {
-  uint64_t most = replica->options.limits.entry_bytes;
+size_t replica_version_code_max (const struct replica *replica,
+                                 uint64_t library_bytes) {
+  const struct raft_limits *limits = &replica->options.limits;
   uint64_t around = WIRE_ENTRY_HEAD + WIRE_VERSION_ENVELOPE;
+  uint64_t most = limits->entry_bytes;
+  bool has_older = replica_features_holder (replica) != RAFT_ID_NONE
+                   || replica_common_semantics (replica, WIRE_SEMANTICS)
+                        < LARGE_VERSION_SEMANTICS;
+  if (has_older && library_bytes > limits->append_bytes) {
+    library_bytes = limits->append_bytes;
+  }
+  if (most + library_bytes < RAFT_VERSION_BYTES) {
+    most += library_bytes;
+  } else if (most < RAFT_VERSION_BYTES) {
+    most = RAFT_VERSION_BYTES;
+  }
   return most > around ? (size_t)(most - around) : 0;
+}
+
+size_t replica_version_room (const struct replica *replica,
+                             struct wire_view code) {
+  struct wire_library library = wire_library_of (code);
+  uint64_t bytes = 0;
+  while (wire_library_next (&library)) {
+    bytes += library.name.size + library.text.size;
+  }
+  return replica_version_code_max (replica, bytes);
 }
 
 /* ---- version 1 before it is applied ----------------------------------- */

@@ -66,8 +66,13 @@ const struct machine_versions *replica_versions (const struct replica *replica);
 const struct first_version *replica_first (const struct replica *replica);
 /* Discards the proposed version. Returns false if the member has stopped. */
 bool replica_versions_reject (struct replica *replica);
-/* Returns how many bytes of source code fit into one VERSION entry. */
-size_t replica_version_code_max (const struct replica *replica);
+/* Returns how many bytes of code fit into one VERSION entry, if 'library_bytes'
+** of them are files of luaraft. Those do not count against a lowered limit. */
+size_t replica_version_code_max (const struct replica *replica,
+                                 uint64_t library_bytes);
+/* Likewise, for the files of luaraft that 'code' has. */
+size_t replica_version_room (const struct replica *replica,
+                             struct wire_view code);
 /* Returns the limits on client sessions that are in force now: those of the
 ** machine version in the log, or this member's own if the log has none. */
 struct wire_session_limits replica_version_limits (

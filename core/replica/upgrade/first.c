@@ -137,7 +137,7 @@ static bool change_code (struct replica *replica) {
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why) {
   const struct replica_upgrade *upgrade = replica->upgrade;
-  size_t size = replica_start_choice (replica).code.size;
+  struct wire_view code = replica_start_choice (replica).code;
   raft_id holder = replica_features_holder (replica);
   int status;
   if (!knows_versions (replica)) {
@@ -159,13 +159,13 @@ int replica_first_obstacle (const struct replica *replica,
                       "--hold-features, which keeps format 1",
                       (unsigned long long)holder);
   }
-  if (size == 0) {
+  if (code.size == 0) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "the machine has no sources");
   }
-  if (size > replica_version_code_max (replica)) {
+  if (code.size > replica_version_room (replica, code)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "the machine's code has %zu "
-                      "bytes, and the limit entry_bytes allows %zu", size,
-                      replica_version_code_max (replica));
+                      "bytes, and the limit entry_bytes allows %zu", code.size,
+                      replica_version_room (replica, code));
   }
   if (replica_is_diverged (replica)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "results of the members differ");

@@ -120,10 +120,11 @@ static int read_request (struct wire_view params,
 static int check_code (const struct replica *replica, struct wire_view bytes,
                        uint64_t *hash, struct raft_detail *why) {
   struct wire_code code;
-  if (bytes.size > replica_version_code_max (replica)) {
+  size_t room = replica_version_room (replica, bytes);
+  if (bytes.size > room) {
     return raft_fail (why, RAFT_ETOO_LARGE, "expected code of at most %zu "
-                      "bytes (the limit entry_bytes), got %zu",
-                      replica_version_code_max (replica), bytes.size);
+                      "bytes (the limit entry_bytes), got %zu", room,
+                      bytes.size);
   }
   if (wire_code_decode (bytes, &code) != RAFT_OK
       || wire_value_check_canonical (bytes.data, bytes.size, NULL) != RAFT_OK) {

@@ -4,10 +4,10 @@
 ** status page and through the admin request 'version'.
 **
 ** The request returns the active version's number, hash, log index, code, Lua
-** VM and session limits, and a list of earlier versions. Two more fields say
+** VM and session limits, and a list of earlier versions. More fields say
 ** what an upgrade may use: 'semantics' is the newest version of the sandbox
 ** rules that all members support, and 'code_max' is the maximum size of the
-** code in bytes. */
+** code in bytes. Up to 'library_max' bytes of luaraft's files do not count. */
 
 #include <string.h>
 
@@ -115,7 +115,10 @@ void replica_admin_version (struct replica *replica,
              wire_value_string (&map.values, code.data, code.size));
   }
   map_number (&map, "semantics", replica_upgrade_semantics (replica));
-  map_number (&map, "code_max", replica_version_code_max (replica));
+  map_number (&map, "code_max", replica_version_code_max (replica, 0));
+  map_number (&map, "library_max",
+              replica_version_code_max (replica, RAFT_VERSION_BYTES)
+                - replica_version_code_max (replica, 0));
   map_add (&map, "limits", put_limits (replica, &map.values));
   map_add (&map, "earlier", put_earlier (replica, &map.values));
   replica_answer_end (replica, caller,
@@ -132,50 +135,25 @@ void replica_upgrade_get_status (const struct replica *replica,
                     || replica_is_active (replica, ACTIVITY_UPGRADE);
 }
 
-/* Reads the next source of a version. Returns the name of its module if that is
-** a part of luaraft, and otherwise an empty name. */
-static struct wire_view next_source (struct wire_cursor *sources,
-                                     struct wire_view main_module,
-                                     struct wire_view *text) {
-  static const char prefix[] = "raft.";
-  struct wire_view name, none = { NULL, 0 };
-  if (wire_cursor_string (sources, &name) != RAFT_OK
-      || wire_cursor_string (sources, text) != RAFT_OK) {
-    return none;
-  }
-  name = name.size > 0 ? name : main_module;
-  return name.size > strlen (prefix)
-             && memcmp (name.data, prefix, strlen (prefix)) == 0 ? name : none;
-}
-
 /* Lists the modules of luaraft whose text a version stores, with their hashes.
 ** The reader compares them with those that it would put into an upgrade. */
 static int put_library (const struct replica *replica, struct wire_view code,
                         struct raft_buffer *out) {
-  struct wire_view all = wire_map_find (code, "sources");
-  struct wire_view module = wire_map_find (code, "module");
-  struct wire_cursor sources = { all.data, all.size, 0 }, again;
-  struct wire_cursor name = { module.data, module.size, 0 };
-  struct wire_view main_module = { NULL, 0 }, text;
-  uint32_t count = 0, found = 0;
+  struct wire_library library = wire_library_of (code), counted = library;
+  uint32_t count = 0;
   int status;
-  (void)wire_cursor_string (&name, &main_module);
-  (void)wire_cursor_map (&sources, &count);
-  again = sources;
-  for (uint32_t i = 0; i < count; i++) {
-    found += next_source (&sources, main_module, &text).size > 0;
+  while (wire_library_next (&counted)) {
+    count++;
   }
-  status = wire_value_array (out, found);
-  for (uint32_t i = 0; i < count && status == RAFT_OK; i++) {
-    struct wire_view own = next_source (&again, main_module, &text);
+  status = wire_value_array (out, count);
+  while (status == RAFT_OK && wire_library_next (&library)) {
+    struct wire_view name = library.name, text = library.text;
     struct status_map item;
-    if (own.size > 0) {
-      map_init (&item, replica->memory);
-      map_add (&item, "module",
-               wire_value_string (&item.values, own.data, own.size));
-      map_hash (&item, "hash", raft_checksum (text.data, text.size, 0));
-      status = map_end (&item, out);
-    }
+    map_init (&item, replica->memory);
+    map_add (&item, "module",
+             wire_value_string (&item.values, name.data, name.size));
+    map_hash (&item, "hash", raft_checksum (text.data, text.size, 0));
+    status = map_end (&item, out);
   }
   return status;
 }

@@ -33,6 +33,9 @@ static void limit_member (struct real_connection *connection) {
   const struct raft_limits *limits = &connection->server->options.limits;
   struct wire_scan_limits scan;
   scan.bytes = limits->append_bytes + limits->entry_bytes + ENVELOPE_BYTES;
+  if (scan.bytes < RAFT_VERSION_BYTES + ENVELOPE_BYTES) {
+    scan.bytes = RAFT_VERSION_BYTES + ENVELOPE_BYTES;
+  }
   scan.elements = limits->append_entries + 64;
   scan.depth = 8;
   connection->stream.opening = "\x93\x02\xa4" WIRE_MESSAGE_METHOD;

@@ -32,6 +32,7 @@ local RETRY_US = 50 * 1000
 ---@field semantics integer? the newest revision of the sandbox rules that all
 --- members support, see machine/semantics.lua
 ---@field code_max integer? maximum size of the code in an entry, in bytes
+---@field library_max integer? bytes of luaraft's files that may come on top
 ---@field limits table? the session limits of the active version
 ---@field earlier table[]? the versions before the active version
 
@@ -156,6 +157,21 @@ local function largest_files(code)
   return table.concat(words, ", ")
 end
 
+-- Returns the size that the leader allows this code (replica_version_room).
+---@param code string
+---@param now raft.upgrade.InForce
+---@return integer bytes
+local function room_for(code, now)
+  local decoded, bytes = version.decode(code), 0
+  for name, text in pairs(decoded.sources) do
+    local module = name == "" and decoded.module or name
+    if module:find "^raft%.." then
+      bytes = bytes + #module + #text
+    end
+  end
+  return now.code_max + math.min(bytes, now.library_max or 0)
+end
+
 -- Returns an error message if the machine options 'given' include any that the
 -- machine declares as per-member (in its local_options). A version stores only
 -- the options that all members share, so an upgrade would silently drop
@@ -210,9 +226,9 @@ function version.refusal(given, now)
   local code, message = version.collect(given, now)
   if not code then
     return message, "machine"
-  elseif #code > now.code_max then
+  elseif #code > room_for(code, now) then
     return ("expected code of at most %.0f bytes (the limit entry_bytes), got"
-      .. " %d; the largest files: %s"):format(now.code_max, #code,
+      .. " %d; the largest files: %s"):format(room_for(code, now), #code,
       largest_files(code)), "too_large"
   elseif not is_expected(given, now)
      and is_change(code, given.limits, now) then
@@ -277,7 +293,7 @@ function version.upgrade(ask, given, before)
     end
     if result then
       return nil, result, "invalid"
-    elseif is_change(code, given.limits, now) and #code <= now.code_max
+    elseif is_change(code, given.limits, now) and #code <= room_for(code, now)
        and is_expected(given, now) then
       before(now, code)
     end
