@@ -246,11 +246,7 @@ static void fill_options (struct sim_member *member,
   options->limits = sim->limits;
   options->hash_interval = sim->hash_interval;
   options->is_punctual = sim->instant != 0;
-  options->assumes_format_2 = sim_assumes_format_2 (member->sim);
-  options->version = sim_member_build (member);
-  if ((options->version.features & WIRE_FEATURE_IDLE) != 0) {
-    options->idle_after_us = sim->idle_after_us;
-  }
+  sim_member_fill_version (member, options);
   options->owner = member;
   options->opened = on_opened;
   options->stopped = on_stopped;

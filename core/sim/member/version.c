@@ -35,6 +35,15 @@ bool sim_assumes_format_2 (const struct simulation *sim) {
          && sim->options.older == 0;
 }
 
+void sim_member_fill_version (const struct sim_member *member,
+                              struct replica_options *options) {
+  options->version = sim_member_build (member);
+  options->assumes_format_2 = sim_assumes_format_2 (member->sim);
+  if ((options->version.features & WIRE_FEATURE_IDLE) != 0) {
+    options->idle_after_us = member->sim->options.idle_after_us;
+  }
+}
+
 bool sim_member_may_lack_features (const struct simulation *sim,
                                    raft_id member) {
   return member > sim->options.members;

@@ -34,6 +34,9 @@ bool sim_member_lacks_features (const struct sim_member *member);
 /* Returns whether the option 'tls_start' has effect. Older members and those
 ** without stored format 2 cannot take part in such a start. */
 bool sim_assumes_format_2 (const struct simulation *sim);
+/* Sets the member's options that depend on its version of luaraft. */
+void sim_member_fill_version (const struct sim_member *member,
+                              struct replica_options *options);
 
 RAFT_HIDDEN_END
 
