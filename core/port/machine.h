@@ -64,6 +64,7 @@ struct machine_entry {
 ** member. Other machines leave the struct unchanged. */
 struct machine_signals {
   bool has_ticks;            /* OPEN, SWITCH: the code has on_tick() */
+  bool begins_with_timer;    /* OPEN: the last offer's state wants a tick */
   /* APPLY, if the code has ticks: the steady time after the last tick at which
   ** it wants the next, or MACHINE_NO_TICK. If next_tick() has failed, the time
   ** is 0, and the request's 'message' has the error. */
@@ -126,10 +127,9 @@ enum machine_operation {
   **
   ** If version.number is 0, load the code from the machine file on this host
   ** instead. A machine that supports versions then appends that code to 'bytes'
-  ** as a MessagePack map, so that the member can store the code in the log. A
-  ** second and a third map may follow, with the code for a new cluster of any
-  ** builds, and for one whose members all have the newest semantics. If the log
-  ** has no command yet, the member stores one of those instead of the first.
+  ** as a MessagePack map, so that the member can store the code in the log.
+  ** More maps may follow, the offers for a new cluster: first the code for
+  ** members of any build, then that for each newer semantics in turn.
   ** If there is neither a version nor a file, the request sets 'vm' and
   ** fails with RAFT_ENOT_FOUND. The member then waits until it receives the
   ** code from the cluster. */
@@ -219,6 +219,9 @@ struct machine_request {
   /* OPEN sets this to the hash of the machine's source code, and DIGEST to the
   ** hash of its state. */
   uint64_t hash;
+  /* QUERY: the cluster has neither version nor command. The last offer of OPEN
+  ** answers, since the query may need its semantics. */
+  bool asks_offer;
   /* QUERY: how long the machine ran, if the runtime measures that. */
   raft_time took_us;
   struct machine_state_request state; /* SNAPSHOT, PULL, DIGEST */

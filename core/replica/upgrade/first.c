@@ -13,6 +13,8 @@
 **       members have announced the leader's own code in this term (majority.c).
 **       If a majority is enough and runs other code, one of its members gets
 **       the leadership.
+** Rule: if an unheard member may allow newer semantics (machine/start.c), the
+**       leader defers version 1 until all are heard, or until it is needed.
 ** Rule: a machine with ticks gets none before version 1, so its leader appends
 **       no command before that version.
 ** Rule: a member whose log has no version applies nothing until it becomes
@@ -97,8 +99,8 @@ static void allow_file (struct replica *replica) {
 ** right, because all members were already running it. If none were applied, the
 ** truncated version may use a newer revision of the sandbox than the other
 ** members do. The result is then false, so that the member reloads its local
-** source file. A snapshot does not tell whether it holds a command, so only
-** commands after it count. */
+** source file. A reload restores the snapshot, so only commands after the
+** snapshot count. */
 static bool has_right_code (const struct replica *replica) {
   return replica_code_is (replica, &replica_first (replica)->version)
          || (replica_first (replica)->index == 0
@@ -135,11 +137,9 @@ static bool change_code (struct replica *replica) {
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why) {
   const struct replica_upgrade *upgrade = replica->upgrade;
-  const struct machine_code *code = replica_code (replica);
-  size_t size = code->running.value.code.size;
+  struct wire_view code = replica_start_choice (replica).code;
   raft_id holder = replica_features_holder (replica);
   int status;
-  size = size > code->fresh.size ? size : code->fresh.size;
   if (!knows_versions (replica)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs with --format "
                       "1", (unsigned long long)replica->identity.member);
@@ -159,13 +159,13 @@ int replica_first_obstacle (const struct replica *replica,
                       "--hold-features, which keeps format 1",
                       (unsigned long long)holder);
   }
-  if (size == 0) {
+  if (code.size == 0) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "the machine has no sources");
   }
-  if (size > replica_version_code_max (replica)) {
+  if (code.size > replica_version_room (replica, code)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "the machine's code has %zu "
-                      "bytes, and the limit entry_bytes allows %zu", size,
-                      replica_version_code_max (replica));
+                      "bytes, and the limit entry_bytes allows %zu", code.size,
+                      replica_version_room (replica, code));
   }
   if (replica_is_diverged (replica)) {
     return raft_fail (why, RAFT_EUNSUPPORTED, "results of the members differ");
@@ -175,12 +175,22 @@ int replica_first_obstacle (const struct replica *replica,
   if (status == RAFT_OK
       && (replica_features (replica) & WIRE_FEATURE_FORMAT_2) == 0) {
     status = raft_fail (why, RAFT_EBUSY, "format 2 is not agreed on yet");
+  } else if (status == RAFT_OK && replica_first_is_deferred (replica)) {
+    (void)raft_fail (why, RAFT_OK, "it is written when all members have been "
+                     "heard, or at the first command");
   }
   return status;
 }
 
+bool replica_first_is_deferred (const struct replica *replica) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  return first->is_deferred && first->term == replica->term
+         && has_no_version (replica);
+}
+
 bool replica_first_blocks_ticks (const struct replica *replica) {
   return replica_has_ticks (replica) && has_no_version (replica)
+         && !replica_first_is_deferred (replica)
          && (replica->role == RAFT_LEADER
              || replica->upgrade->first.may_run_file);
 }
@@ -189,7 +199,8 @@ static void follow_term (struct replica *replica) {
   struct upgrade_first *first = &replica->upgrade->first;
   if (first->term != replica->term) {
     first->term = replica->term;
-    first->since = first->announce_at = replica->now;
+    first->since = first->holds_since = first->announce_at = replica->now;
+    first->is_deferred = false;
     first->reports.count = 0;
     first->obstacle.text[0] = '\0';
   }
@@ -201,6 +212,7 @@ void replica_first_on_report (struct replica *replica, raft_id from,
   if (report->subject == WIRE_UPGRADE_NO_VERSION && from == replica->leader) {
     allow_file (replica);
     first->announce_at = replica->now + ANNOUNCE_US;
+    first->is_deferred = report->hash != 0;
     (void)raft_fail (&first->obstacle, RAFT_OK, "%.*s", (int)report->text.size,
                      (const char *)report->text.data);
   } else if (report->subject == WIRE_UPGRADE_RUNS
@@ -209,7 +221,11 @@ void replica_first_on_report (struct replica *replica, raft_id from,
     struct raft_detail why = { "" };
     follow_term (replica);
     replica_reports_put (replica, &first->reports, from, report);
-    (void)replica_first_obstacle (replica, &why);
+    if (replica_first_obstacle (replica, &why) == RAFT_OK
+        && replica_majority_has_odd (replica)) {
+      return; /* version 1 is due; an answer stops a member without a file */
+    }
+    answer.hash = first->is_deferred;
     answer.text = (struct wire_view){ (uint8_t *)why.text, strlen (why.text) };
     replica_upgrade_send (replica, from, &answer);
   }
@@ -217,17 +233,32 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* The leader of a new cluster delays commands so that it can log version 1
-** before them. Returns the time at which that delay ends. If the leader waits
-** for all members and the election timeout was set explicitly, the delay is at
-** most three such timeouts, because clients do not expect to wait longer. */
-static raft_time hold_end (const struct replica *replica) {
-  raft_time hold = 3 * replica->options.election_us;
-  if (replica_majority_is_enough (replica)) {
-    return replica->upgrade->first.since + EXPECT_MAJORITY_US;
-  }
+/* If the election timeout was set explicitly, clients do not expect to wait for
+** more than three such timeouts. */
+static raft_time short_wait_end (const struct replica *replica) {
+  raft_time wait = 3 * replica->options.election_us;
   return replica->upgrade->first.since
-         + (hold != 0 && hold < EXPECT_US ? hold : EXPECT_US);
+         + (wait != 0 && wait < EXPECT_US ? wait : EXPECT_US);
+}
+
+/* Members that start together connect a moment apart. So even a needed version
+** 1 waits for the unheard members until this time. */
+static raft_time grace_end (const struct replica *replica) {
+  return replica_code (replica)->running.code.has_signals
+           ? short_wait_end (replica)
+           : replica->upgrade->first.since + EXPECT_US;
+}
+
+/* The leader of a new cluster delays commands so that it can log version 1
+** before them. Returns the time at which that delay ends. */
+static raft_time hold_end (const struct replica *replica) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  if (first->is_deferred) {
+    return replica->now < grace_end (replica) ? grace_end (replica)
+                                              : RAFT_TIME_MAX;
+  }
+  return replica_start_rule (replica)->is_majority_enough
+           ? first->holds_since + EXPECT_MAJORITY_US : short_wait_end (replica);
 }
 
 static bool holds (const struct replica *replica) {
@@ -258,42 +289,12 @@ static bool maybe_yield (struct replica *replica) {
   return replica_transfer (replica, rival, NULL) == RAFT_OK;
 }
 
-/* Chooses the code for version 1 of a new cluster. It gets the newest semantics
-** if all members support them. A member that has not been heard may be an older
-** build, so the leader waits a moment for it. A machine with signals does not
-** wait, and does without such a build: services rely on the newest semantics.
-** Returns false while the leader waits. */
-static bool choose_code (const struct replica *replica, struct wire_view *out) {
-  const struct wire_configuration *all = replica_configuration (replica);
-  const struct machine_code *code = replica_code (replica);
-  bool is_unknown = false;
-  if (replica_features_holder (replica) != RAFT_ID_NONE) {
-    return true;
-  }
-  if (code->fresh.size > 0) {
-    *out = code->fresh;
-  }
-  if (code->newest.size == 0
-      || code->newest.size > replica_version_code_max (replica)) {
-    return true;
-  }
-  for (uint32_t i = 0; i < all->member_count; i++) {
-    raft_id id = all->members[i].id;
-    const struct replica_peer *peer = replica_peer_of (replica, id);
-    if (id == replica->identity.member) {
-      continue;
-    }
-    if (peer == NULL || peer->version.protocol == 0) {
-      is_unknown = true;
-    } else if (peer->semantics < WIRE_SEMANTICS) {
-      return true;
-    }
-  }
-  if (is_unknown && !code->running.code.has_signals) {
-    return replica->now >= replica->upgrade->first.since + EXPECT_US;
-  }
-  *out = code->newest;
-  return true;
+/* Returns whether anything has to wait for version 1. */
+static bool is_needed (const struct replica *replica) {
+  return replica_has_proposals (replica)
+         || replica_is_active (replica, ACTIVITY_UPGRADE)
+         || replica_code (replica)->begins_with_timer
+         || replica_majority_has_odd (replica);
 }
 
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
@@ -301,43 +302,33 @@ static bool choose_code (const struct replica *replica, struct wire_view *out) {
 ** holds a command. Version 1 may use the newest revision of the sandbox only if
 ** no command precedes it. */
 static bool lead (struct replica *replica) {
-  const struct machine_code *code = replica_code (replica);
-  struct wire_machine_version version = { 0 };
-  bool is_new = replica_last_command (replica) == 0;
+  struct upgrade_first *first = &replica->upgrade->first;
+  struct start_choice choice = replica_start_choice (replica);
+  struct wire_machine_version version = { .code = choice.code };
   int status = replica_first_obstacle (replica, NULL);
-  replica->upgrade->first.is_holding
-    = (is_new || replica_has_ticks (replica)) && status != RAFT_EUNSUPPORTED;
-  if (is_new && replica_applied (replica) < replica_last (replica)) {
+  bool is_behind = replica_is_new (replica)
+                   && replica_applied (replica) < replica_last (replica);
+  if (first->is_deferred) {
+    first->holds_since = replica->now;
+  }
+  first->is_holding = replica_start_rule (replica)->holds_commands
+                      && status != RAFT_EUNSUPPORTED;
+  first->is_deferred
+    = status == RAFT_OK && choice.may_improve
+      && (!is_needed (replica) || replica->now < grace_end (replica));
+  if (is_behind || first->is_deferred) {
     return false;
   }
   if (status != RAFT_OK) {
     return status == RAFT_EBUSY && maybe_yield (replica);
   }
   version.limits = replica_version_limits (replica);
-  version.code = code->running.value.code;
-  if (is_new && !choose_code (replica, &version.code)) {
-    return false;
-  }
   if (replica_version_propose (replica, version) != RAFT_OK) {
     return false; /* retried after the next event, such as a heartbeat */
   }
   replica_first_version_note (
     replica, replica_log_cached (replica, replica_last (replica)));
   return true;
-}
-
-/* An entry that is not cached counts as a command, except for entry 1: that is
-** the configuration which 'init' wrote. */
-static bool has_logged_command (const struct replica *replica) {
-  for (raft_index i = replica_last (replica);
-       i > replica_applied (replica) && i > 1; i--) {
-    struct raft_slice bytes = replica_log_cached (replica, i);
-    if (bytes.data == NULL
-        || wire_entry_kind (bytes.data) == RAFT_ENTRY_COMMAND) {
-      return true;
-    }
-  }
-  return replica_last_command (replica) != 0;
 }
 
 /* A leader without the feature MAJORITY serves without ticks as soon as one
@@ -349,7 +340,7 @@ static bool distrusts_leader (const struct replica *replica) {
          && (replica->version.features & WIRE_FEATURE_MAJORITY) != 0
          && !replica_peer_has_feature (replica, replica->leader,
                                        WIRE_FEATURE_MAJORITY)
-         && !has_logged_command (replica);
+         && replica_is_log_new (replica);
 }
 
 static void maybe_announce (struct replica *replica) {

@@ -27,10 +27,12 @@ local RETRY_US = 50 * 1000
 ---@field number integer the active machine version; 0: the log has no code yet
 ---@field hash string?
 ---@field index integer? index of the entry with this version
----@field code string? an encoded raft.machine.Code
+---@field code string? an encoded raft.machine.Code; with the number 0, that of
+--- a version 1 which the leader defers
 ---@field semantics integer? the newest revision of the sandbox rules that all
 --- members support, see machine/semantics.lua
 ---@field code_max integer? maximum size of the code in an entry, in bytes
+---@field library_max integer? bytes of luaraft's files that may come on top
 ---@field limits table? the session limits of the active version
 ---@field earlier table[]? the versions before the active version
 
@@ -72,6 +74,30 @@ local function options_of(given, old)
   return next(options) and options or core.map {}
 end
 
+-- Returns the semantics to try for a file, in order. The first is the newest
+-- that a file gets without asking. The others only find out what a file needs
+-- that fails under the first.
+---@param common integer the newest semantics that all members support
+---@param sandbox boolean?
+---@return integer[]
+local function candidates(common, sandbox)
+  local numbers = { math.min(common, semantics.DEFAULT) }
+  if sandbox == false then
+    if common < semantics.DEFAULT then
+      numbers[2] = semantics.DEFAULT
+    end
+    return numbers
+  end
+  for number = semantics.SIGNALS + 1, semantics.NEWEST do
+    if number <= common then
+      numbers[1] = number
+    else
+      numbers[#numbers + 1] = number
+    end
+  end
+  return numbers
+end
+
 --- Loads a machine's source files, without calling its new(), and encodes them
 --- for storage in the log. The options and the sandbox setting default to those
 --- of the active version.
@@ -90,17 +116,15 @@ function version.collect(given, in_force)
   elseif sandbox == nil then
     sandbox = old.sandbox
   end
-  local function open(number)
-    return core.machine_open { machine = given.machine, options = options,
-      sandbox = sandbox, semantics = number, describes = true,
-      instructions = version.INSTRUCTIONS }
-  end
+  local common = in_force.semantics or semantics.NEWEST
   local machine, message
-  if in_force.semantics and in_force.semantics < semantics.NEWEST then
-    machine = open(math.min(in_force.semantics, semantics.DEFAULT))
-  end
-  if not machine then
-    machine, message = open(nil)
+  for _, number in ipairs(candidates(common, sandbox)) do
+    machine, message = core.machine_open { machine = given.machine,
+      options = options, sandbox = sandbox, semantics = number,
+      describes = true, instructions = version.INSTRUCTIONS }
+    if machine then
+      break
+    end
   end
   if not machine then
     return nil, (message:gsub("^machine: ", "")), "machine"
@@ -108,11 +132,10 @@ function version.collect(given, in_force)
   local code = machine:code()
   machine:close()
   local needed = version.decode(code).semantics
-  if needed > (in_force.semantics or needed) then
+  if needed > common then
     return nil, ("%s needs semantics %.0f, but the leader knows only that all"
       .. " members have %.0f: update luaraft on all, and start them without"
-      .. " --hold-features"):format(given.machine, needed, in_force.semantics),
-      "machine"
+      .. " --hold-features"):format(given.machine, needed, common), "machine"
   end
   return code
 end
@@ -132,6 +155,21 @@ local function largest_files(code)
     words[i] = ("%s (%d bytes)"):format(list[i][1], list[i][2])
   end
   return table.concat(words, ", ")
+end
+
+-- Returns the size that the leader allows this code (replica_version_room).
+---@param code string
+---@param now raft.upgrade.InForce
+---@return integer bytes
+local function room_for(code, now)
+  local decoded, bytes = version.decode(code), 0
+  for name, text in pairs(decoded.sources) do
+    local module = name == "" and decoded.module or name
+    if module:find "^raft%.." then
+      bytes = bytes + #module + #text
+    end
+  end
+  return now.code_max + math.min(bytes, now.library_max or 0)
 end
 
 -- Returns an error message if the machine options 'given' include any that the
@@ -169,6 +207,15 @@ local function is_change(code, limits, now)
   return code ~= now.code
 end
 
+-- Returns whether the option 'replaces' allows the upgrade. The leader writes
+-- version 1 before any upgrade.
+---@param given table
+---@param now raft.upgrade.InForce
+---@return boolean
+local function is_expected(given, now)
+  return not given.replaces or given.replaces == math.max(now.number, 1)
+end
+
 --- Returns the reason, if any, why the leader would refuse this upgrade
 -- outright. Dry runs use this check.
 ---@param given table the validated options of admin:upgrade
@@ -179,11 +226,11 @@ function version.refusal(given, now)
   local code, message = version.collect(given, now)
   if not code then
     return message, "machine"
-  elseif #code > now.code_max then
+  elseif #code > room_for(code, now) then
     return ("expected code of at most %.0f bytes (the limit entry_bytes), got"
-      .. " %d; the largest files: %s"):format(now.code_max, #code,
+      .. " %d; the largest files: %s"):format(room_for(code, now), #code,
       largest_files(code)), "too_large"
-  elseif (given.replaces or now.number) ~= now.number
+  elseif not is_expected(given, now)
      and is_change(code, given.limits, now) then
     return ("expected to replace version %.0f, but version %.0f is in force")
       :format(given.replaces, now.number), "conflict"
@@ -246,12 +293,12 @@ function version.upgrade(ask, given, before)
     end
     if result then
       return nil, result, "invalid"
-    elseif is_change(code, given.limits, now) and #code <= now.code_max
-       and (given.replaces or now.number) == now.number then
+    elseif is_change(code, given.limits, now) and #code <= room_for(code, now)
+       and is_expected(given, now) then
       before(now, code)
     end
     ok, result, why, detail = version.propose(ask, code,
-      given.replaces or now.number, given)
+      given.replaces or math.max(now.number, 1), given)
     -- A cluster that has just started may still be committing the machine's
     -- initial code. Only in that case is the request retried.
     if now.number > 0 or why ~= "busy" and why ~= "conflict"
