@@ -72,17 +72,10 @@ static void export_pieces (lua_State *L, struct machine_job *job) {
 ** places. Classes stay. The machine's memory limit bounds the copy. */
 static void unshare (lua_State *L, unsigned depth) {
   int value = lua_gettop (L), copy = value + 1;
-  bool is_null;
   if (!lua_istable (L, value) || depth > WIRE_VALUE_DEPTH) {
     return;
   }
   luaL_checkstack (L, 8, "value");
-  binding_value_push_null (L);
-  is_null = lua_rawequal (L, value, -1);
-  lua_pop (L, 1);
-  if (is_null) {
-    return;
-  }
   lua_newtable (L);
   lua_pushnil (L);
   while (lua_next (L, value)) {

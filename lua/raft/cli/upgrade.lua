@@ -125,11 +125,7 @@ end
 ---@return string[]
 function cli_upgrade.warnings(report)
   local texts = require("raft.upgrade.settings").warnings(report)
-  for _, loss in ipairs(report.losses or {}) do
-    local text = "the upgrade changes the state: " .. printable.line(loss.text)
-    if loss.count > 1 then
-      text = ("%s (%d such places)"):format(text, loss.count)
-    end
+  for _, text in ipairs(require("raft.upgrade.keep").loss_texts(report)) do
     texts[#texts + 1] = text
   end
   for _, warning in ipairs(report.warnings or {}) do
@@ -233,6 +229,9 @@ function cli_upgrade.warn(console, result)
   local texts = require("raft.upgrade.settings").warnings(result)
   texts[#texts + 1] = require("raft.upgrade.keep").warning(result)
   texts[#texts + 1] = require("raft.upgrade.unshared").text(result)
+  for _, text in ipairs(require("raft.upgrade.keep").loss_texts(result)) do
+    texts[#texts + 1] = text
+  end
   for _, text in ipairs(texts) do
     console.err(("luaraft upgrade: warning: %s\n"):format(text))
   end

@@ -114,9 +114,11 @@ function emptied.fields_in_backup(saved, code)
   local entry, one = { index = saved.index + 1, time = core.wall() }, nil
   local ok, result = pcall(function()
     one = emptied.load_backup(saved)
-    local old = emptied.fields(one.machine)
+    local old, shape = emptied.fields(one.machine), one.machine:shape()
     one:convert(code, entry)
-    return { old = old, new = emptied.fields(one.machine), entry = entry }
+    local losses = shape and one.machine:shape(shape)
+    return { old = old, new = emptied.fields(one.machine), entry = entry,
+      losses = losses and version.decode(losses) }
   end)
   if one then
     one.machine:close()

@@ -10,6 +10,7 @@
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local output = require "raft.support.output"
+local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
 local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
@@ -230,7 +231,8 @@ local function remove_older(file)
 end
 
 --- Takes the outcome of the upgrade. To the result of an upgrade that changed
---- the version, adds 'backup', 'backup_index' and 'emptied', or 'backup_error'.
+--- the version, adds 'backup', 'backup_index', 'emptied' and any 'losses', or
+--- else 'backup_error'.
 ---@param ok true?
 ---@param result any
 ---@param code string? the error code
@@ -249,6 +251,9 @@ function Keep:finish(ok, result, code)
       local fields = emptied.fields_in_backup(saved, self.code) or {}
       self.fields = fields
       result.emptied = emptied.between(fields.old, fields.new)
+      if fields.losses and fields.losses[1] then
+        result.losses = fields.losses
+      end
     end
   end
 end
@@ -276,6 +281,20 @@ function keep.warning(result)
       table.concat(result.emptied, ", "), shell.typed(result.backup),
       result.backup_index)
   end
+end
+
+--- Returns a sentence for each link that an upgrade or its dry run has lost.
+---@param result table
+---@return string[]
+function keep.loss_texts(result)
+  local texts = {}
+  for i, loss in ipairs(result.losses or {}) do
+    texts[i] = "the upgrade changes the state: " .. printable.line(loss.text)
+    if loss.count > 1 then
+      texts[i] = ("%s (%d such places)"):format(texts[i], loss.count)
+    end
+  end
+  return texts
 end
 
 return keep

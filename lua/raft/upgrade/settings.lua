@@ -12,8 +12,11 @@ local settings = {}
 
 local PATHS_MAX = 3 -- a field that differs in more places is named as a whole
 
---- The results of emptied.fields before and after a conversion, and its entry.
----@alias raft.upgrade.Fields { old: table?, new: table?, entry: table? }
+---@class raft.upgrade.Fields
+---@field old table? the result of emptied.fields before a conversion
+---@field new table? and after it
+---@field entry table? of the conversion
+---@field losses { text: string, count: integer }[]? see machine/links/shape.lua
 
 local function is_record(value)
   if type(value) ~= "table" or value == core.null then

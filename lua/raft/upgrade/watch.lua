@@ -197,6 +197,9 @@ local function propose(self, ask, status)
     end
     report(self, status, unshared.text(result))
     report(self, status, keep.warning(result))
+    for _, text in ipairs(keep.loss_texts(result)) do
+      report(self, status, text)
+    end
     for _, text in ipairs(settings.warnings(result)) do
       report(self, status, text)
     end

@@ -67,6 +67,14 @@ describe("a conversion of shared tables", function()
     assert.matches("warning: shared tables [^\n]*: " .. TWICE, err)
   end)
 
+  it("names a constant that the upgrade cannot keep", function()
+    local code, _, err = cluster:luaraft("upgrade %s --dir %s",
+      file("new.lua", "FREE.quota = 6"), dir)
+    assert.equal(0, code)
+    assert.matches("state.plans[1] is the constant FREE, and becomes a copy",
+      err, 1, true)
+  end)
+
   it("is named by serve --upgrade #once", function()
     cluster:kill(1)
     cluster:start(1, nil, { machine = migrating(EACH_PLACE), upgrade = true })
