@@ -38,13 +38,13 @@ local function add_specs(folder)
 end
 
 if #arg == 0 and pcall(require, "raft.probe") then
-  arg[1] = "spec"
+  arg[1], arg[2] = "spec", "--exclude-tags=search"
 elseif #arg == 0 then
   add_specs "spec/lua"
   table.sort(arg)
   io.stderr:write("running only ", #arg, " files of spec/lua: raft.probe is",
     " not there (see scripts/test)\n")
-  arg[#arg + 1] = "--exclude-tags=full"
+  arg[#arg + 1] = "--exclude-tags=full,search"
 end
 
 require "busted.runner" { standalone = false }

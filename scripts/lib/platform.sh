@@ -114,4 +114,4 @@ copy_checkout() {
 SPECS="spec/sim/recorded_spec.lua spec/lua/sandbox/semantics_spec.lua
   spec/platform/cluster.lua"
 # shellcheck disable=SC2034
-RUNNER="spec/support/runner.lua --exclude-tags=full,once"
+RUNNER="spec/support/runner.lua --exclude-tags=full,once,search"

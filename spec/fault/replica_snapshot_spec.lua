@@ -77,7 +77,7 @@ local function each(what, stride, plan)
   assert.is_true(runs > 1)
 end
 
-local STRIDE = helper.full and 1 or 3
+local STRIDE = helper.stride(3)
 
 describe("a snapshot is taken while", function ()
   local function take(what, stride, break_it, is_over)

@@ -29,7 +29,7 @@ describe("wal: a closed log", function ()
 
   it("is refused or whole when any bit is flipped", function ()
     -- Without --full, flip every seventh bit, which still touches each byte.
-    local result = run("flip", "told", helper.full and 1 or 7)
+    local result = run("flip", "told", helper.stride(7))
     assert.is_true(result.refused > 10000)
     -- The log still opens if the flipped bit is in the unused space after the
     -- last batch.

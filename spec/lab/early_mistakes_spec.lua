@@ -5,6 +5,7 @@
 
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
+local helper = require "spec.support.helper"
 local learner = require "spec.lab.learner"
 local mistakes = require "spec.lab.early_mistakes"
 
@@ -18,7 +19,7 @@ describe("stages 1 to 5", function()
     for _, raft in ipairs { "model", "second" } do
       own:write(mistake.stage, mistake[raft], raft)
       local scenario = own:scenario(mistake.stage, mistake.scenario)
-      for seed = 1, seeds do
+      for seed in helper.seeds(seeds) do
         local result = scenario:run { seed = seed }
         local finding = result.violation and check.finding(result)
         assert.equal(mistake.rule, finding and finding.rule.name,
@@ -46,6 +47,6 @@ describe("stages 1 to 5", function()
   for _, mistake in ipairs(mistakes) do
     local name = ("find in %s that %s"):format(mistake.scenario, mistake.name)
     it(name .. " #once", function() finds(mistake, 3) end)
-    it(name .. " #full #once", function() finds(mistake, 50) end)
+    it(name .. " #search #once", function() finds(mistake, 50) end)
   end
 end)

@@ -5,6 +5,7 @@
 
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
+local helper = require "spec.support.helper"
 local learner = require "spec.lab.learner"
 local mistakes = require "spec.lab.late_mistakes"
 local ordered = require "raft.ordered"
@@ -18,7 +19,7 @@ describe("stages 6 to 10", function()
   local function finds(mistake, raft, seeds)
     own:write(mistake.stage, mistake[raft], raft)
     local scenario = own:scenario(mistake.stage, mistake.scenario)
-    for seed = 1, seeds do
+    for seed in helper.seeds(seeds) do
       local result = scenario:run { seed = seed }
       assert.is_table(result.violation, "seed " .. seed)
       if mistake.rule then
@@ -49,7 +50,7 @@ describe("stages 6 to 10", function()
 
   for _, mistake in ipairs(mistakes) do
     for _, raft in ipairs { "model", "second" } do
-      for tag, seeds in ordered.pairs { ["#once"] = 1, ["#full #once"] = 20 } do
+      for tag, seeds in ordered.pairs { ["#once"] = 1, ["#search"] = 20 } do
         it(("find in the %s Raft: %s %s"):format(raft, mistake.name, tag),
           function() finds(mistake, raft, seeds) end)
       end

@@ -5,6 +5,7 @@
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
 local folder = require "raft.lab.folder"
+local helper = require "spec.support.helper"
 local languages = require "raft.lab.languages"
 
 local Learner = {}
@@ -54,7 +55,7 @@ end
 function Learner:first_failure(stage, seeds)
   for _, row in ipairs(course.stages[stage]) do
     local scenario = self:scenario(stage, row[1])
-    for seed = 1, seeds or row[2] do
+    for seed in helper.seeds(seeds or row[2]) do
       local result = scenario:run { seed = seed }
       if result.violation or result.not_applicable then
         return result, row[1]

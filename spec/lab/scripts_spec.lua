@@ -5,6 +5,7 @@
 
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
+local helper = require "spec.support.helper"
 local learner = require "spec.lab.learner"
 local ordered = require "raft.ordered"
 local replay = require "raft.play.replay"
@@ -21,7 +22,7 @@ describe("the course's scripts", function()
   local function run_scripts(stage, seeds)
     for _, row in ipairs(course.stages[stage]) do
       local text = course.read(course.folder(stage) .. row[1] .. ".lua")
-      for seed = 1, text:find "script = " and seeds or 0 do
+      for seed in helper.seeds(text:find "script = " and seeds or 0) do
         local result = own:scenario(stage, row[1]):run { seed = seed }
         local where = ("%s, seed %d"):format(row[1], seed)
         assert.is_nil(result.violation and result.violation.text, where)
@@ -30,7 +31,7 @@ describe("the course's scripts", function()
     end
   end
 
-  for tag, seeds in ordered.pairs { ["#once"] = 1, ["#full #once"] = 30 } do
+  for tag, seeds in ordered.pairs { ["#once"] = 1, ["#search #once"] = 30 } do
     for _, raft in ipairs { "model", "second" } do
       it(("pass the %s Raft as of each stage %s"):format(raft, tag), function()
         for stage = 1, #course.stages do

@@ -77,7 +77,7 @@ describe("the model solution", function()
       end
     end)
 
-    it("passes 1000 seeds of stage " .. stage .. " #full #once", function()
+    it("passes 1000 seeds of stage " .. stage .. " #search #once", function()
       own:write(10)
       own:passes(stage, math.ceil(1000 / #course.stages[stage]))
     end)

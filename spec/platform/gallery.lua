@@ -24,7 +24,7 @@ local FINDINGS = {
 -- A finding depends on timing, so a run may miss it. A control gets one run.
 local ATTEMPTS = 3
 
-describe("the gallery", function()
+describe("the gallery #search", function()
   local runs
 
   before_each(function()

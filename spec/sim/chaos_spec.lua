@@ -45,7 +45,7 @@ describe("chaos: bundled scenarios #long", function ()
     local name = row[1]
     it(name .. " holds", function ()
       local scenario, verbs = load(name), {}
-      for seed = 1, SEEDS do
+      for seed in helper.seeds(SEEDS) do
         local result = scenario:run { seed = seed }
         assert.is_true(result.ok, ("seed %d: %s"):format(seed, told(result)))
         assert.is_true(#result.history.operations > 100)

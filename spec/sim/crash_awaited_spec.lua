@@ -119,7 +119,7 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
   -- can win an election.
   it("repeatedly, on random members", function ()
     local led = 0
-    for seed = 1, helper.full and 3000 or 200 do
+    for seed in helper.seeds(helper.full and 3000 or 200) do
       local cluster, _, broken, away = begin(seed)
       local random, down = helper.random(seed), { [away] = true }
       for _ = 1, 12 do
@@ -141,7 +141,7 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
         if down[id] then cluster:start(id) end
       end
       check(cluster)
-      if not helper.full and seed >= 60 and led > 0 then
+      if not helper.full and seed >= helper.first_seed + 59 and led > 0 then
         break
       end
     end

@@ -35,7 +35,7 @@ describe("sim: power is lost after each change of a disk #long", function ()
 
   it("and again after each change of the recovery", function ()
     local points, count = crash_points.list(), 0
-    for at = 1, #points, helper.full and 1 or 10 do
+    for at = 1, #points, helper.stride(10) do
       local nth = 1
       while crash_points.lose_twice(points[at], nth) do
         nth = nth + 1

@@ -21,7 +21,7 @@ local function when_idle(options, story)
     c:sleep { "8s", "13s" }
     story(c, c:leader(), client)
   end }
-  for seed = 1, helper.full and 300 or 4 do
+  for seed in helper.seeds(helper.full and 300 or 4) do
     local result = scenario:run { seed = seed }
     assert(result.ok, result.violation
       and ("seed %d: %s"):format(seed, result.violation.text))

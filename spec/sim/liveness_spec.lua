@@ -22,7 +22,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
     it(heal .. ", clients are served", function ()
       local partial = 0
       for _, name in ipairs(PROFILES) do
-        for seed = 1, helper.full and 1000 or 2 do
+        for seed in helper.seeds(helper.full and 1000 or 2) do
           local result = run(name, seed, heal)
           assert(result.ok, result.violation
             and ("%s, seed %d: %s"):format(name, seed,
@@ -46,7 +46,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
 
   it("any of these, by the seed", function ()
     local partial, seeds = 0, 20
-    for seed = 1, seeds do
+    for seed in helper.seeds(seeds) do
       partial = partial + run("partitions", seed, "some").partial_heals
     end
     assert.is_true(partial > seeds / 5 and partial < seeds)
@@ -58,7 +58,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
     local seeds = { deaf = { 179, 194 }, mute = { 16, 179 } }
     for heal, some in pairs(seeds) do
       for at = 1, helper.full and 1000 or #some do
-        local seed = helper.full and at or some[at]
+        local seed = helper.full and helper.first_seed + at - 1 or some[at]
         local result = run("partitions", seed, heal,
           { disk_full = 30, disk_failure = 0 })
         assert(result.ok, result.violation
@@ -71,7 +71,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
   -- never step down, and would serve clients slowly. With such a timeout, the
   -- simulator therefore cuts these links permanently instead.
   it("flapping, it stays disconnected if the quorum check is long", function ()
-    for seed = 1, helper.full and 1000 or 30 do
+    for seed in helper.seeds(helper.full and 1000 or 30) do
       local result = run("partitions", seed, "flapping", { lease_us = 1500000,
         lease_reads = 100, check_quorum_us = 4000000 })
       assert(result.ok, result.violation

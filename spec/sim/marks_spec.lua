@@ -7,7 +7,7 @@
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
--- For each profile: { seeds in a normal test run, seeds with --full }.
+-- For each profile: { seeds in a normal test run, seeds in the search }.
 local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
                 priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 },

@@ -14,7 +14,7 @@ local SEEDS = helper.full and 100 or 4
 -- the leaders proposed in all runs together.
 local function attack(one, nodes, spares)
   local sum = 0
-  for seed = 1, SEEDS do
+  for seed in helper.seeds(SEEDS) do
     local result = raft.scenario({
       nodes = nodes, machine = "raft.kv", duration = "8s",
       options = { spares = spares }, workload = workload.append {},

@@ -53,7 +53,7 @@ end
 
 describe("sim: the Nth", function ()
   it("allocation of each member fails", function ()
-    local stride = helper.full and 1 or 5
+    local stride = helper.stride(5)
     for id = 1, 3 do
       local fired
       enumerate("allocations of member " .. id, stride, function (cluster, n)
@@ -91,7 +91,7 @@ describe("sim: the Nth", function ()
 
   it("event is the last before power is lost", function ()
     local last, count = 700, 0
-    for n = 1, last, helper.full and 1 or 3 do
+    for n = 1, last, helper.stride(3) do
       local cluster = begin()
       for _ = 1, n do
         cluster:step()
@@ -108,7 +108,7 @@ describe("sim: the Nth", function ()
   end)
 
   it("event is the last before each process dies in turn", function ()
-    for n = 1, 700, helper.full and 1 or 7 do
+    for n = 1, 700, helper.stride(7) do
       local cluster = begin()
       for _ = 1, n do
         cluster:step()

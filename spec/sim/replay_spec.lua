@@ -27,7 +27,7 @@ end
 describe("sim: a schedule replayed #long", function ()
   for _, name in ipairs(sim.profiles.names) do
     it(("is the same run, for seeds of %s"):format(name), function ()
-      for seed = 1, COUNT do
+      for seed in helper.seeds(COUNT) do
         local options = sim.mix(sim.profiles[name], { seed = seed })
         local plain = sim.run(options)
         local recorded = sim.run(sim.mix(options, { record = 1 }))

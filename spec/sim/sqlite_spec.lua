@@ -4,6 +4,7 @@
 -- from snapshots and compare all results. Each start of a member gets a new
 -- database in an anonymous temporary file.
 
+local helper = require "spec.support.helper"
 local raft = require "raft"
 
 local FIRST = { { "CREATE TABLE IF NOT EXISTS count (n)" },
@@ -48,7 +49,7 @@ describe("sqlite: simulated members #long", function ()
         assert(count_of(client) == 120)
         assert(#cluster:events "raft%.snapshot" > 0)
       end }
-      for seed = 1, os.getenv "RAFT_FULL" and 20 or 2 do
+      for seed in helper.seeds(helper.full and 20 or 2) do
         local result = story:run { seed = seed }
         assert.is_nil(result.violation and result.violation.text)
         assert.is_true(result.ok)
@@ -80,7 +81,7 @@ describe("sqlite: simulated members #long", function ()
     local story = scenario { nodes = 3, workload = workload, duration = "4s",
       nemesis = raft.nemesis.mix { raft.nemesis.crash(),
         raft.nemesis.partition(), raft.nemesis.pause() } }
-    for seed = 1, os.getenv "RAFT_FULL" and 20 or 1 do
+    for seed in helper.seeds(helper.full and 20 or 1) do
       local result = story:run { seed = seed }
       assert.is_nil(result.violation and result.violation.text)
       assert.is_true(result.ok)

@@ -9,7 +9,7 @@ local SECOND = 1000 * 1000
 
 local function holds(given)
   local scenario = raft.scenario(given)
-  for seed = 1, helper.full and 200 or 3 do
+  for seed in helper.seeds(helper.full and 200 or 3) do
     local result = scenario:run { seed = seed }
     assert(result.ok, result.violation
       and ("seed %d: %s"):format(seed, result.violation.text))

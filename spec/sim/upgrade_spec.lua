@@ -289,7 +289,7 @@ describe("sim: an upgrade", function ()
 
   for name, fault in pairs(FAULTS) do
     it(("survives %s at any step"):format(name), function ()
-      local stride = helper.full and 1 or 5
+      local stride = helper.stride(5)
       for _, way in ipairs { "beside", "close_first" } do
         local step = helper.seed % stride
         while interrupt(fault, step, way) do

@@ -32,7 +32,7 @@ describe("sim: mixed builds", function ()
   -- number of runs in which that counter was non-zero.
   local function run_seeds(older)
     local sums = { agreements = 0, judged = 0, follower_done = 0 }
-    for seed = 1, SEEDS do
+    for seed in helper.seeds(SEEDS) do
       local result = sim.run(sim.mix(sim.profiles.members, { seed = seed,
         features = NEW, crash = 12, older = older(seed), reads = 600,
         follower_reads = 300, bounded_reads = 300 }))
@@ -54,7 +54,7 @@ describe("sim: mixed builds", function ()
 
   it("apply commands once while session numbers become random", function ()
     local agreements = 0
-    for seed = 1, SEEDS / 2 do
+    for seed in helper.seeds(SEEDS / 2) do
       local result = sim.run(sim.mix(sim.profiles.members, { seed = seed,
         settings = 1, features = RANDOM_SESSIONS, crash = 12,
         older = 2 ^ (seed % 3 + 1) }))

@@ -5,15 +5,37 @@
 --
 --   helper.random  generates the same numbers on every Lua
 --   helper.check   tests a property on random inputs, and shrinks a failing one
---   helper.full    whether the long tests run
+--   helper.seeds   iterates over seeds for the simulator
+--   helper.stride  thins out an enumeration of faults
+--   helper.full    whether specs use their larger counts
 
 local helper = {}
 
---- True under scripts/test --full, where specs may take minutes.
+--- True in the search of scripts/seeds, where specs may take minutes.
 helper.full = os.getenv "RAFT_FULL" == "1"
 
 --- The seed for all specs of a run. scripts/spec prints it at the start.
 helper.seed = tonumber(os.getenv "SPEC_SEED" or "1")
+
+--- The first of 100,000 seeds that no other SPEC_SEED gets; 1 for SPEC_SEED=1.
+helper.first_seed = (helper.seed - 1) * 100000 + 1
+
+--- Returns an iterator over 'count' seeds, from helper.first_seed on.
+function helper.seeds(count)
+  local used = 0
+  return function ()
+    used = used + 1
+    if used <= count then
+      return helper.first_seed + used - 1
+    end
+  end
+end
+
+--- Returns the step of an enumeration: 'usual', unless SPEC_STRIDE gives
+-- another. scripts/test --full sets it to 1, which leaves no fault out.
+function helper.stride(usual)
+  return tonumber(os.getenv "SPEC_STRIDE" or usual)
+end
 
 -- ---- random numbers ------------------------------------------------------
 
@@ -211,7 +233,7 @@ local function shrink(property, record, problem)
   return record, problem
 end
 
---- Calls property(random) for n random inputs (ten times as many under --full).
+--- Calls property(random) for n random inputs (ten times n in the search).
 -- A failing input is shrunk. The error then reports the seed, the smallest
 -- failing choices and their failure message.
 function helper.check(n, property)

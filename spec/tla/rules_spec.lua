@@ -37,7 +37,7 @@ describe("traces of the engine", function()
   for _, members in ipairs { 3, 5 } do
     it(("keep the rules, with %d members"):format(members), function()
       local seen = {}
-      for seed = 1, helper.full and 500 or 10 do
+      for seed in helper.seeds(helper.full and 500 or 10) do
         local records, logs = runs.record { seed = seed, members = members }
         local rule, run = judge.broken_rule(records, members)
         assert(not rule, rule and ("seed %d: %s"):format(seed, run.broken.text))

@@ -93,13 +93,13 @@ describe("the specs of scripts/test #once", function ()
 
   it("follow from the tags", function ()
     for _, row in ipairs {
-      { "quick", "specs-5.4", "long,once,all,full" },
-      { "default", "specs-real", "all,full" },
-      { "all", "specs-5.4", "full" },
-      { "all", "specs-jit", "once,full" },
-      { "all", "specs-asan", "long,once,full" },
-      { "full", "specs-asan", "once" },
-      { "full", "specs-5.4", nil },
+      { "quick", "specs-5.4", "long,once,all,full,search" },
+      { "default", "specs-real", "all,full,search" },
+      { "all", "specs-5.4", "full,search" },
+      { "all", "specs-jit", "once,full,search" },
+      { "all", "specs-asan", "long,once,full,search" },
+      { "full", "specs-asan", "once,search" },
+      { "full", "specs-5.4", "search" },
     } do
       local command = stage_of(row[1], row[2]).jobs[1].command.text
       assert.equal(row[3], command:match "%-%-exclude%-tags=(%S+)", command)

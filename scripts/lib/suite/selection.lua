@@ -29,6 +29,7 @@ selection.RULES = {
   { "#once", plain = "default", luas = "never", asan = "never" },
   { "#all", plain = "all" },
   { "#full", plain = "full", luas = "full", asan = "full" },
+  { "#search", plain = "never", luas = "never", asan = "never" },
 }
 
 --- Returns whether 'level' includes what begins at the level 'first'.

@@ -195,14 +195,14 @@ local function add_platforms(add, context)
   local function platform(name, ...)
     return real_job("scripts/platforms/" .. name, context.no_setup, ...)
   end
-  local http = { HANDLER, "--exclude-tags=full,once", "spec/real/http" }
+  local http = { HANDLER, "--exclude-tags=full,once,search", "spec/real/http" }
   add("specs-microhttpd", platform("microhttpd", http), { "build-gcc" })
   if context.level ~= "full" then
     return
   end
   add("specs-newest", platform("newest", http), nil, { "specs-real" })
-  add("specs-debian13", platform("debian13", HANDLER, "--exclude-tags=full",
-    "spec/real"), nil, { "specs-real" })
+  add("specs-debian13", platform("debian13", HANDLER,
+    "--exclude-tags=full,once,search", "spec/real"), nil, { "specs-real" })
   -- One after the other, because some install packages.
   local earlier = { "specs-debian13" }
   for _, name in ipairs { "lua55", "i386", "arm64", "containers",

@@ -15,7 +15,7 @@ describe("the gallery", function()
     names[#names + 1] = name
   end
 
-  it("has the findings of its page, which --full runs", function()
+  it("has the findings of its page, which spec/platform runs", function()
     local found, run = {}, input.read "spec/platform/gallery.lua"
     for _, service in ipairs(core.file_list(gallery)) do
       for _, file in ipairs(core.file_list(gallery .. "/" .. service) or {}) do

@@ -51,7 +51,7 @@ describe("workload: judges #long", function ()
   for _, name in ipairs(NAMES) do
     it("accept a correct machine: " .. name, function ()
       local one = workload[name] {}
-      for seed = 1, SEEDS do
+      for seed in helper.seeds(SEEDS) do
         local ok, message = fake.serve(one, { seed = seed, doubt = 20,
           machine = require(one.machine) })
         assert.is_true(ok, ("seed %d: %s"):format(seed, tostring(message)))

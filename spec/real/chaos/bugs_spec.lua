@@ -104,7 +104,7 @@ local MOST = 10 * 60 -- seconds allowed for finding a bug
 
 local function is_found(runs, bug, nemesis, duration)
   local path = runs:scenario(bug, hunt(nemesis, duration))
-  local ends, seed, said = Cluster.now() + MOST, 0, nil
+  local ends, seed, said = Cluster.now() + MOST, helper.seed - 1, nil
   while Cluster.now() < ends do
     local code
     seed = seed + 1
@@ -135,7 +135,7 @@ describe("luaraft chaos, in the build with bugs, #once", function ()
   end
 
   for _, row in ipairs(LONG) do
-    it_with_bugs("#full finds " .. row[1], function ()
+    it_with_bugs("#search finds " .. row[1], function ()
       local found, said = is_found(runs, row[1], row[2], "20s")
       assert.is_true(found, said)
     end)
@@ -152,7 +152,7 @@ describe("luaraft chaos, in the build with bugs, #once", function ()
     end)
 
     for _, bug in ipairs(bugs) do
-      it_with_bugs("#full finds " .. bug .. " by " .. name, function ()
+      it_with_bugs("#search finds " .. bug .. " by " .. name, function ()
         local code, said = run("--time 3min --bug " .. bug)
         assert.equal(1, code, said)
         assert.matches(name .. ".lua: seed 1: ", said, 1, true)

@@ -72,12 +72,12 @@ for _, language in ipairs(rig.LANGUAGES) do
       assert.same({}, judge(language, 2))
     end)
 
-    it("keeps its promises in 20 rounds of SIGKILL #full", function ()
+    it("keeps its promises in 20 rounds of SIGKILL #search", function ()
       assert.same({}, judge(language, 20))
     end)
 
     for _, mistake in ipairs(MISTAKES) do
-      it("is found out if it " .. mistake[1] .. " #full", function ()
+      it("is found out if it " .. mistake[1] .. " #search", function ()
         local broken = judge(language, 0, mistake[language.ending])
         assert.matches(mistake[3], broken[mistake[2]] or "nothing")
       end)

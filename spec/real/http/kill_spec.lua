@@ -53,7 +53,7 @@ describe("HTTP with idempotency keys loses and repeats nothing", function ()
     kill_leaders(2)
   end)
 
-  it("in 100 rounds of SIGKILL #once #full", function ()
+  it("in 100 rounds of SIGKILL #once #search", function ()
     assert.is_true(kill_leaders(100).broken > 0, "no kill hit a request")
   end)
 end)

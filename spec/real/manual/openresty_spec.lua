@@ -272,7 +272,7 @@ describe("raft.plain in nginx #once", function()
     counts_once(1500)
   end)
 
-  it("does so 100,000 times #full", function()
+  it("does so 100,000 times #search", function()
     counts_once(100000)
   end)
 end)

@@ -5,10 +5,10 @@
 -- If the environment variable RAFT_FULL is 1, the state has 1 GiB.
 
 local Cluster = require "spec.real.cluster"
+local helper = require "spec.support.helper"
 local raft = require "raft"
 
-local IS_FULL = os.getenv "RAFT_FULL" == "1"
-local MIB = IS_FULL and 1024 or 32
+local MIB = helper.full and 1024 or 32
 local RESULT = 1000000 -- size in bytes of the result that each session keeps
 local SESSIONS = 60
 
@@ -18,7 +18,7 @@ local function await_installed(cluster, id)
     local status = cluster:status(id)
     return status and status.snapshots_installed == 1
   end
-  for _ = 1, IS_FULL and 4 or 0 do
+  for _ = 1, helper.full and 4 or 0 do
     pcall(cluster.wait, cluster, "the snapshot to be installed", is_there)
   end
   cluster:wait("the snapshot to be installed", is_there)

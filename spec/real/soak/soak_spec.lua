@@ -113,7 +113,7 @@ local function phase(soak, name, seconds)
   return levels, lines_of(soak.outcomes)
 end
 
-describe("services with small limits #full #once", function()
+describe("services with small limits #search #once", function()
   it("level off, and go on serving, while clients come and go", function()
     local cluster = Cluster.new { member = MEMBER }
     local soak = { cluster = cluster, visitors = {}, visits = 0,

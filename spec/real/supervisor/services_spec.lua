@@ -175,11 +175,11 @@ describe("power losses of other services #once", function()
     assert.equal(0, code, said)
   end)
 
-  it_on "etcd" ("#full pass etcd 20 times", function()
+  it_on "etcd" ("#search pass etcd 20 times", function()
     passes('"etcd"', 3, 20)
   end)
 
-  it_on "redis-server" ("#full pass Redis 20 times", function()
+  it_on "redis-server" ("#search pass Redis 20 times", function()
     passes('"redis"', 1, 20)
   end)
 
@@ -187,11 +187,11 @@ describe("power losses of other services #once", function()
     return pcall(require("raft.chaos.driver").load, name) and it or pending
   end
 
-  it_with "zookeeper" ("#full pass ZooKeeper 20 times", function()
+  it_with "zookeeper" ("#search pass ZooKeeper 20 times", function()
     passes('{ "zookeeper", faults = { disk = true } }', 3, 20)
   end)
 
-  it_with "postgres" ("#full pass PostgreSQL 20 times", function()
+  it_with "postgres" ("#search pass PostgreSQL 20 times", function()
     passes('{ "postgres", faults = { disk = true } }', 2, 20)
   end)
 
@@ -208,13 +208,13 @@ describe("power losses of other services #once", function()
 
   for _, name in ipairs { "sqlite-delete-extra", "sqlite-wal-full", "lmdb",
                           "rocksdb" } do
-    it("#full pass " .. name .. " 20 times on a strict disk", function()
+    it("#search pass " .. name .. " 20 times on a strict disk", function()
       passes_strictly(store(name))
     end)
   end
 
   for _, name in ipairs { "etcd", "zookeeper", "postgres" } do
-    it_with(name)("#full pass " .. name .. " 20 times on a strict disk",
+    it_with(name)("#search pass " .. name .. " 20 times on a strict disk",
     function()
       passes_strictly(('{ %q, faults = { disk = "strict" } }'):format(name))
     end)

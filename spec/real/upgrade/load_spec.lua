@@ -72,7 +72,7 @@ describe("upgrades under load with SIGKILL #long", function ()
     upgrade_amid_kills(2)
   end)
 
-  it("lose and change no answer in 45 rounds #full", function ()
+  it("lose and change no answer in 45 rounds #search", function ()
     upgrade_amid_kills(45)
   end)
 end)

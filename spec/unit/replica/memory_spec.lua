@@ -215,9 +215,9 @@ describe("replica: the Nth allocation fails", function ()
 
   it("and so do several allocations after it", function ()
     for _, count in ipairs { 2, 10, 60 } do
-      enumerate(1, true, helper.full and 1 or 3, count)
-      enumerate(3, true, helper.full and 1 or 3, count)
-      enumerate(3, false, helper.full and 1 or 3, count)
+      enumerate(1, true, helper.stride(3), count)
+      enumerate(3, true, helper.stride(3), count)
+      enumerate(3, false, helper.stride(3), count)
     end
   end)
 end)

@@ -22,7 +22,7 @@ local function describe_promise(model, promise)
   it(promise .. " of a " .. model, function ()
     local seen = {}
     for _, flaw in ipairs { "none", FLAWS[promise], "forgets" } do
-      for seed = 1, SEEDS do
+      for seed in helper.seeds(SEEDS) do
         local h = toy.run(model, flaw, seed, 10 + seed % 40 * 5)
         local verdict = check(h, model, promise).verdict
         assert.equal(naive[promise](h.operations, model), verdict == "broken",
