@@ -4,7 +4,9 @@
 -- success when a stage has failed. The stages here are short shell commands.
 
 local Cluster = require "spec.real.cluster"
+local Runs = require "spec.real.chaos_runs"
 local plan = require "scripts.lib.suite.plan"
+local process = require "spec.real.process"
 local run = require "scripts.lib.suite.run"
 local shell = require "raft.support.shell"
 
@@ -32,10 +34,11 @@ describe("a run of scripts/test #once", function ()
     local jobs = {}
     for i, code in ipairs(given) do
       jobs[i] = { is_real = given.is_real, command = shell.line("sh -c %s",
-        ("cd %s; echo %s >> ran; %s"):format(dir, name, code)) }
+        ("cd %s; echo %s >> ran; %s"):format(dir, name, code)),
+        limit = 600, file = given.file }
     end
     return { name = name, jobs = jobs, needs = given.needs,
-      after = given.after }
+      after = given.after, budget = given.budget }
   end
 
   local function file(name)
@@ -50,7 +53,8 @@ describe("a run of scripts/test #once", function ()
     local is_passed = run.stages(assert(plan.choose(stages, given)), {
       folder = dir .. "/logs", command = "test", cores = 1,
       is_whole = #given == 0, resume = given.resume, seed = given.seed,
-      new_seed = given.new_seed or 1, is_full = given.is_full,
+      commit = given.commit or "aaa", repeats = given.repeats,
+      goal = given.goal or 60,
       print = function (line) lines[#lines + 1] = line end })
     assert.equal(lines[#lines]:find " 0 failed$" ~= nil, is_passed)
     return lines[#lines], table.concat(lines, "\n"),
@@ -65,6 +69,7 @@ describe("a run of scripts/test #once", function ()
     assert.equal("120 passed, 0 failed", last)
     assert.matches("specs%-a [^\n]* ok +specs: 80 passed, 0 failed, 3 p", text)
     assert.matches("specs%-c [^\n]* SKIPPED no library", text)
+    assert.matches("\nskipped specs%-c: no library\nseconds", text)
   end)
 
   it("counts failed specs, also when busted's exit code wrapped", function ()
@@ -122,11 +127,11 @@ describe("a run of scripts/test #once", function ()
 
   it("shows a failed job, and how to repeat it and its stage", function ()
     local _, text = test({ stage("specs-a", { "echo fine; " .. GOOD,
-      "echo the $((6 * 7)) reasons; " .. counts(1, 1) }) }, { is_full = true })
+      "echo the $((6 * 7)) reasons; " .. counts(1, 1) }) })
     assert.matches("\n +the 42 reasons\n", text)
     assert.is_nil(text:find "fine")
     assert.matches("\nto repeat what failed: test specs-a\n", text, 1, true)
-    local command = text:match "1 failed: (RAFT_FULL=1 SPEC_SEED=1 [^\n]+)"
+    local command = text:match "1 failed: (SPEC_SEED=1 [^\n]+)"
     assert.matches("^the 42 reasons", (select(2, Cluster.sh(command))))
     assert.matches("\nfine\n.*\nthe 42 reasons\n", file "logs/specs-a.log")
   end)
@@ -134,32 +139,97 @@ describe("a run of scripts/test #once", function ()
   it("records the duration of each spec file, the longest first", function ()
     local real = { name = "specs-a", jobs = { { command = shell.line(
       "scripts/spec 5.4 -o scripts.lib.suite.handler %s",
-      "spec/tools/shortcuts_spec.lua") } } }
+      "spec/tools/shortcuts_spec.lua"), limit = 600 } } }
     real.jobs[2] = stage("a", { "echo file: 100.00 s, long; " .. GOOD }).jobs[1]
     test { real }
     assert.matches("^100.00 s, long\n[%d.]+ s, [%d.]+ s CPU, spec/tools/short",
       file "logs/specs-a.durations")
   end)
 
-  it("runs each spec of a divided file in exactly one part", function ()
-    local path = dir .. "/long_spec.lua"
-    local source = assert(io.open(path, "w"))
-    source:write(([[
-      describe("a file", function ()
-        for i = 1, 9 do
-          it("spec " .. i, function () os.execute("echo " .. i .. " >>%s") end)
-        end
-      end)]]):format(dir .. "/specs"))
-    source:close()
-    local divided = { name = "specs-a", jobs = {} }
-    for i = 1, 3 do
-      divided.jobs[i] = { command = shell.line(
-        "SPEC_PART=%d/3 scripts/spec 5.4 -o scripts.lib.suite.handler %s", i,
-        path) }
+  -- Gives a job no time limit until it has made the file "hangs", and then one
+  -- that is over.
+  local function late_when_hanging(job)
+    job.limit = nil
+    return setmetatable(job, { __index = function (_, key)
+      if key == "limit" then
+        return file "hangs" == "" and 0 or 600
+      end
+    end })
+  end
+
+  it("ends all processes of a late job, and no others", function ()
+    local late = stage("specs-a", { [[
+      (setsid sleep 90 & echo $! >> pids)
+      env -i sh -c 'sleep 90 & echo $$ $! >> pids; : > hangs; wait' &
+      trap '' TERM; wait]], "touch next; " .. GOOD, file = "a_spec.lua" })
+    late_when_hanging(late.jobs[1])
+    local last, text = test({ late, stage("specs-b", { is_real = true,
+      "until [ -e next ]; do sleep 0.05; done; " .. GOOD }) },
+      { repeats = true })
+    assert.equal("80 passed, 1 failed", last)
+    assert.matches("killed at its time limit of 0 s: SPEC_SEED=1 sh", text)
+    assert.is_nil(text:find "run again")
+    assert.matches("^%d+\n%d+ %d+\n$", file "pids")
+    for pid in file "pids":gmatch "%d+" do
+      Runs.wait("the end of " .. pid, function ()
+        return process.has_ended(pid)
+      end)
     end
-    assert.equal("9 passed, 0 failed", (test { divided }))
-    assert.equal("1\n2\n3\n4\n5\n6\n7\n8\n9\n",
-      (select(2, Cluster.sh("sort " .. dir .. "/specs"))))
+  end)
+
+  it("names the spec file that never ends", function ()
+    local path = dir .. "/endless_spec.lua"
+    shell.run("echo %s > %s", ("io.open(%q, 'w') while true do end"):format(
+      dir .. "/hangs"), path)
+    local _, text = test { { name = "specs-a", jobs = { late_when_hanging {
+      command = shell.line("scripts/spec 5.4 -o scripts.lib.suite.handler %s",
+        { "spec/tools/shortcuts_spec.lua", path }) } } } }
+    assert.matches("time limit of 0 s, in " .. path .. ": ", text, 1, true)
+  end)
+
+  it("prints the budgets that are overrun, and still passes", function ()
+    local small = { name = "small", minutes = -1 }
+    local last, text = test({ stage("specs-a", { GOOD, budget = small }),
+      stage("specs-b", { GOOD, budget = { name = "large", minutes = 9 } }),
+      stage("specs-c", { GOOD, budget = small }) }, { goal = -1 })
+    assert.equal("120 passed, 0 failed", last)
+    assert.matches("pending\nOVER budget: small took 0.0 of %-1 CPU minutes\n"
+      .. "within budget: large [^\n]*\nOVER budget: the run took", text)
+  end)
+
+  describe("with a file that fails the first time", function ()
+    local FLAKY = "if mkdir once; then echo unlucky; false; else " .. GOOD
+      .. "; fi"
+    local LISTED = "\nflaky: a_spec.lua in specs%-a; first log: %S+/(logs/%S+)"
+
+    local function real(code)
+      return stage("specs-a", { code, is_real = true, file = "a_spec.lua" })
+    end
+
+    it("repeats it alone, and lists it also after --resume", function ()
+      local stages = { real(FLAKY), stage("b", { "true", "true", "true",
+        "until [ -e once ]; do sleep 0.05; done; echo end >> ran" }) }
+      local last, text, ran = test(stages, { repeats = true })
+      assert.equal("40 passed, 0 failed", last)
+      assert.matches(" end specs%-a $", ran)
+      assert.equal("unlucky\n", file(text:match(LISTED)))
+      assert.matches(LISTED, (select(2, test(stages, { resume = true }))))
+    end)
+
+    it("counts a second failure", function ()
+      local last, text, ran = test({ real(counts(1, 2)) }, { repeats = true })
+      assert.same({ "1 passed, 2 failed", "specs-a specs-a " }, { last, ran })
+      assert.is_nil(text:find "flaky")
+    end)
+
+    it("does not repeat it below --full", function ()
+      assert.equal("0 passed, 1 failed", (test { real(FLAKY) }))
+    end)
+
+    it("does not repeat it without real members", function ()
+      assert.equal("0 passed, 1 failed",
+        (test({ stage("specs-a", { FLAKY }) }, { repeats = true })))
+    end)
   end)
 
   describe("with several jobs in a stage", function ()
@@ -177,6 +247,17 @@ describe("a run of scripts/test #once", function ()
       local last, _, ran = test(stages, { resume = true })
       assert.same({ "120 passed, 0 failed", "specs-a 2 specs-a 3 " },
         { last, ran })
+    end)
+
+    it("names the results that come from another commit", function ()
+      for _ = 1, 2 do -- first a job is kept, and then the whole stage
+        local _, text = test(stages, { resume = true, commit = "bbb" })
+        assert.matches("\nfrom commit aaa: results of specs%-a\nsec", text)
+        assert.is_nil(text:find "from commit bbb")
+      end
+      assert.equal("bbb\n", file "logs/commit")
+      local _, text = test(stages, { "specs-a", commit = "bbb" })
+      assert.is_nil(text:find "from commit")
     end)
 
     it("repeats a job that has passed with another seed", function ()
@@ -200,12 +281,12 @@ describe("a run of scripts/test #once", function ()
         stage("specs-a", { GOOD, needs = { "build-a" } }),
         stage("specs-b", { "echo $SPEC_SEED > seed; test -e mended && "
           .. counts(2, 0), needs = { "build-b" } }) }
-      assert.equal("40 passed, 1 failed", (test(stages, { new_seed = 7 })))
+      assert.equal("40 passed, 1 failed", (test(stages, { seed = "7" })))
       Cluster.sh("touch " .. dir .. "/mended")
     end)
 
     it("resumes with what has not passed, and the same seed", function ()
-      local last, text, ran = test(stages, { resume = true, new_seed = 8 })
+      local last, text, ran = test(stages, { resume = true })
       assert.equal("42 passed, 0 failed", last)
       assert.equal("build-b specs-b ", ran)
       assert.equal("7\n", file "seed")
@@ -213,7 +294,7 @@ describe("a run of scripts/test #once", function ()
     end)
 
     it("runs and counts a named stage, and keeps other results", function ()
-      local last, _, ran = test(stages, { "specs-b", new_seed = 8 })
+      local last, _, ran = test(stages, { "specs-b" })
       assert.same({ "2 passed, 0 failed", "build-b specs-b ", "7\n" },
         { last, ran, file "seed" })
       last, _, ran = test(stages, { resume = true })
@@ -228,10 +309,10 @@ describe("a run of scripts/test #once", function ()
       assert.equal("40 passed, 1 failed", (test(stages, { resume = true })))
     end)
 
-    it("starts again without --resume, with a new seed", function ()
-      local _, _, ran = test(stages, { new_seed = 8 })
+    it("starts again without --resume, with seed 1", function ()
+      local _, _, ran = test(stages)
       assert.equal("build-a build-b specs-a specs-b ", ran)
-      assert.equal("8\n", file "seed")
+      assert.equal("1\n", file "seed")
     end)
   end)
 

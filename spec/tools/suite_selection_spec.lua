@@ -15,8 +15,15 @@ local function read(path)
   return text
 end
 
+local known = {} -- listing the stages reads every spec file
+
+local function stages_of(level)
+  known[level] = known[level] or stages.of(level, true)
+  return known[level]
+end
+
 local function stage_of(level, name)
-  for _, stage in ipairs(stages.of(level, true)) do
+  for _, stage in ipairs(stages_of(level)) do
     if stage.name == name then
       return stage
     end
@@ -27,11 +34,9 @@ end
 -- Returns a table from each spec file to the stages that run it, as one string.
 local function stages_by_file(level)
   local found = {}
-  for _, stage in ipairs(stages.of(level, true)) do
+  for _, stage in ipairs(stages_of(level)) do
     for _, job in ipairs(stage.jobs) do
-      local text = job.command.text
-      local is_first = (text:match "^SPEC_PART=(%d+)" or "1") == "1"
-      for path in (is_first and text or ""):gmatch "spec/%S+_spec%.lua" do
+      for path in job.command.text:gmatch "spec/%S+_spec%.lua" do
         found[path] = (found[path] or "") .. stage.name:match "%-(.*)" .. " "
       end
     end
@@ -52,15 +57,35 @@ describe("the specs of scripts/test #once", function ()
     end
   end)
 
-  it("include every part of a divided file", function ()
-    local parts = {}
-    for _, job in ipairs(stage_of("full", "specs-asan").jobs) do
-      if job.command.text:find "spec/sim/seeds_spec" then
-        table.insert(parts, job.command.text:match "^SPEC_PART=(%d+)/16 ")
+  it("run at the level full as in CI, and then what CI leaves out", function ()
+    local full = {}
+    for _, stage in ipairs(stages_of "full") do
+      full[stage.name] = stage.jobs
+    end
+    for _, stage in ipairs(stages_of "all") do
+      if stage.name:find "^specs" or stage.name == "fuzz" then
+        assert.same(stage.jobs, full[stage.name])
       end
     end
-    assert.equal("1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16",
-      table.concat(parts, " "))
+    local found = stages_by_file "full"
+    assert.matches(" strides ", found["spec/sim/nth_spec.lua"])
+    assert.matches(" SPEC_STRIDE=1 ", full["specs-strides"][1].command.text)
+    assert.matches(" jit%-rest ", found["spec/sim/recorded_spec.lua"])
+    assert.equal("real asan-real real-full asan-long ",
+      found["spec/real/upgrade/load_spec.lua"])
+  end)
+
+  it("have time limits, and never include the search", function ()
+    for _, level in ipairs(LEVELS) do
+      for _, stage in ipairs(stages_of(level)) do
+        for _, job in ipairs(stage.jobs) do
+          assert.is_number(job.limit)
+          if job.command.text:find " spec/" then
+            assert.matches("exclude%-tags=%S*search", job.command.text)
+          end
+        end
+      end
+    end
   end)
 
   it("include a new directory in every variant", function ()
@@ -86,7 +111,7 @@ describe("the specs of scripts/test #once", function ()
     local real = "spec/real/node/fd_spec.lua"
     assert.is_nil(quick[real])
     assert.equal("real asan-real tsan ", all[real])
-    assert.equal("real asan-real tsan 5.1 5.3 jit ",
+    assert.equal("real asan-real tsan 5.1-rest 5.3-rest jit-rest ",
       stages_by_file "full"[real])
     assert.matches(" bugs ", all["spec/unit/fault/fs_spec.lua"])
   end)
@@ -98,8 +123,8 @@ describe("the specs of scripts/test #once", function ()
       { "all", "specs-5.4", "full,search" },
       { "all", "specs-jit", "once,full,search" },
       { "all", "specs-asan", "long,once,full,search" },
-      { "full", "specs-asan", "once,search" },
-      { "full", "specs-5.4", "search" },
+      { "full", "specs-asan-long", "once,full,search" },
+      { "full", "specs-full", "search" },
     } do
       local command = stage_of(row[1], row[2]).jobs[1].command.text
       assert.equal(row[3], command:match "%-%-exclude%-tags=(%S+)", command)
@@ -140,7 +165,7 @@ describe("the stages of scripts/test #once", function ()
     local below = {}
     for _, level in ipairs(LEVELS) do
       local seen = {}
-      for _, stage in ipairs(stages.of(level, true)) do
+      for _, stage in ipairs(stages_of(level)) do
         assert.is_nil(seen[stage.name], stage.name)
         for _, earlier in ipairs { stage.needs or {}, stage.after } do
           for _, name in ipairs(earlier) do
@@ -173,7 +198,7 @@ describe("the stages of scripts/test #once", function ()
   it("are chosen by the level's flag", function ()
     for _, level in ipairs { "quick", "all", "full" } do
       local names = {}
-      for i, stage in ipairs(stages.of(level, true)) do
+      for i, stage in ipairs(stages_of(level)) do
         names[i] = stage.name .. " "
       end
       assert.same({ 0, table.concat(names) }, { list("--" .. level) })

@@ -3,11 +3,15 @@
 -- folder.lua - the files that a run of scripts/test leaves in build/test/LEVEL.
 --
 --   seed            the random seed of the run
+--   commit          the commit of the latest run
 --   NAME.log        the commands and the output of a stage's jobs that ended
 --   NAME.N.log      the output of its job number N, while that runs
 --   NAME.durations  the seconds that each spec file took, the longest first
---   NAME.passed     the stage has passed; holds the number of its specs
---   NAME.N.passed   its job number N has passed; holds the command and output
+--   NAME.passed     the stage has passed; holds the number of its specs, and
+--                   the commits on which its jobs ran
+--   NAME.N.passed   its job number N has passed; holds the command, the commit
+--                   and the output
+--   NAME.N.flaky    that job passed only when repeated; holds its first output
 
 local input = require "raft.support.input"
 local shell = require "raft.support.shell"
@@ -23,12 +27,14 @@ end
 
 ---@param path string
 ---@param is_new boolean whether the files of earlier runs are deleted
-function Folder.open(path, is_new)
+---@param commit string of the sources
+function Folder.open(path, is_new, commit)
   if is_new then
     assert(shell.run("rm -rf -- %s", path))
   end
   assert(shell.run("mkdir -p -- %s", path))
-  return setmetatable({ path = path }, Folder)
+  write(path .. "/commit", "w", commit .. "\n")
+  return setmetatable({ path = path, commit = commit }, Folder)
 end
 
 --- Returns the path of a stage's file, such as its "log".
@@ -53,8 +59,13 @@ end
 --- Returns how many specs a stage had, or nil unless it has passed.
 ---@param name string
 ---@return integer?
+---@return table<string, boolean> commits on which its jobs ran
 function Folder:passed(name)
-  return tonumber(input.read(self:file(name, "passed")) or "")
+  local text, commits = input.read(self:file(name, "passed")) or "", {}
+  for commit in text:gmatch " (%S+)" do
+    commits[commit] = true
+  end
+  return tonumber(text:match "^%d*"), commits
 end
 
 --- Records that a job has passed.
@@ -63,7 +74,25 @@ end
 ---@param command string
 ---@param log string its output
 function Folder:keep_job(name, number, command, log)
-  write(self:file(name, number .. ".passed"), "w", command .. "\n" .. log)
+  write(self:file(name, number .. ".passed"), "w",
+    command .. "\n" .. self.commit .. "\n" .. log)
+end
+
+--- Records that a job has passed only when it was repeated.
+---@param name string of the stage
+---@param number integer of the job
+---@param log string the output of its failure
+function Folder:keep_flaky(name, number, log)
+  write(self:file(name, number .. ".flaky"), "w", log)
+end
+
+--- Returns the path of a job's first output, or nil unless the job is flaky.
+---@param name string of the stage
+---@param number integer of the job
+---@return string?
+function Folder:flaky(name, number)
+  local path = self:file(name, number .. ".flaky")
+  return input.read(path) and path
 end
 
 --- Returns the output of a job, or nil unless it has passed with this command.
@@ -71,10 +100,12 @@ end
 ---@param number integer of the job
 ---@param command string
 ---@return string?
+---@return string? commit on which it ran
 function Folder:kept_job(name, number, command)
   local kept = input.read(self:file(name, number .. ".passed")) or ""
   if kept:sub(1, #command + 1) == command .. "\n" then
-    return kept:sub(#command + 2)
+    local commit, log = kept:match("^([^\n]*)\n(.*)", #command + 2)
+    return log, commit
   end
   return nil
 end
@@ -84,6 +115,7 @@ end
 ---@param number integer of the job
 function Folder:forget_job(name, number)
   os.remove(self:file(name, number .. ".passed"))
+  os.remove(self:file(name, number .. ".flaky"))
 end
 
 --- Deletes what an earlier run of a stage has left, apart from its jobs.
@@ -104,7 +136,8 @@ end
 --- Records the end of a stage.
 ---@param name string
 ---@param sum suite.Result
-function Folder:finish(name, sum)
+---@param commits table<string, boolean> on which its jobs ran
+function Folder:finish(name, sum, commits)
   local lines, log = {}, input.read(self:file(name, "log")) or ""
   for line in log:gmatch "\nfile: ([%d.]+ s, [^\n]*)" do
     lines[#lines + 1] = line .. "\n"
@@ -116,7 +149,11 @@ function Folder:finish(name, sum)
     write(self:file(name, "durations"), "w", table.concat(lines))
   end
   if sum.failed == 0 and not sum.skipped then
-    write(self:file(name, "passed"), "w", sum.passed .. "\n")
+    local words = { sum.passed }
+    for commit in pairs(commits) do
+      words[#words + 1] = commit
+    end
+    write(self:file(name, "passed"), "w", table.concat(words, " ") .. "\n")
   end
 end
 

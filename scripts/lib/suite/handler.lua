@@ -12,7 +12,6 @@
 -- it is the number of failures, so 256 failures give 0.
 
 local busted = require "busted"
-local part = require "scripts.lib.suite.part"
 local plain = require "busted.outputHandlers.plainTerminal"
 
 local SLOW = 1 -- seconds; slower specs are listed
@@ -27,7 +26,9 @@ return function (options)
   local slow, files = {}, {}
   local file_began
 
-  local function file_start()
+  local function file_start(element)
+    print("\nrunning: " .. element.name) -- names the file if it never ends
+    io.stdout:flush()
     file_began = os.clock()
     return nil, true
   end
@@ -59,10 +60,6 @@ return function (options)
     return nil, true
   end
 
-  local wanted = os.getenv "SPEC_PART"
-  if wanted then
-    part.select(busted, wanted)
-  end
   busted.subscribe({ "test", "end" }, test_end)
   busted.subscribe({ "file", "start" }, file_start)
   busted.subscribe({ "file", "end" }, file_end)

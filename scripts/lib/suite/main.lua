@@ -66,18 +66,11 @@ local function list(chosen, names)
   end
 end
 
-local function number_from(command)
-  local pipe = shell.open("%s", command)
-  local number = assert(tonumber(pipe:read "*a"), command.text)
+local function first_line(command)
+  local pipe = shell.open(command)
+  local line = pipe:read "*l"
   pipe:close()
-  return number
-end
-
-local function new_seed(level)
-  if level == "full" then
-    return number_from(shell.line "od -An -N4 -tu4 /dev/urandom")
-  end
-  return 1
+  return line
 end
 
 local options = parse(arg)
@@ -92,9 +85,11 @@ local is_passed = run.stages(chosen, {
   is_whole = #options.names == 0,
   resume = options.resume,
   seed = os.getenv "SPEC_SEED",
-  new_seed = new_seed(level),
-  is_full = level == "full",
-  cores = number_from(shell.line "nproc"),
+  commit = first_line "git describe --always --dirty --exclude='*' 2> /dev/null"
+    or "unknown",
+  repeats = level == "full",
+  goal = stages.GOALS[level],
+  cores = assert(tonumber(first_line "nproc")),
   print = function (line)
     print(line)
     io.stdout:flush()

@@ -32,6 +32,7 @@ end
 function result.has_passed_specs(ended)
   local counts = last_counts(ended.log)
   return counts ~= nil and counts.failed == 0 and ended.status == 0
+    and not ended.is_late
 end
 
 --- Returns a result without any job.
@@ -50,6 +51,15 @@ function result.fail(sum, count, why, ended)
   table.insert(sum.failures, { why = why, ended = ended })
 end
 
+local function why_late(ended)
+  local why = ("killed at its time limit of %g s"):format(ended.job.limit)
+  local path = ended.log:match "^.*\nrunning: ([^\n]*)"
+  if path then
+    return why .. ", in " .. path
+  end
+  return why
+end
+
 --- Adds up the jobs of a stage. Besides failed specs, each of these counts as
 --- one failure: a job that failed although no spec did; a job of a stage named
 --- specs-… that has crashed; and such a stage if it ran no specs at all.
@@ -66,8 +76,10 @@ function result.of(name, jobs)
       sum.passed = sum.passed + counts.passed
       sum.pending = sum.pending + counts.pending
     end
-    -- busted's exit code is the number of failures, so 256 failures give 0.
-    if counts and counts.failed > 0 then
+    if ended.is_late then
+      result.fail(sum, 1, why_late(ended), ended)
+    elseif counts and counts.failed > 0 then
+      -- busted's exit code is the number of failures, so 256 failures give 0.
       result.fail(sum, counts.failed, counts.failed .. " failed", ended)
     elseif has_specs and not counts and not skipped then
       result.fail(sum, 1, "no count of specs: it crashed", ended)

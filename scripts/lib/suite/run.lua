@@ -15,14 +15,16 @@ local run = {}
 ---@field command string the command that runs this level, for messages
 ---@field is_whole boolean whether the stages are all those of the level
 ---@field resume boolean? whether what has passed is left out
----@field seed string? the seed that the user asks for
----@field new_seed integer the seed otherwise, unless an earlier run continues
----@field is_full boolean? whether specs may take long
+---@field seed string? default: that of the run that this one continues, or 1
+---@field commit string of the sources
+---@field repeats boolean? whether a failed file with real members runs again
+---@field goal number the minutes that the level should take
 ---@field cores integer
 ---@field print fun(line: string)
 
 local SHOWN_JOBS = 5 -- failed jobs of a stage whose output is printed
 local SHOWN_LINES = 60 -- from the end of that output
+local PROGRESS = { running = true, file = true, slow = true } -- lines not shown
 
 -- ---- reports --------------------------------------------------------------
 
@@ -36,7 +38,7 @@ local function print_failure(self, failure)
     self.workers:command_of(failure.ended.job)))
   local lines = {}
   for line in failure.ended.log:gmatch "[^\n]+" do
-    if not line:find "^file: " and not line:find "^slow: " then
+    if not PROGRESS[line:match "^(%l+): "] then
       lines[#lines + 1] = line
     end
   end
@@ -64,6 +66,50 @@ local function print_stage(self, state)
   end
 end
 
+-- Prints what a stage's "ok" or its absence among the failures would hide.
+local function print_caveats(self, stage)
+  local print, state = self.options.print, self.by_name[stage.name]
+  local _, commits = self.folder:passed(stage.name)
+  for commit in pairs(state and state.commits or commits) do
+    if commit ~= self.options.commit then
+      print(("from commit %s: results of %s"):format(commit, stage.name))
+    end
+  end
+  if state and state.result.skipped then
+    print(("skipped %s: %s"):format(stage.name, state.result.skipped))
+  end
+  for i, job in ipairs(stage.jobs) do
+    local log = self.folder:flaky(stage.name, i)
+    if log then
+      print(("flaky: %s in %s; first log: %s"):format(job.file, stage.name,
+        log))
+    end
+  end
+end
+
+-- An overrun is no failure, because it depends on the computer.
+local function print_budgets(self, seconds)
+  local print, budgets, used = self.options.print, {}, {}
+  for _, state in ipairs(self.states) do
+    local budget = state.stage.budget
+    if budget then
+      if not used[budget] then
+        table.insert(budgets, budget)
+      end
+      used[budget] = (used[budget] or 0) + state.result.cpu / 60
+    end
+  end
+  for _, budget in ipairs(budgets) do
+    print(("%s budget: %s took %.1f of %g CPU minutes"):format(
+      used[budget] > budget.minutes and "OVER" or "within", budget.name,
+      used[budget], budget.minutes))
+  end
+  if seconds / 60 > self.options.goal then
+    print(("OVER budget: the run took %.1f of %g minutes"):format(seconds / 60,
+      self.options.goal))
+  end
+end
+
 -- Prints the last lines. Returns whether everything has passed.
 local function print_total(self, passed, seconds)
   local options, failed, names = self.options, 0, {}
@@ -88,7 +134,7 @@ end
 local function finish(self, state, sum)
   state.result = sum
   self.left = self.left - 1
-  self.folder:finish(state.stage.name, sum)
+  self.folder:finish(state.stage.name, sum, state.commits)
   print_stage(self, state)
 end
 
@@ -149,26 +195,60 @@ local function advance_all(self)
   until self.left == left
 end
 
-local function add_ended(self, state, ended)
-  table.insert(state.ended, ended)
+local function log_job(self, state, ended)
   self.folder:log(state.stage.name, ("$ %s\n%s\nexit code %d, %.1f s CPU\n\n")
     :format(self.workers:command_of(ended.job), ended.log, ended.status,
       ended.cpu))
 end
 
--- Runs all stages. Returns false after Ctrl-C.
+local function count_job(self, ended)
+  local state = ended.owner.state
+  table.insert(state.ended, ended)
+  state.commits[self.options.commit] = true
+  if result.has_passed_specs(ended) then
+    local name, number = state.stage.name, ended.owner.number
+    if ended.owner.first_log then
+      self.folder:keep_flaky(name, number, ended.owner.first_log)
+    end
+    self.folder:keep_job(name, number, self.workers:command_of(ended.job),
+      ended.log)
+  end
+end
+
+local function deserves_repeat(self, ended)
+  if ended.is_late or ended.owner.first_log then
+    return false
+  end
+  return self.options.repeats and ended.job.file ~= nil
+    and not result.has_passed_specs(ended)
+end
+
+local function start_repeat(self, failed)
+  local owner = failed.owner
+  owner.first_log = failed.log
+  self.workers:start(failed.job,
+    self.folder:file(owner.state.stage.name, owner.number), owner)
+end
+
+-- Runs all stages. Returns false after Ctrl-C. A repeat waits until no other
+-- job runs. None starts beside it, because only the end of a job starts others.
 local function work(self)
+  local to_repeat = {}
   advance_all(self)
   while self.left > 0 do
+    if to_repeat[1] and self.workers:is_idle() then
+      start_repeat(self, table.remove(to_repeat, 1))
+    end
     local ended = self.workers:wait()
     if not ended then
       return false
     end
-    local state = ended.owner.state
-    add_ended(self, state, ended)
-    if result.has_passed_specs(ended) then
-      self.folder:keep_job(state.stage.name, ended.owner.number,
-        self.workers:command_of(ended.job), ended.log)
+    log_job(self, ended.owner.state, ended)
+    if deserves_repeat(self, ended) then
+      self.options.print(ended.job.file .. " failed; it will run again, alone")
+      table.insert(to_repeat, ended)
+    else
+      count_job(self, ended)
     end
     advance_all(self)
   end
@@ -201,14 +281,16 @@ end
 -- Returns the state of a stage that is about to run. A resumed run counts the
 -- jobs whose specs have passed, and does not start them again.
 local function open_stage(self, stage)
-  local state = { stage = stage, started = {}, ended = {} }
+  local state = { stage = stage, started = {}, ended = {}, commits = {} }
   self.folder:forget(stage.name)
   for i, job in ipairs(stage.jobs) do
-    local log = self.options.resume
-      and self.folder:kept_job(stage.name, i, self.workers:command_of(job))
-    if log then
-      state.started[i] = true
-      add_ended(self, state, { job = job, status = 0, log = log, cpu = 0 })
+    local log, commit = self.folder:kept_job(stage.name, i,
+      self.workers:command_of(job))
+    if log and self.options.resume then
+      local ended = { job = job, status = 0, log = log, cpu = 0 }
+      state.started[i], state.commits[commit] = true, true
+      table.insert(state.ended, ended)
+      log_job(self, state, ended)
     else
       self.folder:forget_job(stage.name, i)
     end
@@ -223,21 +305,19 @@ end
 function run.stages(stages, options)
   local began, passed = os.time(), 0
   local folder = Folder.open(options.folder,
-    options.is_whole and not options.resume)
-  local stored_seed = folder:seed(options.seed or options.new_seed)
+    options.is_whole and not options.resume, options.commit)
+  local stored_seed = folder:seed(options.seed or 1)
   local seed = options.seed or stored_seed
-  options.print("seed=" .. seed)
+  options.print(("seed=%s commit=%s"):format(seed, options.commit))
+  local due = stages
   if options.resume then
-    stages, passed = remaining(stages, folder, options.print)
+    due, passed = remaining(stages, folder, options.print)
   end
 
   local variables = shell.line("SPEC_SEED=%s", seed)
-  if options.is_full then
-    variables = shell.line("RAFT_FULL=1 %s", variables)
-  end
   local self = { options = options, folder = folder, states = {}, by_name = {},
-    left = #stages, workers = Workers.new(options.cores, variables) }
-  for i, stage in ipairs(stages) do
+    left = #due, workers = Workers.new(options.cores, variables) }
+  for i, stage in ipairs(due) do
     self.states[i] = open_stage(self, stage)
     self.by_name[stage.name] = self.states[i]
   end
@@ -245,7 +325,14 @@ function run.stages(stages, options)
     options.print "interrupted; to continue, repeat the command with --resume"
     return false
   end
-  return print_total(self, passed, os.time() - began)
+  local seconds = os.time() - began
+  if options.is_whole then
+    print_budgets(self, seconds)
+  end
+  for _, stage in ipairs(stages) do
+    print_caveats(self, stage)
+  end
+  return print_total(self, passed, seconds)
 end
 
 return run

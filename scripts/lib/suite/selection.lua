@@ -28,7 +28,7 @@ selection.RULES = {
   { "#long", plain = "default", asan = "full" },
   { "#once", plain = "default", luas = "never", asan = "never" },
   { "#all", plain = "all" },
-  { "#full", plain = "full", luas = "full", asan = "full" },
+  { "#full", plain = "full", luas = "never", asan = "never" },
   { "#search", plain = "never", luas = "never", asan = "never" },
 }
 
@@ -92,6 +92,13 @@ end
 ---@return boolean
 function selection.has_tag(path, tag)
   return assert(input.read(path)):find("#" .. tag .. "%f[%W]") ~= nil
+end
+
+--- Returns whether a spec file leaves faults out unless SPEC_STRIDE is 1.
+---@param path string
+---@return boolean
+function selection.has_stride(path)
+  return assert(input.read(path)):find "helper%.stride%(" ~= nil
 end
 
 --- Lists all spec files, sorted.

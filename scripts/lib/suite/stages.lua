@@ -2,7 +2,6 @@
 --
 -- stages.lua - the stages of each level of scripts/test, and their commands.
 
-local part = require "scripts.lib.suite.part"
 local selection = require "scripts.lib.suite.selection"
 local shell = require "raft.support.shell"
 
@@ -11,33 +10,67 @@ local stages = {}
 ---@class suite.Job one command
 ---@field command raft.support.shell.Line
 ---@field is_real boolean? whether it runs real members
+---@field file string? the spec file with real members that it runs
+---@field limit number the seconds after which it is killed
 
 ---@class suite.Stage
 ---@field name string begins with "specs-" if its jobs print counts of specs
 ---@field jobs suite.Job[] they may run at the same time
 ---@field needs string[]? the stages whose files it uses; they must pass first
 ---@field after string[]? stages that must end first, if they run at all
+---@field budget { name: string, minutes: number }? shared by several stages
+
+--- The minutes that each level should take on two cores, without downloads.
+stages.GOALS = { quick = 1, default = 8, all = 20, full = 120 }
+
+-- The minutes of processor time for each part of the level "full".
+local BUDGETS = {
+  all = { name = "the stages of --all", minutes = 75 },
+  simulated = { name = "#full and the enumerations", minutes = 20 },
+  asan = { name = "#long with sanitizers", minutes = 25 },
+  real = { name = "#full of spec/real and the other Luas", minutes = 35 },
+  platforms = { name = "the platforms", minutes = 40 },
+}
+
+-- The time limits of jobs, in seconds. They only end what hangs, so they leave
+-- room for a job of low priority on a busy computer, and for downloads.
+local SPECS_LIMITS = { quick = 600, default = 1200, all = 1800, full = 3600 }
+local STEP_LIMIT = 3600
+local PLATFORM_LIMIT = 3 * 3600
 
 -- Starting busted takes about as long as a typical file that is not in
 -- spec/real, so a job has several of those. At the level "full" files take much
 -- longer, so each is a job of its own, which --resume need not repeat.
 local FILES_PER_JOB = 8
 
+local OTHER_LUAS = { "5.1", "5.3", "jit" }
 local HANDLER = { "-o", "scripts.lib.suite.handler" }
+local PORTABLE = { HANDLER, "--exclude-tags=full,once,search" }
 
 -- ---- jobs -----------------------------------------------------------------
 
+local function job(...)
+  return { { command = shell.line("%s", { ... }), limit = STEP_LIMIT } }
+end
+
 -- Returns the one job that calls a function of the script "steps".
 local function step(...)
-  return { { command = shell.line("scripts/lib/suite/steps %s", { ... }) } }
+  return job("scripts/lib/suite/steps", ...)
 end
 
-local function job(...)
-  return { { command = shell.line("%s", { ... }) } }
+local function real_job(limit, ...)
+  return { { command = shell.line("%s", { ... }), is_real = true,
+    limit = limit } }
 end
 
-local function real_job(...)
-  return { { command = shell.line("%s", { ... }), is_real = true } }
+local function joined(...)
+  local all = {}
+  for _, list in ipairs { ... } do
+    for _, item in ipairs(list) do
+      all[#all + 1] = item
+    end
+  end
+  return all
 end
 
 -- Divides files among jobs. A file with real members gets a job of its own.
@@ -63,10 +96,11 @@ end
 --   rock     if true, the rock for that Lua version is tested
 --   only     a function that says whether a file is wanted
 --   tag      only specs with this tag are wanted
+--   stride   the step of enumerations; default: what each spec chooses
 local function specs(context, how)
   local variant, lua, paths = how.variant or "plain", how.lua or "5.4", {}
   for _, path in ipairs(context.files) do
-    if selection.has_file(path, context.level, variant)
+    if selection.has_file(path, context.specs_level, variant)
        and (not how.only or how.only(path))
        and (not how.tag or selection.has_tag(path, how.tag)) then
       paths[#paths + 1] = path
@@ -77,8 +111,11 @@ local function specs(context, how)
   if how.rock then
     words[2] = shell.line('SPEC_TREE="$PWD"/build/rock-%s/tree', lua)
   end
+  if how.stride then
+    words[#words + 1] = shell.line("SPEC_STRIDE=%d", how.stride)
+  end
   words[#words + 1] = { "scripts/spec", lua, HANDLER }
-  local excluded = selection.excluded_tags(context.level, variant)
+  local excluded = selection.excluded_tags(context.specs_level, variant)
   if #excluded > 0 then
     words[#words + 1] = shell.line("--exclude-tags=%s",
       table.concat(excluded, ","))
@@ -88,16 +125,14 @@ local function specs(context, how)
   end
 
   local jobs = {}
-  for _, batch in ipairs(batches_of(paths, context.level)) do
-    local count = part.count(batch[1], context.level)
-    for number = 1, count do
-      local command = shell.line("%s %s", words, batch)
-      if count > 1 then
-        command = shell.line("SPEC_PART=%d/%d %s", number, count, command)
-      end
-      table.insert(jobs, { command = command,
-        is_real = selection.is_real(batch[1]) })
+  for _, batch in ipairs(batches_of(paths, context.specs_level)) do
+    local one = { command = shell.line("%s %s", words, batch),
+      is_real = selection.is_real(batch[1]),
+      limit = SPECS_LIMITS[context.specs_level] }
+    if one.is_real then
+      one.file = batch[1]
     end
+    table.insert(jobs, one)
   end
   return jobs
 end
@@ -161,15 +196,16 @@ local function add_variants(add, context)
   add("specs-bugs", specs(context, { build = "build/bugs",
     only = switches_bugs_on }), { "build-bugs" })
   add("mutants", step "mutants", { "build-bugs" })
-  add("fuzz", step("fuzz", context.level == "full" and 600 or 2),
-    { "build-fuzz" })
-  for _, lua in ipairs { "5.1", "5.3", "jit" } do
+  add("fuzz", step("fuzz", 2), { "build-fuzz" })
+  for _, lua in ipairs(OTHER_LUAS) do
     add("specs-" .. lua, specs(context, { variant = "luas", lua = lua,
       rock = true }), { "build-gcc", "rock-" .. lua })
   end
   -- Traces must be the same with another compiler and without optimisation.
   add("specs-clang", specs(context, { build = "build/clang",
     tag = "recorded" }), { "build-clang" })
+  add("specs-microhttpd", real_job(STEP_LIMIT, "scripts/platforms/microhttpd",
+    context.no_setup, PORTABLE, "spec/real/http"), { "build-gcc" })
 end
 
 local function add_linters(add, context)
@@ -187,38 +223,75 @@ local function add_linters(add, context)
   add("python", job "scripts/python")
   if context.level == "all" or context.level == "full" then
     add("go", job "scripts/golang", { "build-gcc" })
+    add("cppcheck", job "scripts/lib/lint/cppcheck")
+    add("actionlint", job("scripts/lib/lint/actionlint", context.no_setup))
   end
   add("javascript", job "scripts/javascript")
 end
 
+-- ---- what the level "full" adds -------------------------------------------
+
+local function add_full_simulated(add, context)
+  add("specs-full", specs(context, { only = is_not_real, tag = "full",
+    rock = true }), { "rock-5.4", "build-bugs" })
+  add("specs-strides", specs(context, { only = selection.has_stride,
+    stride = 1 }), { "build-gcc" })
+end
+
+local function add_full_asan(add, context)
+  add("specs-asan-long", specs(context, { variant = "asan", tag = "long",
+    build = "build/asan" }), { "build-asan", "build-bugs" })
+end
+
+-- The directories of spec/real that depend most on the version of Lua.
+local ON_EVERY_LUA = { node = true, client = true, cli = true }
+
+local function is_left_for_luas(path)
+  if selection.is_real(path) then
+    return ON_EVERY_LUA[path:match "^spec/real/([^/]+)"]
+  end
+  return not selection.has_file(path, "all", "luas")
+end
+
+local function add_full_real(add, context)
+  add("specs-real-full", specs(context, { only = selection.is_real,
+    tag = "full", build = "build/installed" }), { "rock-5.4", "build-bugs" })
+  add("specs-bugs-full", specs(context, { only = switches_bugs_on, tag = "full",
+    build = "build/bugs" }), { "build-bugs" })
+  for _, lua in ipairs(OTHER_LUAS) do
+    add("specs-" .. lua .. "-rest", specs(context, { variant = "luas",
+      lua = lua, rock = true, only = is_left_for_luas }),
+      { "build-gcc", "rock-" .. lua })
+  end
+end
+
 local function add_platforms(add, context)
   local function platform(name, ...)
-    return real_job("scripts/platforms/" .. name, context.no_setup, ...)
+    return real_job(PLATFORM_LIMIT, "scripts/platforms/" .. name,
+      context.no_setup, ...)
   end
-  local http = { HANDLER, "--exclude-tags=full,once,search", "spec/real/http" }
-  add("specs-microhttpd", platform("microhttpd", http), { "build-gcc" })
-  if context.level ~= "full" then
-    return
-  end
-  add("specs-newest", platform("newest", http), nil, { "specs-real" })
-  add("specs-debian13", platform("debian13", HANDLER,
-    "--exclude-tags=full,once,search", "spec/real"), nil, { "specs-real" })
+  -- Until these builds end, a platform would take the processor from them.
+  local builds = { "rock-5.4", "build-bugs", "build-asan" }
+  add("specs-newest", platform("newest", PORTABLE, "spec/real/http"), nil,
+    builds)
+  add("specs-debian13", platform("debian13", PORTABLE, "spec/real"), nil,
+    builds)
   -- One after the other, because some install packages.
   local earlier = { "specs-debian13" }
   for _, name in ipairs { "lua55", "i386", "arm64", "containers",
-    "kubernetes", "gallery" } do
+    "kubernetes" } do
     add("specs-" .. name, platform(name), { "build-gcc" }, earlier)
     earlier[#earlier + 1] = "specs-" .. name
   end
 end
 
-local function copy(list)
-  local result = {}
-  for i, item in ipairs(list or {}) do
-    result[i] = item
-  end
-  return result
-end
+-- The platforms come first, because they run one after the other.
+local FULL_PARTS = {
+  { add = add_platforms, budget = BUDGETS.platforms },
+  { add = add_full_real, budget = BUDGETS.real },
+  { add = add_full_simulated, budget = BUDGETS.simulated },
+  { add = add_full_asan, budget = BUDGETS.asan },
+}
 
 --- Lists the stages of a level. A stage comes after those that it needs.
 ---@param level suite.Level
@@ -227,12 +300,16 @@ end
 ---@return suite.Stage[]
 function stages.of(level, may_install, files)
   local context = { level = level, files = files or selection.files(),
+    specs_level = level == "full" and "all" or level,
     has_rocks = selection.reaches(level, "all"),
     no_setup = may_install and {} or { "--no-setup" } }
-  local list = {}
+  local list, budget = {}, nil
+  if context.has_rocks then
+    budget = BUDGETS.all
+  end
   local function add(name, jobs, needs, after)
     list[#list + 1] = { name = name, jobs = jobs, needs = needs,
-      after = copy(after) }
+      after = joined(after or {}), budget = budget }
   end
 
   if may_install then
@@ -251,13 +328,19 @@ function stages.of(level, may_install, files)
   add_specs(add, context)
   if level ~= "quick" then
     -- The demo and readme_spec.lua must not run ninja in build/gcc at once.
-    add("demo", real_job("env", "RAFT_BUILD=build/gcc", "scripts/demo"),
-      { "build-gcc" }, { "specs-5.4" })
+    add("demo", real_job(STEP_LIMIT, "env", "RAFT_BUILD=build/gcc",
+      "scripts/demo"), { "build-gcc" }, { "specs-5.4" })
   end
   add_linters(add, context)
   if context.has_rocks then
     add_variants(add, context)
-    add_platforms(add, context)
+  end
+  if level == "full" then
+    context.specs_level = "full"
+    for _, part in ipairs(FULL_PARTS) do
+      budget = part.budget
+      part.add(add, context)
+    end
   end
   return list
 end

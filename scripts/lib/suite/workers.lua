@@ -8,17 +8,19 @@
 
 local input = require "raft.support.input"
 local shell = require "raft.support.shell"
+local tree = require "scripts.lib.suite.tree"
 
 local Workers = {}
 Workers.__index = Workers
 
 local MAX_REAL = 8 -- jobs; all their members sync to one disk
+local POLLS_PER_SECOND = 10
 
 -- The shell's "times" prints the processor time of its children on its second
 -- line. The file is renamed so that it is never seen half written.
 local RUN = [[
 base=%s
-nice -n %d sh -c %s < /dev/null > "$base.log" 2>&1
+nice -n %d env %s sh -c %s < /dev/null > "$base.log" 2>&1
 { echo $?; times; } > "$base.new"
 mv "$base.new" "$base.status"]]
 
@@ -28,6 +30,7 @@ mv "$base.new" "$base.status"]]
 ---@field status integer its exit code
 ---@field log string its output
 ---@field cpu number seconds of processor time
+---@field is_late boolean? it was killed at its time limit
 
 ---@param cores integer
 ---@param variables raft.support.shell.Line set for every job: "A=1 B=2"
@@ -59,11 +62,12 @@ function Workers:start(job, base, owner)
   end
   self.free[kind] = self.free[kind] - 1
   os.remove(base .. ".status") -- an interrupted run may have left one
+  local mark = tree.new_mark()
   -- A pipe, because the shell's "&" would make the job ignore Ctrl-C.
-  local pipe = shell.open(RUN, base, job.is_real and 0 or 10,
+  local pipe = shell.open(RUN, base, job.is_real and 0 or 10, mark,
     self:command_of(job))
   table.insert(self.running, { job = job, base = base, owner = owner,
-    pipe = pipe })
+    pipe = pipe, mark = mark, polls = 0 })
   return true
 end
 
@@ -71,7 +75,7 @@ local function collect(self, one, status)
   one.pipe:close()
   self.free[kind_of(one.job)] = self.free[kind_of(one.job)] + 1
   local ended = { job = one.job, owner = one.owner, cpu = 0,
-    status = tonumber(status:match "^%d+"),
+    status = tonumber(status:match "^%d+"), is_late = one.is_late,
     log = input.read(one.base .. ".log") or "" }
   for minutes, whole, part in status:gmatch "(%d+)m(%d+)[.,](%d+)s" do
     ended.cpu = ended.cpu + minutes * 60 + tonumber(whole .. "." .. part)
@@ -79,6 +83,21 @@ local function collect(self, one, status)
   os.remove(one.base .. ".status")
   os.remove(one.base .. ".log")
   return ended
+end
+
+-- Counts polls instead of reading the clock, so that no job is late because the
+-- computer or this run was suspended.
+local function enforce_limit(one)
+  one.polls = one.polls + 1
+  if one.polls > one.job.limit * POLLS_PER_SECOND then
+    one.is_late = true
+    tree.kill(one.mark)
+  end
+end
+
+---@return boolean
+function Workers:is_idle()
+  return #self.running == 0
 end
 
 --- Waits until a job has ended.
@@ -92,8 +111,9 @@ function Workers:wait()
         table.remove(self.running, i)
         return collect(self, one, status)
       end
+      enforce_limit(one)
     end
-  until not shell.run "exec sleep 0.1"
+  until not shell.run("exec sleep %s", tostring(1 / POLLS_PER_SECOND))
   return nil
 end
 
