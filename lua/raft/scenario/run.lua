@@ -176,6 +176,12 @@ local function new_cluster(self, read, runtime)
   }
 end
 
+--- Lets the clients and the nemesis run. Specs replace this function.
+---@type fun(cluster: Cluster, duration_us: integer, nemesis: Process?)
+run.await_end = function(cluster, duration_us)
+  cluster:sleep(("%.0fus"):format(duration_us))
+end
+
 -- Runs the clients of a workload and the nemesis concurrently for the
 -- scenario's duration. Then all faults end, the cluster settles, and the
 -- workload makes its last reads.
@@ -195,7 +201,7 @@ local function run_workload(cluster, read)
     faults = cluster:spawn(nemesis.run, nemesis, cluster)
     cluster.handle.journal:follow(faults.thread)
   end
-  cluster:sleep(("%.0fus"):format(read.duration))
+  run.await_end(cluster, read.duration, faults)
   cluster.is_stopping = true
   if faults then
     faults:stop()
