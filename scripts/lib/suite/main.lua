@@ -66,8 +66,8 @@ local function list(chosen, names)
   end
 end
 
-local function first_line(command)
-  local pipe = shell.open(command)
+local function first_line(...)
+  local pipe = shell.open("%s 2> /dev/null", { ... })
   local line = pipe:read "*l"
   pipe:close()
   return line
@@ -85,7 +85,7 @@ local is_passed = run.stages(chosen, {
   is_whole = #options.names == 0,
   resume = options.resume,
   seed = os.getenv "SPEC_SEED",
-  commit = first_line "git describe --always --dirty --exclude='*' 2> /dev/null"
+  commit = first_line("git", "describe", "--always", "--dirty", "--exclude=*")
     or "unknown",
   repeats = level == "full",
   goal = stages.GOALS[level],
