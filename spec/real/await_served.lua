@@ -37,7 +37,7 @@ local function lagging()
   end
 end
 
-local ends = Cluster.now() + 60
+local ends = Cluster.now() + Cluster.WAIT
 for line in lagging do
   assert(Cluster.now() < ends, "waited 60 s for process " .. line)
   core.poll({}, {}, 10000)

@@ -8,6 +8,7 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
+local input = require "raft.support.input"
 local process = require "spec.real.process"
 
 local Runs = {}
@@ -66,6 +67,14 @@ function Runs:scenario(name, text)
   return self:write(name, PRELUDE .. "local raft = require \"raft\"\n" .. text)
 end
 
+--- Writes a scenario whose workload ends when it has the evidence that 'wanted'
+-- describes (see enough.lua). @return its path
+function Runs:until_enough(wanted, name, text)
+  self:write("enough", assert(input.read "spec/real/enough.lua"))
+  return self:scenario(name, ('require("enough").demand %s %s'):format(
+    Cluster.source(wanted), text))
+end
+
 -- Builds the shell command for a run, with the members' data under self.dir.
 local function line_of(self, arguments, through)
   local environment = ("unset LUA_PATH LUA_CPATH; export TMPDIR=%s/tmp"
@@ -104,7 +113,7 @@ end
 --- Polls fn until it returns a true value. 'what' names the awaited condition
 -- in the error after a timeout.
 function Runs.wait(what, fn)
-  local ends = Cluster.now() + 60
+  local ends = Cluster.now() + Cluster.WAIT
   repeat
     local result = fn()
     if result then
@@ -112,7 +121,7 @@ function Runs.wait(what, fn)
     end
     core.poll({}, {}, 50000)
   until Cluster.now() > ends
-  error("waited 60 s for " .. what, 0)
+  error(("waited %d s for %s"):format(Cluster.WAIT, what), 0)
 end
 
 -- Lists the process ids of the members whose data is under self.dir.

@@ -7,7 +7,8 @@
 --
 -- Call close() in finally(). It ends all processes and removes the folder.
 --
--- Never sleep. Use wait(), which polls a condition until a deadline.
+-- Never sleep. Use wait(), which polls a condition until a deadline. What
+-- must succeed gets WAIT; a short timeout is for a call that must time out.
 --
 -- Call ready() before inspecting a particular member, because elections and
 -- writes need only a majority, so that member may lag. Pass steady = true to
@@ -29,6 +30,7 @@ local function now()
   return raft.core.now() / 1e6
 end
 Cluster.now = now
+Cluster.WAIT = WAIT
 
 --- Returns a random address in 127.0.0.0/8, to avoid port conflicts.
 function Cluster.host()
@@ -73,6 +75,7 @@ local function source(value)
   end
   return "{" .. table.concat(parts, ",") .. "}"
 end
+Cluster.source = source
 
 --- Runs a shell command. @return its exit code, and stdout mixed with stderr
 function Cluster.sh(command)
@@ -394,6 +397,28 @@ function Cluster:ready()
     return found
   end)
   return leader.id, leader
+end
+
+--- Makes member 'heir' the leader. A leader gives a transfer up after one
+-- election timeout, so this waits for the heir to catch up, and retries.
+-- @param request called with the leader's id, in place of raft.admin's request
+function Cluster:transfer(heir, request)
+  local ends = now() + WAIT
+  request = request or function (leader)
+    raft.admin(self:dir_of(leader)):transfer(heir)
+  end
+  repeat -- without wait(), which would run the callbacks of a Site
+    local own = self:status(heir)
+    if own and own.role == "leader" then
+      return
+    end
+    local leader = own and own.leader ~= 0 and self:status(own.leader)
+    if leader and leader.role == "leader" and own.applied >= leader.commit then
+      request(leader.id)
+    end
+    raft.core.poll({}, {}, 5000)
+  until now() > ends
+  error(("waited %d s for member %d to lead"):format(WAIT, heir), 2)
 end
 
 --- Closes 'client', which must be the last client that has a session. Unlike

@@ -68,7 +68,7 @@ end
 
 function Nginx:close()
   sh("kill -TERM %s", self.pid)
-  local ends = Cluster.now() + 60
+  local ends = Cluster.now() + Cluster.WAIT
   while not process.has_ended(self.pid) and Cluster.now() < ends do
     sh "sleep 0.01"
   end

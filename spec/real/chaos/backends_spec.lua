@@ -119,7 +119,7 @@ for _, backend in ipairs(BACKENDS) do
           local owner = handle.parts and handle.parts.processes or handle
           assert.is_true(cluster:wait_until(function()
             return process.is_stopped(owner.members[1].process:pid())
-          end, "20s"))
+          end))
         end
         handle:kill(1)
         assert.equal("down", handle:status(1).state)

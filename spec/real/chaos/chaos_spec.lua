@@ -5,6 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local helper = require "spec.support.helper"
+local input = require "raft.support.input"
 local json = require "raft.support.json"
 local probe = require "raft.probe"
 local raft = require "raft"
@@ -26,16 +27,25 @@ describe("luaraft chaos #once", function ()
     assert.equal(0, processes)
   end
 
-  it("§ all faults, mixed, on five members with seven workloads: all holds",
-  function ()
-    local root = select(2, Cluster.sh("pwd")):gsub("%s+$", "")
-    local code, said = runs:run(root .. "/scripts/chaos/everything.lua --time "
-      .. (helper.full and "300s" or "15s") .. " --seed " .. helper.seed)
+  local function passes_everything(path)
+    local code, said = runs:run(path .. " --seed " .. helper.seed)
     assert.equal(0, code, said)
     local operations = tonumber(said:match "(%d+) operations")
     assert.is_true(operations > 50, said)
     assert.truthy(said:find "faults: %a+", said)
     nothing_is_left()
+  end
+
+  local EVERYTHING = assert(input.read "scripts/chaos/everything.lua")
+
+  it("§ all faults, mixed, on five members with seven workloads: all holds",
+  function ()
+    passes_everything(runs:until_enough({ faults = { any = 10 }, calls = 100 },
+      "everything", EVERYTHING))
+  end)
+
+  it("holds under all faults for five minutes #search", function ()
+    passes_everything(runs:write("everything", EVERYTHING) .. " --time 300s")
   end)
 
   it("starts a workload only after the first election", function ()

@@ -103,10 +103,10 @@ describe("a client program #once", function()
 
   it("is replaced if it hangs, with its children", function()
     run(function(_, cluster)
-      local own = cluster:client { timeout = "1s" }
+      local own = cluster:client { timeout = "60s" }
       local child = own:query { "subprocess.Popen(['sleep', '1000']).pid" }
       assert.equal("timeout", select(3, own:try("propose",
-        { "time.sleep(1000)" })))
+        { "time.sleep(1000)" }, { timeout = "1s" })))
       assert.equal("next", own:query { "'next'" })
       assert(cluster:wait_until(function() return process.has_ended(child) end))
     end)

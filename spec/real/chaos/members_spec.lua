@@ -6,6 +6,7 @@ local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
+local enough = require "spec.real.enough"
 local raft = require "raft"
 local recovery = require("raft.chaos.service.readiness").recovery
 local user = require "spec.real.supervisor.user"
@@ -143,12 +144,15 @@ for request in map(json.loads, sys.stdin):
   end)
 
   it("serves the nemesis, and only the members get the final reads", function()
-    local result = chaos.run(raft.scenario { members = 3, duration = "1s",
+    local wanted = { played = true, calls = 20 }
+    local result = enough.run(wanted, raft.scenario { members = 3,
       driver = service { call = function() return 0 end },
       sim_options = { spares = 1 },
       workload = raft.workload.register { keys = 1 },
-      nemesis = raft.nemesis.membership { kind = "replace", target = 1,
-        every = "100ms" } }, { dir = runs.dir })
+      nemesis = { run = function(_, cluster)
+        raft.nemesis.membership { kind = "replace", target = 1,
+          every = "100ms" }:run(cluster, nil, 1)
+      end } }, { dir = runs.dir })
     local serves = {}
     for id, row in ipairs(result.evidence.members) do
       serves[id] = row.final_reads > 0
@@ -158,7 +162,8 @@ for request in map(json.loads, sys.stdin):
   end)
 
   it("wastes no fault on a spare", function()
-    local result = chaos.run(raft.scenario { members = 1, duration = "1s",
+    local wanted = { faults = { crash = 4 } }
+    local result = enough.run(wanted, raft.scenario { members = 1,
       driver = service {}, sim_options = { spares = 5 },
       workload = raft.workload.register { keys = 1 },
       nemesis = raft.nemesis.crash { target = "random", every = "100ms",
@@ -168,7 +173,8 @@ for request in map(json.loads, sys.stdin):
 
   it("leaves spares out of partitions and of crash_all", function()
     local nemesis = raft.nemesis
-    local result = chaos.run(raft.scenario { members = 2, duration = "1s",
+    local wanted = { faults = { partition = 1, crash_all = 1 } }
+    local result = enough.run(wanted, raft.scenario { members = 2,
       driver = service { cuts = true }, sim_options = { spares = 3 },
       workload = raft.workload.register { keys = 1 },
       nemesis = nemesis.all {
@@ -199,7 +205,7 @@ for request in map(json.loads, sys.stdin):
       cluster:pause(2)
       started = core.now()
       cluster:set_members { 2, 3, 4 }
-      cluster:wait_until(function() return attempts == 3 end, "30s")
+      cluster:wait_until(function() return attempts == 3 end)
     end))
     assert.same({ [1] = true, [3] = true }, asked)
   end)

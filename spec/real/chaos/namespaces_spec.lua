@@ -74,10 +74,9 @@ end }
     local file = assert(io.open("docs/chaos.md", "rb"))
     local page = file:read "*a"
     file:close()
-    local path = assert(io.open(runs.dir .. "/majority.lua", "w"))
     -- A busy computer needs longer than that for the first write with TLS.
-    path:write((page:match "```lua\n(.-)```":gsub('"500ms"', '"3s"')))
-    path:close()
+    runs:until_enough({ faults = { any = 1 }, calls = 30 }, "majority",
+      (page:match "```lua\n(.-)```":gsub('"500ms"', '"3s"')))
     local code, said = runs:run(page:match
       "```sh\nluaraft chaos ([^\n]+ %-%-namespaces)\n```" .. " --tls")
     assert.equal(0, code, said)

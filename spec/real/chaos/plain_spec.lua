@@ -17,7 +17,8 @@ describe("luaraft chaos --plain #once", function ()
   end
 
   it("counts each increment once amid duplicates and kills", function ()
-    assert.matches("through raft.plain", passes(runs:scenario("counter", [[
+    local wanted = { faults = { kill = 2 }, calls = 20 }
+    local path = runs:until_enough(wanted, "counter", [[
       local request = require "raft.plain.request"
       local propose = request.propose
       function request.propose(...)
@@ -25,13 +26,14 @@ describe("luaraft chaos --plain #once", function ()
         request.propose = propose
         return propose(...)
       end
-      return raft.scenario { members = 3, machine = "raft.kv", duration = "1s",
+      return raft.scenario { members = 3, machine = "raft.kv",
         workload = raft.workload.counter { pause = "1ms", timeout = "60s" },
         nemesis = raft.nemesis.all {
           raft.nemesis.network { kind = "duplicate", amount = "50%",
             every = "10ms", lasts = "1s" },
-          raft.nemesis.kill { target = "leader", every = "300ms",
-            lasts = "100ms" } } }]]) .. " --tls"))
+          raft.nemesis.limit(9, raft.nemesis.kill { target = "leader",
+            every = "300ms", lasts = "100ms" }) } }]])
+    assert.matches("through raft.plain", passes(path .. " --tls"))
   end)
 
   it("passes all workloads under all faults #full", function ()
@@ -39,8 +41,8 @@ describe("luaraft chaos --plain #once", function ()
     passes(root .. "/scripts/chaos/everything.lua")
     passes(root .. "/scripts/chaos/everything.lua --tls")
     for _, name in ipairs { "lock", "jobs", "watch" } do
-      passes(runs:scenario(name, ([[
-        return raft.scenario { machine = "raft.services", duration = "10s",
+      passes(runs:until_enough({ faults = { any = 6 }, calls = 20 }, name, ([[
+        return raft.scenario { machine = "raft.services",
           workload = raft.workload.%s {},
           nemesis = raft.nemesis.everything {} }]]):format(name)))
     end

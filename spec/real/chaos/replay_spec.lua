@@ -18,9 +18,9 @@ describe("luaraft chaos #once", function()
   end)
 
   it("saves the faults of a failure, and finds the one that matters", function()
-    runs:scenario("down", [[
+    runs:until_enough({ played = true }, "down", [[
 local n = raft.nemesis
-return raft.scenario { members = 1, duration = "1900ms", concurrency = 1,
+return raft.scenario { members = 1, duration = "1s", concurrency = 1,
   nemesis = n.sequence { n.pause { every = "1ms", lasts = "1ms" },
                          n.kill { every = "1ms", lasts = "1min" } },
   workload = { client = function(_, cluster)

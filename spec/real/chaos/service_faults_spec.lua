@@ -154,7 +154,7 @@ describe("luaraft chaos and the faults of other services #once", function()
   local function await_start(cluster)
     assert(cluster:wait_until(function()
       return (runs:read "1/seen" or "") ~= ""
-    end, "30s"))
+    end))
     return runs:read "1/seen"
   end
 
@@ -224,7 +224,7 @@ describe("luaraft chaos and the faults of other services #once", function()
     local function await(cluster, pattern)
       assert(cluster:wait_until(function()
         return ((state "child" or "-") .. (state "daemon" or "-")):find(pattern)
-      end, "10s"), pattern)
+      end), pattern)
     end
     local result = run { members = 1, driver = silent [[cd {dir}
       env -i /usr/bin/setsid /bin/sh -c 'echo $$ > child; exec sleep 30' &
@@ -249,7 +249,7 @@ describe("luaraft chaos and the faults of other services #once", function()
       cluster:partition(first, cluster:others(first))
       assert(cluster:wait_until(function()
         return (cluster:leader() or first) ~= first
-      end, "30s"), "the isolated member still counts as the leader")
+      end), "the isolated member still counts as the leader")
     end }
     assert.is_true(result.ok, result.violation and result.violation.text)
   end)

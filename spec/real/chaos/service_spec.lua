@@ -26,19 +26,6 @@ describe("luaraft chaos on other services #once", function ()
     runs:close()
   end)
 
-  -- Repeats a workload with longer durations until it makes more than 'count'
-  -- operations. A run that finds a violation is never repeated.
-  local function run_operations(path, count)
-    local code, said
-    for _, duration in ipairs { "1s", "4s", "16s" } do
-      code, said = runs:run(path .. " --time " .. duration)
-      if code == 1 or tonumber(said:match "(%d+) operations" or 0) > count then
-        return code, said
-      end
-    end
-    error("too few operations: " .. said)
-  end
-
   local it_on_redis = has "redis-server" and it or function () end
   local it_on_etcd = has "etcd" and it or function () end
 
@@ -65,11 +52,11 @@ describe("luaraft chaos on other services #once", function ()
   end)
 
   it_on_redis("finds nothing in Redis where nothing goes wrong", function ()
-    local path = runs:scenario("calm", [[
+    local path = runs:until_enough({ calls = 50 }, "calm", [[
 return raft.scenario { nodes = 3, driver = "redis", concurrency = 3,
   workload = raft.workload.register { keys = 2, pause = "5ms" } }
 ]])
-    local code, said = run_operations(path, 50)
+    local code, said = runs:run(path)
     assert.equal(0, code, said)
   end)
 
@@ -92,11 +79,11 @@ return raft.scenario { nodes = 3, driver = "etcd", run = function(cluster)
   local first, second = own(1), own(2)
   assert(cluster:wait_until(function()
     return first:try("propose", { "set", "x", 1 })
-  end, "20s"))
+  end))
   cluster:partition({ 1 }, { 2, 3 })
   assert(cluster:wait_until(function()
     return second:try("propose", { "set", "x", 2 })
-  end, "20s"))
+  end))
   assert(not own(1):try("query", { "get", "x" }), "it was not cut off")
   cluster:heal()
   local last = own(1)
@@ -104,7 +91,7 @@ return raft.scenario { nodes = 3, driver = "etcd", run = function(cluster)
     local ok, x = last:try("query", { "get", "x" })
     assert(not ok or x == 2, x)
     return ok
-  end, "20s"))
+  end))
 end }
 ]]
 
@@ -162,7 +149,8 @@ while true do
   end
 end
 ]])
-    local code, said = run_operations(runs:scenario("lines", source), 50)
+    local code, said = runs:run(runs:until_enough({ calls = 50 }, "lines",
+      source))
     assert.equal(0, code, said)
   end)
 
@@ -215,7 +203,7 @@ function late.decode(bytes)
   return "ok", tonumber(answer), rest
 end
 return raft.scenario { driver = late, nodes = 2, run = function(cluster)
-  local client = cluster:client { deadline = "10s" }
+  local client = cluster:client { deadline = "60s" }
   assert(cluster:now() >= 500000, "the run began before the service listened")
   client:propose { "set", "x", 1 }
   cluster:kill(2)
@@ -247,7 +235,7 @@ end }
   it("runs a service of command lines, and ends what its script began",
   function ()
     local seconds, running = new_sleep()
-    local path = runs:scenario("words", ([[
+    local path = runs:until_enough({ calls = 20 }, "words", ([[
 return raft.scenario { nodes = 2, concurrency = 2,
   driver = require "raft.chaos.driver.command" {
     start = "cd {dir} && sleep %d; true",
@@ -260,12 +248,12 @@ return raft.scenario { nodes = 2, concurrency = 2,
   workload = raft.workload.register { keys = 2, pause = "5ms" },
 }
 ]]):format(seconds))
-    local code, said = run_operations(path, 10)
+    local code, said = runs:run(path)
     assert.equal(0, code, said)
     Runs.wait("the killed service to end", function ()
       return not running()
     end)
-    local lossy = runs:scenario("lossy", [[
+    local lossy = runs:until_enough({ calls = 20 }, "lossy", [[
 return raft.scenario { nodes = 1, concurrency = 1,
   driver = require "raft.chaos.driver.command" {
     start = "sleep 1000", get = "echo 1", set = "true",
@@ -273,7 +261,7 @@ return raft.scenario { nodes = 1, concurrency = 1,
   workload = raft.workload.register { keys = 1, pause = "5ms" },
 }
 ]])
-    code, said = run_operations(lossy, 10)
+    code, said = runs:run(lossy)
     assert.equal(1, code, said)
     assert.truthy(said:find("not linearizable", 1, true), said)
   end)

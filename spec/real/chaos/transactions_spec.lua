@@ -5,6 +5,7 @@
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
 local driver = require "raft.chaos.driver"
+local enough = require "spec.real.enough"
 local raft = require "raft"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
@@ -74,8 +75,8 @@ describe("a driver with transactions #once", function()
   end
 
   local function run(made, concurrency)
-    return chaos.run(raft.scenario { members = 1, driver = made,
-      duration = "500ms", concurrency = concurrency,
+    return enough.run({ calls = 300 }, raft.scenario { members = 1,
+      driver = made, concurrency = concurrency,
       workload = raft.workload.list_append { pause = "2ms", timeout = "30s",
         converge = "100ms" },
     }, { dir = runs.dir })

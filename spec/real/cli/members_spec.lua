@@ -39,10 +39,8 @@ describe("luaraft members #once", function ()
     for id = 1, 3 do
       cluster:start(id, nil, id > 1 and timings or { check_quorum = "1h" })
     end
-    cluster:wait("another leader than member 1", function ()
-      raft.admin(cluster:dir_of(1)):transfer(2)
-      return cluster:ready() ~= 1
-    end)
+    cluster:transfer(2)
+    cluster:ready()
     cluster:kill(1)
     cluster:start(1, nil, timings)
     return cluster:ready()

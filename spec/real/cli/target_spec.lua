@@ -34,6 +34,15 @@ describe("the target of a command", function ()
     end)
   end
 
+  local function transfer(heir, words)
+    site:transfer(heir, function ()
+      local code, out = command_line.run(words, raft)
+      if code == 0 then
+        assert.equal(('{"leader":%d}\n'):format(heir), out)
+      end
+    end)
+  end
+
   before_each(function ()
     site = Site.new(3)
     for id = 1, 3 do
@@ -63,13 +72,13 @@ describe("the target of a command", function ()
 
   it("passes changes of members and leader on to the leader", function ()
     local dir = site:dir_of(3)
-    assert.equal(2, printed("transfer", "--dir", dir, "--member", "2").leader)
+    transfer(2, { "transfer", "--dir", dir, "--member", "2" })
     await_leader(2)
     local code, _, err = luaraft("transfer", "--dir", dir, "--member", "9")
     assert.equal(1, code)
     assert.matches("got 9, which is no member", err)
     printed("members", "--dir", dir, "--voters", "1,2", "--learners", "3")
-    assert.equal(1, printed("transfer", "--dir", dir).leader) -- from a learner
+    transfer(1, { "transfer", "--dir", dir }) -- from a learner
     await_leader(1)
     printed("members", "--dir", dir, "--add", "3")
     site:stop(2) -- without the steady timings, so that it can be elected

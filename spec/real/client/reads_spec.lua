@@ -22,7 +22,7 @@ describe("luaraft query --read #once", function ()
   end
 
   local function query(to, more)
-    return luaraft("query --to %s --timeout 10s %s '[\"get\",\"x\"]'",
+    return luaraft("query --to %s --timeout 60s %s '[\"get\",\"x\"]'",
       table.concat(to, ","), more)
   end
 

@@ -75,7 +75,7 @@ describe("a service of commit c24d013f", function()
       assert(admin:upgrade { machine = machine, backup = false })
     end
     local status = select(2, assert(node:status()))
-    local applied, ends = status.applied, Cluster.now() + 60
+    local applied, ends = status.applied, Cluster.now() + Cluster.WAIT
     repeat -- an upgrade starts a snapshot of its own
       local ok, message = admin:snapshot()
       assert(ok or Cluster.now() < ends, message)

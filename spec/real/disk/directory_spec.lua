@@ -31,7 +31,7 @@ describe("a data directory #long", function ()
   end
 
   local function assert_stops()
-    local ends, ok, message, code = Cluster.now() + 30, true, nil, nil
+    local ends, ok, message, code = Cluster.now() + Cluster.WAIT, true, nil, nil
     while ok and Cluster.now() < ends do
       ok, message, code = node:step "100ms"
     end

@@ -24,8 +24,9 @@ describe("the evidence for a run of another service #once", function()
 
   -- Returns the output, and the evidence in the line of JSON.
   local function check(expected, given)
+    given.wanted = given.wanted or { calls = 60 }
     local code, said = runs:run(service.scenario(runs, given)
-      .. " --json --keep kept" .. (given.run and "" or " --time 1s"))
+      .. " --json --keep kept")
     assert.equal(expected, code, said)
     local _, line = assert(json.decode(said:match '{[^\n]*"verdict"[^\n]*'))
     return said, line.evidence
@@ -54,7 +55,7 @@ describe("the evidence for a run of another service #once", function()
       cluster:restart(3)
       assert(cluster:wait_until(function()
         return client:query { "get", "x" } == -1
-      end, "20s"), "member 3 was not asked")]] })
+      end), "member 3 was not asked")]] })
   end)
 
   it("is missing if a member never answers", function()
@@ -102,7 +103,7 @@ describe("the evidence for a run of another service #once", function()
     assert.matches("liveness: member 3 has not recovered from the faults: it"
       .. " answers no final read", (check(1, { flaw = "hangs",
         driver = "driver.ready = nil", nemesis = "nemesis.schedule { { at ="
-          .. ' "900ms", "kill", 3 } }' })))
+          .. ' "900ms", "kill", 3 } }', wanted = { played = true } })))
   end)
 
   -- The client of the final reads is the third, and so belongs to member 3.
@@ -110,6 +111,7 @@ describe("the evidence for a run of another service #once", function()
     assert.matches("warning: member 3 has not recovered from the loss",
       (check(0, { flaw = "hangs", concurrency = 2,
         driver = 'require("raft.chaos.service.cluster").SETTLE_US = 500000',
+        wanted = { faults = { wipe = 1 }, calls = 20 },
         nemesis = 'nemesis.wipe { target = 3, every = "100ms" }' })))
   end)
 

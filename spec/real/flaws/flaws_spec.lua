@@ -108,7 +108,8 @@ describe("without a nemesis #once #full", function()
   } do
     it("the flaw " .. flaw .. " stays hidden", function()
       local runs = Runs.new()
-      local code, said = runs:run(service.scenario(runs, { flaw = flaw }))
+      local code, said = runs:run(service.scenario(runs, { flaw = flaw,
+        wanted = { calls = 300 } }))
       runs:close()
       assert.equal(0, code, said)
     end)

@@ -39,16 +39,21 @@ local LOAD = [[duration = "2s", concurrency = %d, nemesis = %s,
 --- Writes a scenario, and returns its path.
 ---@param runs table see chaos_runs.lua
 ---@param given table flaw, members, and as Lua code: 'driver', which changes
---- the driver, and either 'run' or 'nemesis' with a 'concurrency'
+--- the driver, and either 'run' or 'nemesis' with a 'concurrency'; 'wanted'
+--- is the evidence that ends the workload (see enough.lua)
 ---@return string
 function service.scenario(runs, given)
   local options = LOAD:format(given.concurrency or 6, given.nemesis or "nil")
   if given.run then
     options = ("run = function(cluster) %s end"):format(given.run)
   end
-  return runs:scenario("registers", SCENARIO:format(user.PYTHON,
+  local text = SCENARIO:format(user.PYTHON,
     user.ROOT .. "/spec/real/flaws/registers.py", given.flaw or "none",
-    given.driver or "", given.members or 3, options))
+    given.driver or "", given.members or 3, options)
+  if given.wanted then
+    return runs:until_enough(given.wanted, "registers", text)
+  end
+  return runs:scenario("registers", text)
 end
 
 return service

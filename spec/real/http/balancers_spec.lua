@@ -82,10 +82,7 @@ describe("the configuration in docs/http.md #once", function ()
         web.post(url .. "/propose?timeout=1min", "@" .. large).status)
       assert.equal("422 apply_failed",
         web.outcome(web.post(url .. "/propose?timeout=1min", '["nonsense"]')))
-      cluster:wait("a transfer", function () -- 2 may still sync that entry
-        return cluster:luaraft("transfer --member 2 --dir %s",
-          cluster:dir_of(1)) == 0
-      end)
+      cluster:transfer(2)
       cluster:kill(1, "KILL")
       expect_leader(2, url, site)
     end)

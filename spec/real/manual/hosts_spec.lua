@@ -116,7 +116,7 @@ describe("docs/deploy.md #once", function ()
   end
 
   local function await(what, fn)
-    local ends = Cluster.now() + 60
+    local ends = Cluster.now() + Cluster.WAIT
     while true do
       local result = fn()
       if result then

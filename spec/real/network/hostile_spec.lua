@@ -178,7 +178,7 @@ describe("a live port", function ()
   it("disconnects a client that never reads its answers", function ()
     start { limits = { connection_bytes = 4096, entry_bytes = 4096 } }
     local socket = assert(probe.socket_connect(cluster.host, PORT))
-    local ends = Cluster.now() + 30
+    local ends = Cluster.now() + Cluster.WAIT
     local is_open = true
     while is_open and Cluster.now() < ends do
       is_open = probe.socket_send(socket, ASK:rep(100))

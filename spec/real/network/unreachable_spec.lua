@@ -39,7 +39,7 @@ describe("a member that cannot reach another one", function ()
     local node = start("spec", { host .. ":7101", "name.invalid:7102",
       host .. ":7103", host .. ":7104", host .. ":7105" }, log)
     local reasons
-    local ends = Cluster.now() + 60
+    local ends = Cluster.now() + Cluster.WAIT
     repeat
       assert(Cluster.now() < ends)
       assert(node:step "100ms")

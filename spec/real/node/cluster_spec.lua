@@ -35,3 +35,20 @@ describe("a cluster of a spec #once", function ()
     assert.equal(1, (Cluster.sh("kill -0 " .. first)))
   end)
 end)
+
+describe("Cluster:transfer #once", function ()
+  it("repeats a transfer that has had no effect", function ()
+    local cluster = Cluster.new { steady = true,
+      member = { machine = "raft.kv" } }
+    finally(function () cluster:close() end)
+    cluster:start_all()
+    local is_lost = true
+    cluster:transfer(2, function (leader)
+      if not is_lost then
+        cluster:luaraft("transfer --member 2 --dir %s", cluster:dir_of(leader))
+      end
+      is_lost = false
+    end)
+    assert.equal(2, (cluster:leader()))
+  end)
+end)

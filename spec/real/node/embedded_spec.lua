@@ -7,7 +7,6 @@ local Site = require "spec.real.tls.site"
 local raft = require "raft"
 
 local LONG = { timeout = "60s" }
-local TRANSFER_TIME = "3s" -- a transfer is given up after an election timeout
 
 describe("the program of a member", function ()
   local site, heard
@@ -40,9 +39,11 @@ describe("the program of a member", function ()
   after_each(function () site:close() end)
 
   it("hears when it gains and loses the leadership", function ()
-    start_all { level = "none", election_timeout = TRANSFER_TIME }
+    start_all { level = "none" }
     local term = site:status(1).term
-    assert(raft.admin { dir = site:dir_of(3), forward = true }:transfer(2))
+    site:transfer(2, function ()
+      raft.admin { dir = site:dir_of(3), forward = true }:transfer(2)
+    end)
     site:wait("both changes", function () return heard[3] end)
     site:stop(2)
     table.sort(heard, function (a, b)
@@ -55,11 +56,11 @@ describe("the program of a member", function ()
 
   it("hears of a leadership that it lost and regained between two steps",
     function ()
-      start_all { election_timeout = TRANSFER_TIME }
+      start_all()
       local admin = raft.admin { to = site.addresses, tls = site:crt "admin" }
       local term = site:status(1).term
-      assert(admin:transfer(2))
-      assert(admin:transfer(1))
+      site:transfer(2, function () admin:transfer(2) end)
+      site:transfer(1, function () admin:transfer(1) end)
       site:wait("both changes", function () return heard[3] end)
       assert.same({ { 1, true, term }, { 1, false, term },
         { 1, true, term + 2 } }, heard)

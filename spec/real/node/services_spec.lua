@@ -3,6 +3,7 @@
 -- The clients of services, on real processes with TLS. Member 3 is a learner.
 
 local Cluster = require "spec.real.cluster"
+local Runs = require "spec.real.chaos_runs"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local web = require "spec.real.http.web"
@@ -329,14 +330,16 @@ end)
 describe("the workloads of services under SIGKILL", function ()
   for _, name in ipairs { "lock", "jobs #full", "watch #full" } do
     it("pass: " .. name, function ()
-      local path = workshop.write(([[local raft = require "raft"
+      local runs = Runs.new()
+      finally(function () runs:close() end)
+      local wanted = { faults = { crash = 2 }, calls = 10 }
+      local path = runs:until_enough(wanted, "kills", ([[
         local workload = raft.workload.%s { ttl = "500ms" }
         return raft.scenario { machine = workload.machine, workload = workload,
-          machine_options = { claim = "200ms" }, duration = "3s",
-          nemesis = raft.nemesis.crash { target = "leader", every = "1s",
-            lasts = "300ms" } }]]):format(name:match "%a+"))
-      finally(function () os.remove(path) end)
-      local code, out = Cluster.sh(Cluster.COMMAND .. " chaos " .. path)
+          machine_options = { claim = "200ms" },
+          nemesis = raft.nemesis.limit(9, raft.nemesis.crash { every = "1s",
+            target = "leader", lasts = "300ms" }) }]]):format(name:match "%a+"))
+      local code, out = runs:run(path)
       assert.equal(0, code, out)
     end)
   end

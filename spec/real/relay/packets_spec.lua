@@ -90,7 +90,7 @@ return raft.scenario { driver = driver, settle = false, run = function(cluster)
   cluster:reset(1, 2)
   assert(cluster:wait_until(function()
     return ask(cluster, 1, "reset_count") + ask(cluster, 2, "reset_count") == 2
-  end, "20s") and ask(cluster, 3, "reset_count") == 0, "reset")
+  end) and ask(cluster, 3, "reset_count") == 0, "reset")
 end }
 ]]
 

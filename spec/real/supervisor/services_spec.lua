@@ -144,8 +144,10 @@ describe("power losses of other services #once", function()
     assert.matches("bytes dropped by each crash: [0, ]*[1-9]", said)
   end
 
+  -- One loss of power may happen to lose nothing. The run ends at the first
+  -- lost write.
   local function fails(driver, members)
-    local code, said = run(driver, members, 1)
+    local code, said = run(driver, members, 10)
     assert.equal(1, code, said)
     assert.matches("an acknowledged write is lost", said)
   end

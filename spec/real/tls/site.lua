@@ -182,8 +182,10 @@ function Site:status(id)
   return (select(2, assert(self.nodes[id]:status())))
 end
 
+Site.transfer = Cluster.transfer
+
 function Site:wait(what, fn)
-  local ends = Cluster.now() + 60
+  local ends = Cluster.now() + Cluster.WAIT
   while true do
     for _, node in pairs(self.nodes) do
       node:step()
