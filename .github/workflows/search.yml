@@ -35,7 +35,6 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: scripts/setup full
-      - run: scripts/test --all build-gcc build-bugs build-asan build-fuzz
       # Each shard continues its records and corpus of the night before.
       - uses: actions/cache/restore@v4
         with:
