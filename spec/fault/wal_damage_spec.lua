@@ -27,7 +27,7 @@ describe("wal: a closed log", function ()
     assert.equal(0, result.opened)
   end)
 
-  it("is refused or whole when any bit is flipped", function ()
+  it("is refused or whole when any bit is flipped #slow", function ()
     -- Without --full, flip every seventh bit, which still touches each byte.
     local result = run("flip", "told", helper.stride(7))
     assert.is_true(result.refused > 10000)

@@ -103,7 +103,7 @@ for name, program in pairs { ["in Lua"] = in_lua, ["with JSON lines"] =
 end
 
 describe("a child", function()
-  it("gets messages of members as they were written", function()
+  it("gets messages of members as they were written #slow", function()
     passes(run(python(BODIES), 2, function(client, cluster)
       for _, text in ipairs { "{}", "[]", "null", '{"type":7}',
           '{"a":{},"b":[],"c":null,"d":1.0,"e":1e999,"f":"\\"\\\\"}',

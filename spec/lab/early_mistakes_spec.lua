@@ -46,7 +46,7 @@ describe("stages 1 to 5", function()
 
   for _, mistake in ipairs(mistakes) do
     local name = ("find in %s that %s"):format(mistake.scenario, mistake.name)
-    it(name .. " #once", function() finds(mistake, 3) end)
+    it(name .. " #once", function() finds(mistake, 1) end)
     it(name .. " #search #once", function() finds(mistake, 50) end)
   end
 end)

@@ -50,7 +50,8 @@ describe("stages 6 to 10", function()
 
   for _, mistake in ipairs(mistakes) do
     for _, raft in ipairs { "model", "second" } do
-      for tag, seeds in ordered.pairs { ["#once"] = 1, ["#search"] = 20 } do
+      local once = raft == "model" and "#once" or "#once #all"
+      for tag, seeds in ordered.pairs { [once] = 1, ["#search"] = 20 } do
         it(("find in the %s Raft: %s %s"):format(raft, mistake.name, tag),
           function() finds(mistake, raft, seeds) end)
       end

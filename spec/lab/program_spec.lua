@@ -204,7 +204,7 @@ describe("a mistake in a program", function()
     assert.is_true(result.violation.is_endless)
   end)
 
-  it("is a storm if messages multiply", function()
+  it("is a storm if messages multiply #slow", function()
     fails("storm", "message ping", function(node)
       node:on("ping", function(message, from)
         node:send(from, message)
@@ -312,7 +312,7 @@ describe("faults of a program", function()
       { schedule = { { at = "1ms", "snapshot", 1 } } })
   end)
 
-  it("include all others, and replay", function()
+  it("include all others, and replay #slow", function()
     local scenario = raft.scenario { members = 5, duration = "3s",
       nemesis = raft.nemesis.everything { every = { "10ms", "100ms" },
         lasts = { "1ms", "100ms" } },

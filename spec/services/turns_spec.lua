@@ -181,7 +181,8 @@ describe("dead waiters", function()
     assert.same({ second, slow, last, first }, crowd.served)
   end)
 
-  it("leave quiet lines when over half of the places are taken", function()
+  it("leave quiet lines when over half of the places are taken #slow",
+  function()
     local crowd = Crowd.new(QUEUE, { waiters = 3000 })
     for i = 1, 1500 do
       crowd:join_dead(1, { "take", "reply/" .. i, "1s" })

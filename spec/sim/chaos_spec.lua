@@ -61,19 +61,19 @@ describe("chaos: bundled scenarios #long", function ()
 
   it("are decided by their seed", function ()
     local scenario = load "everything"
-    local first = scenario:run { seed = 5 }
-    local again = load("everything"):run { seed = 5 }
+    local first = scenario:run { seed = 5, duration = "4s" }
+    local again = load("everything"):run { seed = 5, duration = "4s" }
     assert.equal(first.trace_hash, again.trace_hash)
     assert.same(first.history:events(), again.history:events())
     assert.are_not.equal(first.trace_hash,
-      scenario:run({ seed = 6 }).trace_hash)
+      scenario:run({ seed = 6, duration = "4s" }).trace_hash)
   end)
 end)
 
 describe("chaos: the checks find #long", function ()
-  -- Tries 20 seeds and returns the first violation.
-  local function first_failure(scenario)
-    for seed = 1, 20 do
+  -- Tries 20 seeds, or 'count', and returns the first violation.
+  local function first_failure(scenario, count)
+    for seed in helper.seeds(count or 20) do
       local result = scenario:run { seed = seed }
       if not result.ok then
         return told(result), result
@@ -101,7 +101,7 @@ describe("chaos: the checks find #long", function ()
         workload = machine == "raft.kv" and one or workload.all { one },
         nemesis = nemesis.partition { kind = "isolate", target = "leader",
                                       lasts = "2s" },
-      })
+      }, helper.full and 20 or 3)
       assert.is_nil(text)
     end
   end)

@@ -14,7 +14,7 @@ local function run(story, seeds)
 end
 
 describe("sim: the answer to a client", function()
-  it("is a refusal only if no attempt is applied", function()
+  it("is a refusal only if no attempt is applied #slow", function()
     run(raft.scenario {
       nodes = 3, machine = "raft.kv",
       options = { limits = { segment_bytes = 16384, batch_bytes = 8192,

@@ -102,7 +102,7 @@ local function lose(nth, keeps)
 end
 
 describe("sim: a member awaits a snapshot, and power is lost", function ()
-  it("after each change of its disk, without losing data", function ()
+  it("after each change of its disk, without losing data #slow", function ()
     local runs = 0
     for _, keeps in ipairs(KEEPS) do
       local nth = 1
@@ -117,7 +117,7 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
   -- Random members crash and restart, including the only two that store the
   -- commands FIRST to LAST. At times only the member with the damaged snapshot
   -- can win an election.
-  it("repeatedly, on random members", function ()
+  it("repeatedly, on random members #slow", function ()
     local led = 0
     for seed in helper.seeds(helper.full and 3000 or 200) do
       local cluster, _, broken, away = begin(seed)

@@ -3,6 +3,7 @@
 -- A run depends only on its options and on the calls made to the simulator.
 -- recorded_spec.lua checks that all builds produce the same runs.
 
+local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
 local function run(name, seed, more)
@@ -13,7 +14,7 @@ describe("sim: determinism #long", function ()
   for _, name in ipairs(sim.profiles.names) do
     it(("gives one hash for a seed of %s, run twice"):format(name),
     function ()
-      for seed = 1, 2 do
+      for seed in helper.seeds(helper.full and 20 or 1) do
         local one, two = run(name, seed), run(name, seed)
         assert.same(one, two)
       end

@@ -191,7 +191,7 @@ describe("a driven run", function()
     assert.matches("%-%-> true$", result.driven.texts[3])
   end)
 
-  it("ends a sleep in which a timer keeps repeating", function()
+  it("ends a sleep in which a timer keeps repeating #slow", function()
     local result = run(service [[
       function S.command:set() self:after("10ms", "again") end
       function S.timer:again() self:after("10ms", "again") end]],

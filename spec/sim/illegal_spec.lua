@@ -42,7 +42,7 @@ describe("sim: a disk that lies about its syncs", function ()
     cluster:close()
   end)
 
-  it("fails most runs, which are sound without it", function ()
+  it("fails most runs, which are sound without it #slow", function ()
     local failed, found = 0, {}
     for seed = 1, 20 do
       assert.is_true(sim.run(sim.mix(DARK, { seed = seed })).ok)

@@ -28,7 +28,7 @@ local function attack(one, nodes, spares)
 end
 
 describe("chaos: membership", function ()
-  it("demotes and promotes voters", function ()
+  it("demotes and promotes voters #slow", function ()
     local sum = attack(nemesis.membership {}, 3, 0)
     -- A run has up to seven faults, and each appends two configurations.
     assert.is_true(sum >= 8 * SEEDS, sum)
@@ -51,7 +51,7 @@ describe("chaos: membership", function ()
     assert.equal(2, gone)
   end)
 
-  it("passes together with all other faults", function ()
+  it("passes together with all other faults #slow", function ()
     local sum = attack(nemesis.all {
       nemesis.everything { without = { "wipe", "disk" } },
       nemesis.membership { every = { "200ms", "2s" } },

@@ -89,7 +89,7 @@ describe("sim: the Nth", function ()
     end
   end)
 
-  it("event is the last before power is lost", function ()
+  it("event is the last before power is lost #slow", function ()
     local last, count = 700, 0
     for n = 1, last, helper.stride(3) do
       local cluster = begin()

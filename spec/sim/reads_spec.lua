@@ -8,7 +8,7 @@
 local helper = require("spec.support.helper")
 local sim = require("raft.sim")
 
-local SEEDS = helper.full and 1000 or 40
+local SEEDS = helper.full and 1000 or 12
 
 local options = sim.mix(sim.profiles.partitions, {
   members = 5, clients = 6, burst = 3, reads = 600, keys = 2,

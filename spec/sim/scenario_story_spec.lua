@@ -6,7 +6,7 @@ local raft = require("raft")
 local tell = require("spec.support.storyteller").tell
 
 describe("scenario: a story", function()
-  it("of the majority that serves while the leader is cut off", function()
+  it("of the majority that serves while the leader is cut off #slow", function()
     local story = raft.scenario {
       name = "the majority serves while the leader is cut off",
       nodes = 5, machine = "raft.kv",

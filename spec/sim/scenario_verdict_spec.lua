@@ -79,7 +79,7 @@ describe("the bounds of the simulator", function()
     end }:run())
   end)
 
-  it("allow the memory that real members use", function()
+  it("allow the memory that real members use #slow", function()
     assert_passes(raft.scenario { members = 1, run = function(cluster)
       put(cluster, 1000000, 70)
     end }:run())

@@ -53,7 +53,7 @@ describe("luaraft sim: progress", function()
     os.remove(path)
   end)
 
-  it("shows seeds, rate, failures and faults, and is erased at the end",
+  it("shows seeds, rate, failures and faults, and is erased at the end #slow",
   function()
     local told, is_shown = {}, false
     local code = run(function(text)
@@ -226,7 +226,7 @@ end }
 end)
 
 describe("luaraft sim: an interrupt", function()
-  it("exits with 3 and one line, and leaves no process", function()
+  it("exits with 3 and one line, and leaves no process #slow", function()
     local command = sim_command.open()
     local own = command.folder:match("[^/]+$") .. ".lua" -- a unique name
     command:write(own, HOLDS)

@@ -54,7 +54,7 @@ local function crashes(seen)
 end
 
 describe("scenario: workload and nemesis", function()
-  it("run beside each other until the duration is over", function()
+  it("run beside each other until the duration is over #slow", function()
     for seed = 1, 5 do
       local workload, seen = register(), {}
       local result = raft.scenario { nodes = 3, concurrency = 4,

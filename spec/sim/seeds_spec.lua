@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs seeds of every profile with all checks on. --full runs more seeds.
+-- Runs seeds of every profile with all checks on. The search runs more seeds.
 
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
--- The number of seeds per profile, without and with --full. Without --full, a
+-- The number of seeds per profile, in a test and in the search. In a test, a
 -- profile's test ends early once at least half of its seeds have run and all
 -- its events in MUST have occurred.
 local COUNTS = {

@@ -83,7 +83,7 @@ describe("states in the simulator", function()
       result.violation.text)
   end)
 
-  it("may have caches that no snapshot contains", function()
+  it("may have caches that no snapshot contains #slow", function()
     local path = machine("self.held[1], self.last = command, command",
       [[function M:query() self.asked = true return self.held end]])
     assert.is_nil(raft.scenario { nodes = 3, machine = path,

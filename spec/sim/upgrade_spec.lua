@@ -318,9 +318,10 @@ describe("cluster:upgrade", function ()
   -- Writes a machine whose hash is so small that a Lua number can hold it.
   local function write_small_hash(path)
     local code = code_of(workshop.write(SOURCE .. "mark100000", path))
+    local before, after = code:match "^(.*)mark100000(.*)$"
     for number = 100000, 999999 do
       local mark = "mark" .. number
-      if core.machine_hash((code:gsub("mark100000", mark))):find "^000" then
+      if core.machine_hash(before .. mark .. after):find "^000" then
         return workshop.write(SOURCE .. mark, path)
       end
     end

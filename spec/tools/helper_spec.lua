@@ -65,3 +65,24 @@ describe("helper.check", function ()
     assert.matches("the sum is 17", said)
   end)
 end)
+
+describe("the counts of specs #once", function ()
+  local function printed(variables, code)
+    local pipe = require("raft.support.shell").open("env %s lua5.4 -e %s",
+      variables, "helper = require 'spec.support.helper' " .. code)
+    local out = pipe:read "*a"
+    pipe:close()
+    return out
+  end
+
+  it("have the seeds 1 to N only for SPEC_SEED=1", function ()
+    local code = "for seed in helper.seeds(2) do print(seed) end"
+    assert.equal("1\n2\n", printed("SPEC_SEED=1", code))
+    assert.equal("200001\n200002\n", printed("SPEC_SEED=3", code))
+  end)
+
+  it("leave no fault out with SPEC_STRIDE=1", function ()
+    assert.equal("7\n", printed("-uSPEC_STRIDE", "print(helper.stride(7))"))
+    assert.equal("1\n", printed("SPEC_STRIDE=1", "print(helper.stride(7))"))
+  end)
+end)

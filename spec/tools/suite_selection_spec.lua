@@ -118,7 +118,7 @@ describe("the specs of scripts/test #once", function ()
 
   it("follow from the tags", function ()
     for _, row in ipairs {
-      { "quick", "specs-5.4", "long,once,all,full,search" },
+      { "quick", "specs-5.4", "slow,long,once,all,full,search" },
       { "default", "specs-real", "all,full,search" },
       { "all", "specs-5.4", "full,search" },
       { "all", "specs-jit", "once,full,search" },

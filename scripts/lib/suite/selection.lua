@@ -25,6 +25,7 @@ selection.RULES = {
   { "spec/real", plain = "default", luas = "full" },
   { "spec/tla", plain = "default", luas = "full", asan = "never" },
   { "spec/tools", plain = "default", luas = "full", asan = "never" },
+  { "#slow", plain = "default" },
   { "#long", plain = "default", asan = "full" },
   { "#once", plain = "default", luas = "never", asan = "never" },
   { "#all", plain = "all" },

@@ -99,7 +99,7 @@ describe("raft.decode", function ()
 end)
 
 describe("raft_value: check", function ()
-  it("accepts exactly the canonical encodings", function ()
+  it("accepts exactly the canonical encodings #slow", function ()
     local hits, misses = 0, 0
     local random = helper.random(7)
     for _ = 1, 20000 do

@@ -45,7 +45,7 @@ describe("raft.encode", function ()
     end)
   end)
 
-  it("agrees with the reference at header size boundaries", function ()
+  it("agrees with the reference at header size boundaries #slow", function ()
     for _, size in ipairs { 15, 16, 31, 32, 255, 256, 65535, 65536 } do
       local list, map = {}, { x = true }
       for i = 1, size do

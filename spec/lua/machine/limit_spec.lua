@@ -74,7 +74,7 @@ describe("a machine that forks again and again", function ()
     until not has_grown
   end)
 
-  it("goes on collecting its garbage", function ()
+  it("goes on collecting its garbage #slow", function ()
     local machine = open(8)
     apply(machine, "grow", 3300)
     for _ = 1, 100 do

@@ -9,7 +9,7 @@ local nemesis = require("raft.nemesis")
 local attack = fake.attack
 
 describe("nemesis: losses", function ()
-  it("destroy the disks of only a minority in one run", function ()
+  it("destroy the disks of only a minority in one run #slow", function ()
     for seed = 1, 50 do
       for nodes = 3, 7 do
         local rot = nemesis.disk { kind = "rot", every = "10ms",

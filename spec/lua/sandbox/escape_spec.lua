@@ -252,7 +252,7 @@ describe("sandbox: the host's locale", function()
     return text
   end
 
-  it("changes nothing in a machine", function()
+  it("changes nothing in a machine #slow", function()
     local folder = os.tmpname()
     os.remove(folder)
     os.execute("mkdir " .. folder)

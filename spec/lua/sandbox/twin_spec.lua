@@ -200,7 +200,7 @@ local function results_of(semantics, name)
   return results
 end
 
-describe("the sandbox in C", function()
+describe("the sandbox in C #slow", function()
   for _, name in ipairs(CASES) do
     it("gives the results of the one in Lua: " .. name, function()
       local expected, successes = results_of(2, name), 0

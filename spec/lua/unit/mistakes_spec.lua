@@ -30,7 +30,7 @@ describe("print in raft.unit", function()
     function S.timer:echo() print "echo"; self:after("1s", "quiet") end
     function S.timer:quiet() self:after("1s", "quiet") end]]
 
-  it("shows each line once, when it is printed", function()
+  it("shows each line once, when it is printed #slow", function()
     local talker = raft.unit(files.service(TALKER))
     assert(talker:propose { "say", { 1, 2 } })
     assert.same({ "said {1, 2}" }, lines)

@@ -107,7 +107,7 @@ describe("unit:advance", function()
     assert.near(5e6, watch:state(), 20)
   end)
 
-  it("raises an error for a timer that never lets time pass", function()
+  it("raises an error for a timer that never lets time pass #slow", function()
     assert.error_matches(function() clock_with { "every", 0 } end,
       "^unit:propose: .*ticks without a pause")
   end)

@@ -124,7 +124,7 @@ describe("watching", function ()
     return count
   end
 
-  it("takes none of a command's instructions", function ()
+  it("takes none of a command's instructions #slow", function ()
     local function spin(count)
       return { "spin", 99000 + 10 * count }
     end
@@ -133,7 +133,7 @@ describe("watching", function ()
     assert.equal(alone, endurance(true, { instructions = 100000 }, spin))
   end)
 
-  it("takes none of the machine's memory", function ()
+  it("takes none of the machine's memory #slow", function ()
     local function keep()
       return { "keep" }
     end

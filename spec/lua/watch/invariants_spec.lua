@@ -51,7 +51,7 @@ describe("an invariant", function ()
       .. " invariant may only read self.n", machine:broken())
   end)
 
-  it("may not loop for ever", function ()
+  it("may not loop for ever #slow", function ()
     local machine = watched.open(counter "while true do end",
       { instructions = 100000 })
     assert.equal("ok", machine:propose("add", 1).status)

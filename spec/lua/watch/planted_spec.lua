@@ -54,7 +54,7 @@ describe("a lending library", function()
     return machine, version.decode(machine:shape(shape))
   end
 
-  it("is quiet in lint, in both versions", function()
+  it("is quiet in lint, in both versions #slow", function()
     for _, text in ipairs { planted.LIBRARY, planted.SECOND } do
       local report = linted(text)
       assert.same({ true, {} }, { report.ok, report.warnings })

@@ -5,11 +5,12 @@
 -- like a machine that has done none of this.
 
 local core = require "raft.core"
+local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local random = require "raft.support.random"
 local steps = require "spec.services.links.steps"
 
-local SEEDS = tonumber(os.getenv "LINKS_SEEDS") or 6
+local SEEDS = tonumber(os.getenv "LINKS_SEEDS") or helper.full and 30 or 2
 local STEPS = 150
 
 local TEXT = assert(input.read "spec/fixture/links/graph.lua")
@@ -98,7 +99,7 @@ end
 describe("members with a random state that is no tree", function()
   it("stay like a machine that never restarts or upgrades", function()
     local codes = { code_of(TEXT), code_of(MIGRATING) }
-    for seed = 1, SEEDS do
+    for seed in helper.seeds(SEEDS) do
       run(seed, codes)
     end
   end)

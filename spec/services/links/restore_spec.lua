@@ -321,7 +321,7 @@ describe("a stored snapshot with links", function()
     assert.equal(stored.state, rig:ask "describe")
   end)
 
-  it("is restored or refused after any change of a byte", function()
+  it("is restored or refused after any change of a byte #slow", function()
     local refused = 0
     for at = 2, #image, 3 do
       local rig = open()

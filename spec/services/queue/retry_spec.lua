@@ -119,7 +119,8 @@ describe("the time in the refusal of a permit", function()
     helper.check(25, check_time)
   end)
 
-  it("holds while clocks jump; the rate holds under all faults", function()
+  it("holds while clocks jump; the rate holds under all faults #slow",
+  function()
     assert.equal(true, storms_of_jumps())
     assert.equal(true, storm(raft.nemesis.everything {}, false, 1))
   end)

@@ -45,7 +45,7 @@ local IN_MIRROR = {
 }
 
 describe("the store", function()
-  it("does what its model does", function()
+  it("does what its model does #slow", function()
     assert.is_nil(first_failure(1, 4))
   end)
 

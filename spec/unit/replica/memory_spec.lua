@@ -205,7 +205,7 @@ describe("replica: the Nth allocation fails", function ()
     assert.is_true(enumerate(1, true, 1, 1) > 50)
   end)
 
-  it("once, in a leader of three", function ()
+  it("once, in a leader of three #slow", function ()
     assert.is_true(enumerate(3, true, 1, 1) > 50)
   end)
 
@@ -213,7 +213,7 @@ describe("replica: the Nth allocation fails", function ()
     assert.is_true(enumerate(3, false, 1, 1) > 30)
   end)
 
-  it("and so do several allocations after it", function ()
+  it("and so do several allocations after it #slow", function ()
     for _, count in ipairs { 2, 10, 60 } do
       enumerate(1, true, helper.stride(3), count)
       enumerate(3, true, helper.stride(3), count)

@@ -6,7 +6,7 @@ local probe = require "raft.probe"
 local bytes_of = canonical.bytes
 
 describe("wire_is_utf8", function ()
-  it("agrees with decoding on all byte pairs and longer edge cases",
+  it("agrees with decoding on all byte pairs and longer edge cases #slow",
     function ()
       for first = 0, 255 do
         for second = 0, 255 do

@@ -68,7 +68,7 @@ describe("a workload with promises", function ()
       tostring(result))
   end)
 
-  it("finds that stale reads miss a client's own writes", function ()
+  it("finds that stale reads miss a client's own writes #slow", function ()
     local function run(read)
       return raft.scenario { members = 3, machine = "raft.kv", duration = "10s",
         workload = workload.register { read = read, keys = 1, pause = "5ms",

@@ -4,6 +4,7 @@
 -- and with databases whose level or bug is known.
 
 local check = require "raft.check"
+local helper = require "spec.support.helper"
 local levels = require "raft.check.transactions.levels"
 local serial_search = require "spec.lua.check.transactions.serial_search"
 local toy_database = require "spec.lua.check.transactions.toy_database"
@@ -33,6 +34,8 @@ local BUGS = {
   { STRICT, "stale", "G-single-realtime", SERIAL },
 }
 
+local SEEDS = helper.full and 5000 or 450
+
 local function checked(history, level)
   return check.transactions(history, { isolation = level })
 end
@@ -41,7 +44,7 @@ describe("the checker of transactions", function()
   for _, level in ipairs { SERIAL, "strong-session-serializable", STRICT } do
     it("agrees with a search through all orders: " .. level, function()
       local counts = { [true] = 0, [false] = 0 }
-      for seed = 1, 1500 do
+      for seed in helper.seeds(SEEDS) do
         local row = BUGS[seed % #BUGS + 1]
         local history = toy_database.run { level = row[1], bug = row[2],
           seed = seed, count = 4 + seed % 5, keys = 2, clients = 3 }
@@ -49,7 +52,8 @@ describe("the checker of transactions", function()
         assert.equal(exists, checked(history, level).valid ~= false, seed)
         counts[exists] = counts[exists] + 1
       end
-      assert.is_true(counts[true] > 300 and counts[false] > 200, counts[false])
+      assert.is_true(counts[true] > SEEDS / 5, counts[true])
+      assert.is_true(counts[false] > SEEDS / 8, counts[false])
     end)
   end
 

@@ -193,7 +193,8 @@ G2-item: a cycle in which two reads in a row miss writes, as in write skew
     assert.is_true(deps.graph.size < 6 * #txns, deps.graph.size)
   end)
 
-  it("shortens the text of a cycle through 20,000 transactions", function()
+  it("shortens the text of a cycle through 20,000 transactions #slow",
+  function()
     local txns, count = {}, 20000
     for i = 1, count do
       txns[i] = { A(i, 1), R(i % count + 1, 1) }
