@@ -90,7 +90,7 @@ describe("the model solution", function()
       assert.is_true(own:scenario(8, "power_losses"):run().ok)
     end)
 
-    it("passes stages 1 to 8 with " .. name .. " #full #once", function()
+    it("passes stages 1 to 8 with " .. name .. " #search #once", function()
       own:write(8, changes)
       for stage = 1, 8 do
         own:passes(stage)
