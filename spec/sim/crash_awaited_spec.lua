@@ -102,7 +102,7 @@ local function lose(nth, keeps)
 end
 
 describe("sim: a member awaits a snapshot, and power is lost", function ()
-  it("after each change of its disk, without losing data", function ()
+  it("after each change of its disk, without losing data #slow", function ()
     local runs = 0
     for _, keeps in ipairs(KEEPS) do
       local nth = 1
@@ -117,9 +117,9 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
   -- Random members crash and restart, including the only two that store the
   -- commands FIRST to LAST. At times only the member with the damaged snapshot
   -- can win an election.
-  it("repeatedly, on random members", function ()
+  it("repeatedly, on random members #slow", function ()
     local led = 0
-    for seed = 1, helper.full and 3000 or 200 do
+    for seed in helper.seeds(helper.full and 3000 or 200) do
       local cluster, _, broken, away = begin(seed)
       local random, down = helper.random(seed), { [away] = true }
       for _ = 1, 12 do
@@ -141,7 +141,7 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
         if down[id] then cluster:start(id) end
       end
       check(cluster)
-      if not helper.full and seed >= 60 and led > 0 then
+      if not helper.full and seed >= helper.first_seed + 59 and led > 0 then
         break
       end
     end
