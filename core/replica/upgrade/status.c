@@ -183,7 +183,9 @@ void replica_upgrade_map (const struct replica *replica,
   const struct decoded_version *current = &versions->current;
   struct raft_detail why = { "it is being written" };
   map_number (map, "machine_version", current->number);
-  map_number (map, "upgrade_semantics", replica_upgrade_semantics (replica));
+  if (replica_code (replica)->running.code.is_sandboxed) {
+    map_number (map, "upgrade_semantics", replica_upgrade_semantics (replica));
+  }
   if (current->number == 0) {
     (void)replica_first_obstacle (replica, &why);
     map_text (map, "machine_version_pending", why.text);
