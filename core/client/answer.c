@@ -201,7 +201,10 @@ static bool is_last_attempt (const struct client_call *request,
 /* The session has expired on all members, so this attempt was not applied. If
 ** all earlier attempts were refused, the client sends the command again in a
 ** new session. Resending is unsafe after an unanswered attempt, which may have
-** been applied before the session expired. */
+** been applied before the session expired.
+**
+** The request gets a new id. Otherwise a copy of this response would pass for
+** the answer in the new session, and the command would be sent a third time. */
 static void session_expired (struct client *client,
                              struct client_call *request,
                              unsigned endpoint) {
@@ -212,6 +215,7 @@ static void session_expired (struct client *client,
   if (is_last_attempt (request, endpoint) && request->unresolved_tries == 1) {
     request->unresolved_tries = 0;
     request->session = 0;
+    client_request_renumber (client, request);
     client_retry (client, request,
                   request->tries > 1 ? client_pause (client, request->tries)
                                      : 0);

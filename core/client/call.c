@@ -109,6 +109,13 @@ int client_request_start (struct client *client, struct client_call *request,
   return RAFT_OK;
 }
 
+void client_request_renumber (struct client *client,
+                              struct client_call *request) {
+  client->slots[request->id % client->slot_count] = NULL;
+  request->id = next_id (client);
+  client->slots[request->id % client->slot_count] = request;
+}
+
 struct client_call *client_request_find (const struct client *client,
                                          uint32_t id) {
   struct client_call *request = client->slots[id % client->slot_count];

@@ -174,6 +174,10 @@ static inline struct client_call *client_next (
   return client_after (&client->lists[request->place], &request->link);
 }
 
+/* Gives the request a new id, so that responses to its earlier attempts are
+** ignored. */
+void client_request_renumber (struct client *client,
+                              struct client_call *request);
 /* Returns the request with this id, or NULL if it is finished. */
 struct client_call *client_request_find (const struct client *client,
                                          uint32_t id);

@@ -131,6 +131,8 @@ describe("raft.plain", function()
     local client, seen = rig(script(refusal "session_expired", 1))
     assert.same({ true, 1 }, { client:propose "x" })
     assert.same({ "a x 101 1 1", "a x 102 1 1" }, commands(seen))
+    -- So a copy of the refusal is the response to another request.
+    assert.are_not.equal(seen[2].id, seen[4].id)
   end)
 
   it("without a session repeats only refused or keyed commands", function()

@@ -57,6 +57,20 @@ describe("client: session", function ()
     end
   end)
 
+  it("that expired is replaced once, if the refusal comes twice", function ()
+    local runtime, endpoint = ready()
+    runtime.client:propose(encode "once")
+    local _, first = runtime:did_one "send"
+    runtime:refuse(endpoint, first.id, "session_expired")
+    local _, open = runtime:did_one "send"
+    runtime:answer(endpoint, open.id, 70)
+    local _, second = runtime:did_one "send"
+    runtime:refuse(endpoint, first.id, "session_expired")
+    assert.same({}, runtime:did())
+    runtime:answer(endpoint, second.id, 1)
+    assert.equal("ok", runtime:completed_one().code)
+  end)
+
   it("that expired leaves an earlier attempt in doubt", function ()
     local runtime, endpoint = ready()
     runtime.client:propose(encode "maybe")
