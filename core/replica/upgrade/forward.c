@@ -157,7 +157,10 @@ static int send_request (struct replica *replica, struct upgrade_forward wanted,
   if (!is_reachable (replica, replica->leader)) {
     return RAFT_ENOT_LEADER;
   }
-  if (!replica_peer_can_read (replica, replica->leader, WIRE_MESSAGE_UPGRADE)) {
+  /* The leader's answer is a message of the same kind. */
+  if (!replica_peer_can_read (replica, replica->leader, WIRE_MESSAGE_UPGRADE)
+      || !wire_version_supports_message (replica_version (replica),
+                                         WIRE_MESSAGE_UPGRADE)) {
     (void)replica_first_obstacle (replica, why);
     return RAFT_EUNSUPPORTED;
   }
