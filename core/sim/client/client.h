@@ -82,6 +82,7 @@ struct sim_client {
   ** client. An operation that began at or before that time may take effect even
   ** if it was refused, because a copy of its request may still be applied. */
   raft_time copied;
+  raft_time request_copied; /* the same, for requests only */
   /* Set while sim_workload_probe starts the operations that test the cluster
   ** after all faults have ended. These operations are not recorded for
   ** replay. */

@@ -105,6 +105,7 @@ void sim_connection_send (struct sim_net *net, uint64_t number,
     push_request (net, connection, data, size, time);
     if (copy > 0) {
       sim->clients[connection->client]->copied = sim->now;
+      sim->clients[connection->client]->request_copied = sim->now;
       push_request (net, connection, data, size, time + copy);
     }
   }
