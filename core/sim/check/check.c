@@ -195,7 +195,7 @@ bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation) {
   const struct sim_member *member = sim->members[other];
   return member->is_wiped && incarnation != member->first_incarnation
-         && sim_check_has_met (sim, id, other);
+         && !sim->members[id]->is_wiped && sim_check_has_met (sim, id, other);
 }
 
 void sim_check_times (const struct simulation *sim,

@@ -242,7 +242,7 @@ struct sim_checks {
 struct check_payload {
   uint32_t invoked;
   uint32_t applied;
-  /* the command has no session, so a retry may be applied a second time */
+  /* no session keeps a retry of the command from being applied again */
   bool may_repeat;
   bool is_refused;   /* the client was told that the command had no effect */
 };
@@ -291,7 +291,7 @@ bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 
 /* Returns whether member 'id' must refuse 'other' as wiped: 'other' presents a
-** new 'incarnation', and 'id' has stored the one from before the wipe. */
+** new 'incarnation', and 'id' still has the one from before the wipe. */
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
 

@@ -18,6 +18,8 @@
 ** These version checks need the built-in register machine. The check that no
 ** command is applied too often works with any state machine. */
 
+#include "sim/check/client.h"
+
 #include "base/checksum.h"
 #include "sim/check/internal.h"
 #include "sim/check/versions.h"
@@ -78,6 +80,25 @@ void sim_check_invoked (struct simulation *sim, struct sim_client *client,
                                                  operation->max_age_us)
                          : *sim_map_at (&checks->latest_versions,
                                         operation->key);
+  }
+}
+
+/* A client sends a command again in a new session if all its attempts were
+** refused. It cannot know that the network has made a copy of an attempt, which
+** the old session may have applied. Real connections copy no request. */
+void sim_check_reply (const struct sim_client *client, struct wire_view bytes) {
+  const struct sim_operation *operation = client->made;
+  struct wire_rpc rpc;
+  if (client->request_copied == 0
+      || wire_rpc_decode (bytes.data, bytes.size, &rpc) != RAFT_OK
+      || rpc.error != RAFT_ESESSION_EXPIRED) {
+    return;
+  }
+  for (; operation != NULL; operation = operation->made) {
+    if (operation->call.place == CLIENT_SENT && operation->call.id == rpc.id
+        && client->request_copied >= operation->invoked) {
+      payload_of (client->sim->checks, operation->payload)->may_repeat = true;
+    }
   }
 }
 

@@ -181,6 +181,14 @@ static bool is_preferred (struct simulation *sim,
   return true;
 }
 
+/* Returns whether the leader's last committed entry was committed in its term
+** or later. The checks do not know the commits of wiped members. */
+static bool has_committed_in_term (const struct sim_checks *checks,
+                                   const struct raft_status *leading) {
+  return leading->commit <= checks->committed_index
+         && checks->committed[leading->commit].by >= leading->term;
+}
+
 static bool is_settled (struct simulation *sim) {
   struct sim_member *leader = simulation_leader (sim);
   struct raft_status leading;
@@ -197,10 +205,8 @@ static bool is_settled (struct simulation *sim) {
          /* not in a joint configuration */
          && leading.configuration->outgoing.count == 0
          && is_preferred (sim, leader, &leading)
-         /* The last entry must have been committed in the leader's term or
-         ** later. That term, 'by', is recorded only if checks are enabled. */
          && (sim->options.checks == 0
-             || sim->checks->committed[leading.commit].by >= leading.term);
+             || has_committed_in_term (sim->checks, &leading));
 }
 
 bool sim_check_converged (struct simulation *sim) {
@@ -214,6 +220,14 @@ void sim_check_give_up (struct simulation *sim) {
   unsigned outstanding = sim_clients_outstanding (sim);
   char text[200] = "";
   size_t used = 0;
+  /* This has a name of its own, so that raft.shrink does not turn a failure of
+  ** liveness into a schedule that wipes the cluster. */
+  if (leader != NULL && leader->is_wiped) {
+    sim_violate (sim, "wiped_leader", "member %llu leads although it has lost "
+                 "its data, because no majority remembers its old directory",
+                 (unsigned long long)leader->id);
+    return;
+  }
   if (sim->options.checks > 0 && is_settled (sim)) {
     sim_violate (sim, "tick_comes", "the machine wants a tick after %llu us, "
                  "but leader %llu has appended none since entry %llu",

@@ -9,6 +9,7 @@
 
 #include "base/checksum.h"
 #include "sim/check/check.h"
+#include "sim/check/client.h"
 #include "sim/member/member.h"
 #include "sim/schedule/action.h"
 #include "sim/trace/steps.h"
@@ -504,6 +505,7 @@ static void on_reply (struct sim_client *client, struct sim_event *event) {
     }
     return;
   }
+  sim_check_reply (client, (struct wire_view){ event->bytes, event->size });
   client_on_message (client->client, event->source, event->bytes,
                      event->size);
 }

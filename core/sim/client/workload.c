@@ -8,12 +8,13 @@
 #include <string.h>
 
 #include "sim/client/client.h"
+#include "sim/net/net.h"
 #include "wire/value.h"
 
 /* Timeout of the operations that test the cluster at the end of a run. It is
 ** used only if the faults of some members never end, or if the client still
-** skips a member because of a fault. It is long because the client may then
-** have to try several members. */
+** skips a member or holds a closed connection because of a fault. It is long
+** because the client may then have to try several members. */
 #define PROBE_US (10 * RAFT_SECOND)
 
 #define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */
@@ -113,9 +114,23 @@ static enum sim_operation_kind draw_kind (const struct sim_client *client) {
   return SIM_READ;
 }
 
+/* The notice of a reset is lost if it overtakes the notice that the connection
+** is open. The client then finds out only from the connection's silence. */
+static bool holds_closed_connection (const struct sim_client *client) {
+  for (unsigned i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
+    const struct sim_endpoint *at = &client->endpoints[i];
+    if (at->state == SIM_ENDPOINT_UP
+        && sim_connection_find (client->sim->net, at->connection) == NULL) {
+      return true;
+    }
+  }
+  return false;
+}
+
 unsigned sim_workload_probe (struct sim_client *client) {
   bool is_hindered = client->sim->partial_heal.members != 0
-                     || client_avoids_member (client->client);
+                     || client_avoids_member (client->client)
+                     || holds_closed_connection (client);
   raft_time deadline = is_hindered ? PROBE_US : 0;
   bool may_write = client->has_session;
   client->is_probing = true;

@@ -25,7 +25,7 @@
 /* A restarted member waits only a limited time for the greetings that reveal a
 ** rollback. So a rollback is injected only if slow links add at most this much
 ** to a round trip. If the election timeout is fixed instead of adaptive, slow
-** links must add nothing. */
+** links must add nothing, and random delays must fit into that timeout. */
 #define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
 /* ---- tracking what peers know of each member's writes ------------------- */
@@ -82,6 +82,17 @@ static bool may_stop (const struct sim_member *member) {
          || member->arena.fail_at != 0;
 }
 
+static bool may_greet_too_late (const struct sim_options *options) {
+  uint64_t delay_us = options->delay_max_us;
+  if (options->tail > 0) {
+    delay_us += options->tail_us;
+  }
+  if (options->reorder > 0) {
+    delay_us += options->reorder_us;
+  }
+  return options->election_us != 0 && 2 * delay_us >= options->election_us;
+}
+
 /* Returns whether member 'id' must detect a rollback of its disk to a copy
 ** whose log ends with batch number 'batch'. That requires that some member
 ** knows of a later batch, and that all other members are up and connected. */
@@ -114,6 +125,7 @@ bool sim_set_back (struct simulation *sim, struct sim_member *member,
   if (number >= storage->older_count || member->replica == NULL
       /* the member must be able to restart promptly */
       || storage->slow_us != 0 || may_stop (member)
+      || may_greet_too_late (&sim->options)
       || !sim_loss_may_damage (sim, member->id)
       || !is_noticed (sim, member->id, storage->older[number].batch)) {
     return false;

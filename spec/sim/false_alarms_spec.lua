@@ -1,0 +1,70 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Runs in which members and clients behave correctly, although they come close
+-- to what a check forbids.
+
+local sim = require "raft.sim"
+
+local function replay(members, options, schedule)
+  return sim.replay { members = members, seed = 1, schedule = schedule,
+    sim_options = sim.mix({ clients = 0, settings = 2 }, options) }
+end
+
+describe("sim: the checks", function()
+  it("let a wiped member accept another", function()
+    local result = replay(5, { duration = "4s" }, {
+      { at = "3s", "crash", 4 }, { at = "3s", "wipe", 4 },
+      { at = "3s", "crash", 5 }, { at = "3s", "wipe", 5 },
+    })
+    assert.is_nil(result.violation)
+    assert.is_true(result.wiped_refused > 0)
+  end)
+
+  it("give a client time to notice a reset that it has missed", function()
+    local result = replay(1,
+      { clients = 1, timeout = "400ms", duration = "120ms" }, {
+        { at = "0s", "invoke", 1, "follower", { "get", "k1" } },
+        { at = "80ms", "reset", { 0 }, { 1 } },
+        { "late", "connected", client = 1, member = 1, nth = 1, by = 106000 },
+        { "late", "hang_up", client = 1, member = 1, nth = 1, by = 53000 },
+      })
+    assert.is_nil(result.violation)
+    assert.same({ 1, 1 }, { result.client_resets, result.acknowledged })
+  end)
+
+  -- The command is applied, and client 2 evicts its session. The copy is then
+  -- refused, and that response overtakes the first one.
+  it("let a copied request be applied in two sessions", function()
+    local result = replay(1, { duration = "3s", limits = { sessions = 1 } }, {
+      { at = "2s", "invoke", 1, "write", { "set", "x", 1 } },
+      { at = "2020ms", "invoke", 2, "write", { "set", "y", 2 } },
+      { "twice", "request", client = 1, member = 1, nth = 2, by = 40000 },
+      { "late", "reply", client = 1, member = 1, nth = 2, by = 80000 },
+    })
+    assert.is_nil(result.violation)
+    assert.same({ 1, 2 }, { result.duplicated, result.acknowledged })
+  end)
+
+  it("set no disk back if greetings can outlast a fixed timeout", function()
+    local function set_backs(delays)
+      local count = 0
+      for seed = 1, 10 do
+        local result = sim.run(sim.mix({ seed = seed, set_back = 1,
+          fault_us = "200ms", duration = "2s", heartbeat = "8ms",
+          election_timeout = "25ms", settle_us = 0 }, delays))
+        assert.is_nil(result.violation)
+        count = count + result.set_backs
+      end
+      return count
+    end
+    assert.is_true(set_backs {} > 0)
+    assert.equal(0, set_backs { reorder = 400, reorder_us = "150ms" })
+    assert.equal(0, set_backs { tail = 100 })
+  end)
+
+  it("name the cause if a whole cluster was wiped", function()
+    local result = replay(1, { duration = "300ms" },
+      { { at = "100ms", "crash", 1 }, { at = "100ms", "wipe", 1 } })
+    assert.equal("wiped_leader", result.violation.name)
+  end)
+end)
