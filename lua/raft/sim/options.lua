@@ -9,6 +9,7 @@
 
 local chances = require "raft.schedule.chances"
 local core = require "raft.core"
+local drawn = require "raft.sim.drawn"
 local messages = require "raft.support.messages"
 local node_limits = require "raft.node.limits"
 local options = require "raft.support.options"
@@ -126,10 +127,14 @@ end
 -- Adds options with random values derived from the seed, if 'given' asks for
 -- them. The option swarm = 1 asks for random faults, limits, timings and
 -- optional features such as leases; the option uses = 1 asks only for the
--- features. Options that the user gave keep their values.
+-- features. The profiles of sim/drawn.lua have their name as the value of
+-- 'swarm'. Options that the user gave keep their values.
 local function add_drawn(given)
   local seed = tonumber(given.seed) or 1
-  if given.swarm == 1 then
+  local named = drawn.options(given.swarm, seed)
+  if named then
+    given = sim_options.mix(named, given)
+  elseif given.swarm == 1 then
     given = sim_options.mix(swarm.draw(seed), given)
   elseif given.uses == 1 then
     given = swarm.add_uses(given, seed)

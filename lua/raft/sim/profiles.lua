@@ -331,6 +331,17 @@ end
 --- Each seed selects its own faults, limits and timings (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
+--- The first two seconds of a cluster, with dense faults, few commands and
+--- early snapshots. Each seed selects its own options (sim/drawn.lua).
+profiles.birth = { swarm = "birth" }
+
+--- Like the profile "birth", with limits so low that requests are refused and
+--- sessions expire.
+profiles.tiny = { swarm = "tiny" }
+
+--- Like the profile "swarm", with further faults and much lower limits.
+profiles.wide = { swarm = "wide" }
+
 --- Every fault, in a cluster that stays in stored format 1, as with
 --- luaraft serve --format 1.
 profiles.format_1 = {}
@@ -355,7 +366,7 @@ profiles.names = {
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
-  "copies", "format_1", "format_switch",
+  "copies", "format_1", "format_switch", "birth", "tiny", "wide",
 }
 
 return profiles

@@ -165,7 +165,13 @@ end
 ---@param seed integer
 ---@return table options
 function swarm.draw(seed)
-  local generator = random.new(seed)
+  return swarm.draw_with(random.new(seed))
+end
+
+--- Like swarm.draw, for a caller that goes on to choose more options.
+---@param generator raft.support.Random
+---@return table options
+function swarm.draw_with(generator)
   local options = {
     clients = generator:number(8), burst = generator:number(4),
     keys = generator:number(4), reads = 100 * generator:number(8),
