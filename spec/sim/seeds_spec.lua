@@ -40,11 +40,17 @@ local COUNTS = {
   swarm = { 30, 3000 },
   format_1 = { 10, 3000 },
   format_switch = { 20, 3000 },
+  birth = { 60, 10000 },
+  tiny = { 60, 10000 },
+  wide = { 30, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
 -- profile tests what its name promises.
 local MUST = {
+  birth = { "crashes", "versions", "snapshots_installed" },
+  tiny = { "refusals", "unknowns", "snapshots_installed" },
+  wide = { "forged", "slow_networks", "snapshots_installed" },
   quiet = { "acknowledged", "reads_done", "agreements", "versions" },
   format_1 = { "crashes", "snapshots_installed", "configurations" },
   format_switch = { "agreements", "versions", "snapshots_installed" },
