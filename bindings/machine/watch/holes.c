@@ -23,8 +23,11 @@ void machine_holes_watch_lines (lua_State *L, struct machine_holes *holes) {
   holes->events |= LUA_MASKLINE;
 }
 
-int machine_holes_take (lua_State *L, struct machine_holes *holes) {
+void machine_holes_stop (struct machine_holes *holes) {
   holes->events = 0;
+}
+
+int machine_holes_take (lua_State *L, struct machine_holes *holes) {
   if (holes->function == 0) {
     return 0;
   }

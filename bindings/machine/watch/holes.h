@@ -29,8 +29,10 @@ void machine_holes_watch (lua_State *L, struct machine_holes *holes);
 /* Also watches lines, after machine_holes_watch. The table at stack index 1 has
 ** functions by line number. Each is called before its line runs. */
 void machine_holes_watch_lines (lua_State *L, struct machine_holes *holes);
-/* Ends both. If there was a hole, pushes the number of the function, the list's
-** last key, and the file and line of the call. Returns how many it pushed. */
+/* Ends both, so that the hook does not slow the watcher's own code. */
+void machine_holes_stop (struct machine_holes *holes);
+/* If there was a hole, pushes the number of the function, the list's last key,
+** and the file and line of the call. Returns how many it pushed. */
 int machine_holes_take (lua_State *L, struct machine_holes *holes);
 /* Handles the events of a hook for calls and lines. */
 void machine_holes_on_event (lua_State *L, struct machine_holes *holes,

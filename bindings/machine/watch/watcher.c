@@ -363,6 +363,7 @@ static void perform_one (struct lua_machine *self,
   call (self, &watch, body_before);
   watcher_of (self->L)->origins.count = 0;
   machine_state_perform (self, request);
+  machine_holes_stop (&self->holes);
   if (request->status == RAFT_OK) {
     call (self, &watch, body_after);
   }
