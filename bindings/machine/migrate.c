@@ -70,7 +70,7 @@ static void export_pieces (lua_State *L, struct machine_job *job) {
 
 /* Replaces the value on top of the stack by a copy in which no table has two
 ** places. Classes stay. The machine's memory limit bounds the copy. */
-static void unshare (lua_State *L, unsigned depth) {
+static void copy_apart (lua_State *L, unsigned depth) {
   int value = lua_gettop (L), copy = value + 1;
   if (!lua_istable (L, value) || depth > WIRE_VALUE_DEPTH) {
     return;
@@ -79,7 +79,7 @@ static void unshare (lua_State *L, unsigned depth) {
   lua_newtable (L);
   lua_pushnil (L);
   while (lua_next (L, value)) {
-    unshare (L, depth + 1);
+    copy_apart (L, depth + 1);
     lua_pushvalue (L, -2);
     lua_insert (L, -2);
     lua_rawset (L, copy);
@@ -102,7 +102,7 @@ static void body_export (lua_State *L, struct machine_job *job) {
     lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
   }
   if (job->request->is_unshared) {
-    unshare (L, 0);
+    copy_apart (L, 0);
   }
   if (lua_isfunction (L, -1)) {
     check_memory (L, job, raft_buffer_append (&upgrade->image, &head, 1));
