@@ -82,6 +82,8 @@ local function draw_members(generator, options)
   end
   if generator:number(5) == 1 then
     options.older = 2 * generator:number(2 ^ options.members - 1)
+  else
+    options.tls_start = pick(generator, { 0, 1 })
   end
 end
 
