@@ -62,6 +62,23 @@ describe("sim: the checks", function()
     assert.equal(0, set_backs { tail = 100 })
   end)
 
+  -- Member 3's vote begins a new segment, and the one with entries is removed.
+  it("let a member refuse to start without snapshot and entries", function()
+    local result = sim.replay { members = 3, seed = 3,
+      sim_options = { bits_by_time = 1, clients = 0, delay_min_us = "5ms",
+        duration = "420ms", redial_us = "10ms", settings = 2, settle_us = 0,
+        limits = { retained_entries = 0, segment_bytes = 2048,
+          snapshot_bytes = 42 } },
+      schedule = {
+        { at = "370ms", "kill", 2 },
+        { at = "410ms", "crash", 3 },
+        { at = "410ms", "rot", 3, "flip", file = 39, place = 622763058 },
+        { at = "410ms", "start", 3 },
+      } }
+    assert.is_nil(result.violation)
+    assert.same({ 1, 1 }, { result.rots, result.stops })
+  end)
+
   it("name the cause if a whole cluster was wiped", function()
     local result = replay(1, { duration = "300ms" },
       { { at = "100ms", "crash", 1 }, { at = "100ms", "wipe", 1 } })

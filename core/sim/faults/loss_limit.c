@@ -34,10 +34,17 @@ void sim_loss_count (struct simulation *sim) {
   sim->nemesis->losses++;
 }
 
+/* A log that retains no entries can be empty. Only the snapshot then has the
+** term of the last entry, without which the member cannot vote. */
+static bool reports_empty_log (const struct sim_member *member) {
+  return member->sim->options.limits.retained_entries == 0
+         && strstr (member->stop_detail.text, "whole: term, vote)") != NULL;
+}
+
 void sim_loss_check_start (struct simulation *sim,
                            const struct sim_member *member, int status) {
-  if (status == RAFT_ECORRUPT
-      && (!member->is_damaged || member->must_start)) {
+  bool must_start = member->must_start && !reports_empty_log (member);
+  if (status == RAFT_ECORRUPT && (!member->is_damaged || must_start)) {
     sim_violate (sim, "must_start", "member %llu has lost nothing%s, but "
                  "does not start: %s", (unsigned long long)member->id,
                  member->is_damaged ? " except a snapshot" : "",
