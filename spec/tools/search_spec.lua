@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests scripts/seeds --time. Most specs give it small shell commands as
--- methods, and a clock on which each slice takes one second.
+-- methods, and a clock on which each slice takes 100 seconds.
 
 local Cluster = require "spec.real.cluster"
 local input = require "raft.support.input"
@@ -14,13 +14,13 @@ local DRIVER = [[
 package.path = "./?.lua;lua/?.lua"
 local shell = require "raft.support.shell"
 local time, chosen = 0, {}
-local given = { time = 4, from = 5, jobs = 1, shard = { number = 1, count = 1 },
-  folder = %q }
+local given = { time = 400, from = 5, jobs = 1, folder = %q,
+  shard = { number = 1, count = 1 } }
 local function method(name, text, share, limit)
   table.insert(chosen, { name = name, share = share or 1,
     subjects = function () return { "x", "y" } end,
     plan = function (turn)
-      time = time + 1
+      time = time + 100
       return { subject = turn.subjects[1], seed = turn.seed,
         limit = limit or 600,
         command = shell.line((text:gsub("SEED", turn.seed))) }
@@ -84,7 +84,7 @@ describe("the search #once", function ()
   in_new_folders()
 
   it("gives methods their shares, and subjects their turns", function ()
-    local code, text = search [[given.time = 6
+    local code, text = search [[given.time = 600
       method("a", PASS, 2) method("b", PASS, 1)]]
     assert.equal(0, code, text)
     assert.equal("a b a a b a", column(METHOD))
@@ -94,14 +94,14 @@ describe("the search #once", function ()
 
   it("gives shards different seeds, and appends to its record", function ()
     for number = 1, 2 do
-      search(([[given.time, given.shard = 2, { number = %d, count = 2 }
+      search(([[given.time, given.shard = 200, { number = %d, count = 2 }
         method("a", PASS)]]):format(number))
     end
     assert.equal("5 2000005 1000005 3000005", column(SEED))
   end)
 
   it("goes on after failures, and groups equal ones", function ()
-    local code, text = search [[given.time = 3
+    local code, text = search [[given.time = 300
       method("a", "echo search: begin try SEED;"
         .. "echo search: failed entry SEED is lost;" .. PASS)
       method("b", "echo search: failed another;" .. PASS)]]
@@ -124,7 +124,7 @@ describe("the search #once", function ()
   end)
 
   it("ends the processes that a crashed slice has left", function ()
-    search [[given.time = 2
+    search [[given.time = 200
       local lock = given.folder .. "/lock"
       method("a", "exec 9> " .. lock .. "; flock 9; sleep 999 & exit 1")
       method("b", "flock -w 60 " .. lock .. " true || exit 1;" .. PASS)]]
@@ -132,7 +132,7 @@ describe("the search #once", function ()
   end)
 
   it("does not pass a method that has tested nothing", function ()
-    local code, text = search [[given.time = 3
+    local code, text = search [[given.time = 300
       method("a", PASS) method("b", "echo search: done")
       method("c", "echo skipped: no server")]]
     assert.equal(3, code)
@@ -143,7 +143,7 @@ describe("the search #once", function ()
   it("stops a slice at the end, which is no pass and no hang", function ()
     local code, text = search [[given.time = 0.1 method("a", "sleep 999")]]
     assert.same({ 3, "unfinished" }, { code, column(VERDICT) })
-    has(text, "unfinished after 1 s: sleep 999\n")
+    has(text, "unfinished after 100 s: sleep 999\n")
   end)
 end)
 
