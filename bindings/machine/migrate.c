@@ -308,7 +308,8 @@ static void body_import (lua_State *L, struct machine_job *job) {
   if (lua_isfunction (L, MACHINE_SLOT_CHECK)) {
     machine_body_check_metatables (L, job);
   }
-  if (self->options.instructions == 0 && !upgrade_of (job)->is_check) {
+  if (self->options.instructions == 0 && !self->options.interpreted
+      && !upgrade_of (job)->is_check) {
     start_compiler (L);
   }
 }

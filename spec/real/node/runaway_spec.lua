@@ -27,8 +27,10 @@ describe("a real member", function ()
   end
 
   after_each(function ()
+    local log = cluster:log_of(1)
     client:close()
     cluster:close()
+    assert.not_matches("other results", log)
   end)
 
   local function assert_whole()
@@ -83,6 +85,14 @@ describe("a real member", function ()
     assert_whole()
   end)
 
+  it("ends a query at that limit after an upgrade too", function ()
+    start { query_time = "100ms" }
+    local path, dir = cluster.dir .. "/runaway.lua", cluster:dir_of(1)
+    web.write(path, web.read(MACHINE) .. "-- version 2")
+    assert.equal(0, (cluster:luaraft("upgrade %s --dir %s", path, dir)))
+    assert.matches("query_time", failure { "ask", "loop" })
+  end)
+
   it("lets a query run until its connection closes", function ()
     start { apply_stall = "1500ms" }
     local other = cluster:client()
@@ -100,6 +110,8 @@ describe("a real member", function ()
     local _, _, code = client:query({ "ask", "loop" }, { timeout = "100ms" })
     assert.equal("timeout", code)
     assert_whole()
+    _, _, code = client:query({ "ask", "loop" }, { timeout = "300ms" })
+    assert.equal("timeout", code) -- it runs again, since it has more time now
   end)
 
   it("ends a query at the timeout of HTTP", function ()
