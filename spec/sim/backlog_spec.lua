@@ -100,6 +100,15 @@ describe("sim: a bulk load", function ()
     end)
   end
 
+  it("gets more room if a round trip takes 200 ms", function ()
+    start { delay_min_us = 100 * MS, delay_max_us = 100 * MS }
+    local importer = connected()
+    local began = cluster:now()
+    send(importer, 200, HEAVY)
+    await(importer, 200)
+    assert.is_true(cluster:now() - began < 20 * S) -- the machine needs 10 s
+  end)
+
   it("of cheap commands enters the log at once", function ()
     start { apply_byte_us = 1 }
     local importer = connected()

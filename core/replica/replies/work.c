@@ -46,11 +46,15 @@ void replica_work_learn (struct replica *replica, uint16_t number,
   work->pending_ns += class->pending * class->mean_ns;
 }
 
+/* A command is pending while it is replicated too. Without room for a round
+** trip, the machine of a widespread cluster would idle. */
 bool replica_work_has_room (const struct replica *replica, uint16_t number) {
   const struct replica_work *work = &replica->replies->work;
   const struct work_class *class = &work->classes[number];
   raft_time limit = replica->options.limits.backlog_us;
-  return work->pending_ns / 1000 < limit
+  struct raft_timing_status timing;
+  raft_get_timing (replica->raft, &timing);
+  return work->pending_ns / 1000 < limit + timing.own.round_trip_us
          || class->pending * cost_ns (class) / 1000 <= limit / OWN_PART;
 }
 

@@ -79,6 +79,16 @@ describe("replica: commands that wait for the machine", function ()
     assert.same({ LONG, "b", LONG, LONG, LONG }, catch_up(made))
   end)
 
+  it("bring their client keep-alives", function ()
+    local made, a, b = behind {}
+    b:greet { keep_alive_ms = 200 }
+    send(a, "a1")
+    send(b, "b1")
+    made:run(250e3)
+    assert.equal(made:status(1).applied + 1, made:status(1).last)
+    assert.equal("alive", harness.answers(made)[1].method)
+  end)
+
   it("are refused when the member closes", function ()
     local made, a = behind {}
     send(a, "a1", "a2", "a3")
