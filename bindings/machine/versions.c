@@ -330,7 +330,7 @@ static void perform (struct machine *machine,
     } else if (operation == MACHINE_RESTORE && self->running->is_spoiled) {
       reopen (self->running, request);
     }
-    if (operation == MACHINE_OPEN) {
+    if (operation == MACHINE_OPEN && self->offer == NULL) {
       self->offer = machine_open_running (self->running, request);
     } else {
       machine_state_perform (self->running, request);
@@ -369,18 +369,30 @@ static void drop_offer (struct versioned_machine *self) {
   self->offer = NULL;
 }
 
+/* A spoiled offer fails its queries until the member replaces the state. */
+static void update_offer (struct versioned_machine *self,
+                          struct machine_request *request) {
+  enum machine_operation operation = request->operation;
+  bool ends = operation == MACHINE_APPLY || operation == MACHINE_OPEN
+              || operation == MACHINE_CLOSE;
+  if ((ends && !request->asks_offer)
+      || (self->offer->halted != RAFT_OK && !self->offer->is_spoiled)) {
+    drop_offer (self);
+  } else if (self->offer->is_spoiled
+             && (operation == MACHINE_OPEN || operation == MACHINE_RESTORE)) {
+    reopen (self->offer, request);
+  }
+}
+
 /* For a query with 'asks_offer', the offer stands in for the running state. */
 static void dispatch (struct machine *machine,
                       struct machine_request *request) {
   struct versioned_machine *self = (struct versioned_machine *)machine;
   struct lua_machine *running = self->running;
-  enum machine_operation operation = request->operation;
-  if (self->offer != NULL
-      && (operation == MACHINE_APPLY || operation == MACHINE_OPEN
-          || operation == MACHINE_CLOSE || self->offer->halted != RAFT_OK)) {
-    drop_offer (self);
+  if (self->offer != NULL) {
+    update_offer (self, request);
   }
-  if (self->offer != NULL && operation == MACHINE_QUERY
+  if (self->offer != NULL && request->operation == MACHINE_QUERY
       && request->asks_offer) {
     self->running = self->offer;
     perform (machine, request);

@@ -220,7 +220,8 @@ struct machine_request {
   ** hash of its state. */
   uint64_t hash;
   /* QUERY: the cluster has neither version nor command. The last offer of OPEN
-  ** answers, since the query may need its semantics. */
+  ** answers, since the query may need its semantics. OPEN, APPLY: that offer
+  ** is kept, because they only rebuild a spoiled machine. */
   bool asks_offer;
   /* QUERY: how long the machine ran, if the runtime measures that. */
   raft_time took_us;

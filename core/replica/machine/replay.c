@@ -6,14 +6,15 @@
 **       versions stay, so no client and no other member sees an older state.
 ** Rule: the log also holds retries that the machine never got. A second session
 **       table, from the snapshot, finds them by the rules of apply.c.
-** Rule: the member stops unless the replay gives the results that it gave to
-**       its clients. */
+** Rule: the replay ends with the state and the result hash that a restart would
+**       give. If they are wrong, a majority stops the member (divergence.c). */
 
 #include "replica/machine/replay.h"
 
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
+#include "replica/machine/start.h"
 #include "replica/members/members.h"
 #include "session/admit.h"
 #include "session/keys.h"
@@ -23,8 +24,9 @@ struct replica_replay {
   struct replica_meta meta; /* sessions and features before the entry 'next' */
   struct replica_digest digest;
   raft_index next;
+  bool is_blank; /* the machine has a blank snapshot's state, unchanged */
   struct session_bounds first_bounds;
-  void (*opened) (struct replica *replica);
+  void (*opened) (struct replica *replica); /* NULL once entries are applied */
   /* The latest VERSION entry. It points into 'proposal_bytes' or 'meta'. */
   struct machine_entry proposal;
   struct raft_slice proposal_bytes;
@@ -71,7 +73,7 @@ static void set_bounds (struct session_table *table,
   }
 }
 
-/* Acts on the last entry of the batch. Returns whether an upgrade has begun. */
+/* Acts on the last entry of the batch. Returns whether the machine is busy. */
 static bool maybe_upgrade (struct replica *replica) {
   struct replica_replay *self = replica->machine->replay;
   const struct wire_entry *last = &self->last;
@@ -95,6 +97,10 @@ static bool maybe_upgrade (struct replica *replica) {
     set_bounds (&self->meta.sessions,
                 replica_machine_bounds (replica, version.value.limits,
                                         &version));
+  }
+  if (version.number == 1 && self->is_blank) {
+    submit (replica, MACHINE_OPEN); /* start.h has the rule */
+    return true;
   }
   if (is_accepted) {
     self->request.version = code_of (&version);
@@ -122,6 +128,9 @@ static int plan_entry (struct replica_replay *self, struct raft_slice bytes,
   }
   plan->status = replica_admit_again (table, &self->meta.agreed, entry,
                                       &plan->record, &is_fresh);
+  if (is_fresh || entry->kind == RAFT_ENTRY_COMMAND) {
+    self->is_blank = false;
+  }
   plan->kind = is_fresh ? PLAN_MACHINE : PLAN_SKIP;
   if (is_fresh) {
     struct machine_entry *given = &self->entries[self->request.entry_count];
@@ -199,7 +208,7 @@ static void end_batch (struct replica *replica) {
 static void go_on (struct replica *replica, enum machine_operation finished) {
   if (finished == MACHINE_PREPARE) {
     submit (replica, MACHINE_SWITCH);
-  } else if (finished == MACHINE_SWITCH) {
+  } else if (finished != MACHINE_APPLY) {
     end_batch (replica);
   } else {
     keep_results (replica->machine->replay);
@@ -218,7 +227,7 @@ static void on_machine (struct machine_request *request) {
     fail (replica, RAFT_EMACHINE, "its previous version has its own files; "
           "start the member again");
   }
-  if (request->operation == MACHINE_OPEN) {
+  if (replica->machine->replay->opened != NULL) {
     replica->machine->replay->opened (replica);
   } else if (replica_is_running (replica)) {
     go_on (replica, request->operation);
@@ -256,9 +265,9 @@ static void finish (struct replica *replica) {
   struct machine_request *returned = &machine->apply.request;
   if (machine->replay->digest.hash != machine->digest.hash
       && !machine->digest.is_partial) {
-    fail (replica, RAFT_EMACHINE, "its commands gave other results than "
-          "before; luaraft lint looks for the cause");
-    return;
+    machine->digest.hash = machine->replay->digest.hash;
+    replica_warn (replica, "the rebuilt machine gave other results than "
+                  "before; luaraft lint and status --long look for the cause");
   }
   replica_replay_free (replica);
   replica_release (replica, ACTIVITY_REBUILD);
@@ -320,6 +329,7 @@ bool replica_replay_begin (struct replica *replica) {
   raft_buffer_init (&self->request.bytes, &raft_memory_plain);
   raft_buffer_init (&self->request.signals.woken, &raft_memory_plain);
   self->request.results = self->results;
+  self->request.asks_offer = replica_starts_by_majority (replica);
   replica_digest_init (&self->digest, 1);
   replica_claim (replica, ACTIVITY_REBUILD);
   return true;
@@ -359,12 +369,14 @@ void replica_replay_from (struct replica *replica, raft_index index,
   if (meta != NULL) {
     self->meta = *meta;
     self->digest.hash = meta->hash;
+    self->is_blank = replica_meta_is_blank (meta);
     replica_meta_init (meta);
     set_bounds (&self->meta.sessions, self->first_bounds);
   } else {
     replica_session_table_init (&self->meta.sessions, replica->memory,
                                 &self->first_bounds);
   }
+  self->opened = NULL;
   self->next = index + 1;
   next_batch (replica);
 }

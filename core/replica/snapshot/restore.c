@@ -112,8 +112,12 @@ static bool is_blank (const struct replica *replica) {
 ** machine that cannot restore it begins with a new state. */
 static void reopen (struct replica *replica) {
   replica->snapshots->restore.wants_machine = false;
-  replica_code_unload (replica);
-  replica_code_load (replica, raft_slice_borrowed (NULL, 0), close_file);
+  if (replica_is_active (replica, ACTIVITY_REBUILD)) {
+    replica_replay_open (replica, raft_slice_borrowed (NULL, 0), close_file);
+  } else {
+    replica_code_unload (replica);
+    replica_code_load (replica, raft_slice_borrowed (NULL, 0), close_file);
+  }
 }
 
 static void go_on (struct replica *replica) {

@@ -51,6 +51,7 @@ local function assert_agreement()
   for id = 1, 3 do
     assert.same({ "up", "ok", "" }, { made:state(id) })
     assert.same(made:applied(id % 3 + 1), made:applied(id))
+    assert.equal(made:status(leader).result_hash, made:status(id).result_hash)
     assert.equal(made:status(leader).last, made:status(id).applied)
   end
 end
@@ -135,11 +136,15 @@ describe("replica: a runaway query", function ()
     end)
   end
 
-  it("stops a member whose replay gives other results", function ()
+  it("leaves a replay with other results to the majority", function ()
     open()
     made:skew(follower, 1)
     assert.equal("apply_failed", run_away(follower).code)
-    assert.equal("stopped", (made:state(follower)))
+    assert.equal("up", (made:state(follower)))
+    made:skew(follower, 0)
+    harness.fill(made, leader, 256)
+    made:run(SECOND)
+    assert.equal("diverged", (select(2, made:state(follower))))
   end)
 
   it("does not read the member's file again", function ()
@@ -270,6 +275,30 @@ describe("replica: a rebuild", function ()
     assert.equal("query switch snapshot pull", release(follower))
   end)
 
+  it("skips an upgrade that was rejected", function ()
+    local last = status(follower).applied
+    made:hold_machine(leader, true)
+    upgrade { timeout_us = 300 * MS }
+    made:run(SECOND)
+    release(leader)
+    assert.equal(last + 2, status(follower).applied)
+    run_away(follower)
+    assert.equal("query open apply", release(follower))
+  end)
+
+  it("expires the sessions that an upgrade has expired", function ()
+    local session = client:open_session()
+    client:open_session()
+    made:fail_pull(follower, 1)
+    upgrade { limits = { sessions = 1 } }
+    made:run(500 * MS)
+    assert.equal("session_expired",
+      client:ask("propose", { "late", session, 1, 1 }).code)
+    made:run(200 * MS)
+    run_away(follower)
+    assert.matches("prepare switch apply", release(follower))
+  end)
+
   it("repeats an upgrade after the snapshot of its proposal", function ()
     made:hold_machine(leader, true)
     upgrade { close_first = true }
@@ -282,10 +311,30 @@ describe("replica: a rebuild", function ()
   end)
 end)
 
+describe("replica: commands that wait in a lane", function ()
+  it("keep their order through a rebuild and an upgrade", function ()
+    open { backlog_us = 1 }
+    begin_runaway(leader)
+    for _ = 1, 5 do
+      client:propose "waits"
+    end
+    upgrade()
+    assert.matches("open apply.* prepare switch.* apply", release(leader))
+    local counts = {}
+    for _, outcome in ipairs(outcomes()) do
+      if type(outcome) == "number" then
+        counts[#counts + 1] = outcome
+      end
+    end
+    assert.same({ 4, 5, 6, 7, 8 }, counts)
+  end)
+end)
+
 describe("replica: runaway queries at random", function ()
   it("leave all members running and equal", function ()
     for seed = 1, 20 do
-      open { cached_bytes = 600, snapshot_bytes = 1500 }
+      open { cached_bytes = 600, snapshot_bytes = 1500,
+        backlog_us = seed % 2 == 0 and 1 or SECOND }
       local chance, session = random.new(seed), client:open_session()
       for step = 1, 150 do
         local id, action = chance:number(3), chance:number(12)
@@ -314,6 +363,7 @@ describe("replica: runaway queries at random", function ()
       end
       made:run(15 * SECOND)
       assert_agreement()
+      assert.equal(0, made:status(leader).pending_proposals)
     end
   end)
 end)

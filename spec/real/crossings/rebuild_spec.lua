@@ -1,0 +1,152 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Crosses a query that runs away with the start of a new cluster, waiting
+-- queries, older semantics and --repair.
+
+local Cluster = require "spec.real.cluster"
+local raft = require "raft"
+local workshop = require "spec.support.workshop"
+
+local TANK = [[
+  local M = {}
+  M.__index = M
+  function M.new(options) return setmetatable({ level = options.level }, M) end
+  function M:apply()
+    local text = "was " .. self.level
+    self.level = self.level / 2
+    return text
+  end
+  function M:query(question)
+    local rows = {}
+    while question == "flood" do rows[#rows + 1] = ("x"):rep(999) .. #rows end
+    return self.level
+  end
+  function M:snapshot() return { level = self.level } end
+  function M:restore(image) self.level = assert(image.level) end
+  return M]]
+
+local RULER = [[
+  local raft = require "raft"
+  local S = require("raft.service").new()
+  function S:init() self.steps = {} end
+  function S.command:set(name, step) self.steps[name] = step self:wake(name) end
+  function S.question:is_unused() return raft.is_empty(self.steps) end
+  function S.question:marks(name, step)
+    step = self.steps[name] or step
+    if not step then return self:wait(name) end
+    local marks = {}
+    while #marks * step < 10 do marks[#marks + 1] = ("x"):rep(999) .. #marks end
+    return #marks
+  end
+  return S]]
+
+describe("a rebuild after a runaway query", function ()
+  local cluster, client, path
+
+  local function create(source, count)
+    cluster = Cluster.new { count = count or 1, member = { memory = "8MiB" } }
+    path = workshop.write(source, cluster.dir .. "/machine.lua")
+    client = cluster:client()
+  end
+
+  after_each(function ()
+    client:close()
+    cluster:close()
+  end)
+
+  local function start(level, more)
+    more = more or {}
+    more.machine, more.machine_options = more.machine or path, { level = level }
+    cluster:kill(1)
+    cluster:start(1, nil, more)
+    cluster:wait("the log to be applied", function ()
+      local _, status = cluster:leader()
+      return status.applied == status.last
+    end)
+  end
+
+  local function snapshot()
+    assert(raft.admin(cluster:dir_of(1)):snapshot())
+  end
+
+  local function assert_level_after_flood(level)
+    assert.equal("apply_failed", (select(3, client:query "flood")))
+    assert.same({ true, level }, { client:query "level" })
+  end
+
+  for _, writer in ipairs { "other options", "another machine" } do
+    it("takes no state from a blank snapshot of " .. writer, function ()
+      create(TANK)
+      start(1000, { format = 1,
+        machine = writer == "other options" and path or "raft.kv" })
+      snapshot()
+      local blank = cluster:status(1).snapshot_index
+      Cluster.sh("mkdir " .. cluster:dir_of(1) .. "/snapshot-new") -- it stays
+      start(10)
+      assert(client:propose "halve")
+      assert.equal(blank, cluster:status(1).snapshot_index)
+      assert(os.remove(path))
+      assert_level_after_flood(5)
+    end)
+  end
+
+  it("keeps the commands that precede version 1", function ()
+    create(TANK)
+    start(1000, { format = 1 })
+    snapshot()
+    assert(client:propose "halve")
+    Cluster.sh("mkdir " .. cluster:dir_of(1) .. "/snapshot-new")
+    start(10)
+    cluster:ready()
+    assert_level_after_flood(500)
+  end)
+
+  it("goes on if older semantics restore 20.0 as 20", function ()
+    create(TANK)
+    start(40, { hold_features = true })
+    assert(client:propose "halve")
+    snapshot()
+    assert(client:propose "halve")
+    assert_level_after_flood(10)
+  end)
+
+  it("runs the file of --repair", function ()
+    create(TANK:gsub("image.level", "image.lever"), 1)
+    start(40)
+    assert(client:propose "halve")
+    snapshot()
+    workshop.write(TANK, path)
+    start(40, { repair = 1 })
+    assert_level_after_flood(20)
+  end)
+
+  it("keeps the newest semantics while version 1 is deferred", function ()
+    create(RULER, 3)
+    for id = 1, 2 do
+      cluster:start(id, nil, { machine = path })
+    end
+    cluster:ready()
+    local runaway = client:send_query { "marks", "a", 0 }
+    local behind = client:send_query { "is_unused" }
+    assert.equal("apply_failed", (select(3, runaway:wait())))
+    assert.same({ true, true }, { behind:wait() })
+    assert.same({ true, true }, { client:query { "is_unused" } })
+    assert.is_true(select(2, cluster:ready()).machine_version_deferred)
+    assert(client:propose { "set", "a", 5 })
+    assert.same({ true, 2 }, { client:query { "marks", "a" } })
+  end)
+
+  it("fails a woken query, and leaves the others parked", function ()
+    create(RULER)
+    cluster:start(1, nil, { machine = path })
+    local a = client:send_query({ "marks", "a" }, { wait = "1min" })
+    local b = client:send_query({ "marks", "b" }, { wait = "1min" })
+    cluster:wait("parked queries", function ()
+      return (cluster:status(1) or {}).waiting_reads == 2
+    end, client)
+    assert(client:propose { "set", "a", 0 })
+    assert.equal("apply_failed", (select(3, a:wait())))
+    assert(client:propose { "set", "b", 2 })
+    assert.same({ true, 5 }, { b:wait() })
+  end)
+end)
