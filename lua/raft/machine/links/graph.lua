@@ -78,7 +78,7 @@ local function step_of(search, key)
 end
 
 local function search_table(search, node, t)
-  local values, is_complete = { ["(metatable)"] = getmetatable(t) }, true
+  local values = { ["(metatable)"] = getmetatable(t) }
   for key, value in next, t do
     search.forget_steps()
     if IS_NODE[type(value)] then
@@ -86,20 +86,19 @@ local function search_table(search, node, t)
       if step then
         values[step] = value
       else
-        is_complete = false
+        search.waiting[key] = search.waiting[key] or {}
+        table.insert(search.waiting[key], node)
       end
     end
   end
   connect(search, node, values)
-  if not is_complete then
-    table.insert(search.incomplete, node)
-  end
 end
 
 -- A name that several variables of a file have is no root.
 local function add_variable(search, name, value)
   if search.variables[name] == nil then
     search.variables[name] = value
+    table.insert(search.new_variables, name)
   elseif not rawequal(search.variables[name], value) then
     search.variables[name] = false
   end
@@ -185,30 +184,38 @@ local function add_roots(search, values)
     end
   end
   search_new_nodes(search)
-  for name, value in next, search.variables do
+  for _, name in ipairs(search.new_variables) do
+    local value = search.variables[name]
     if value and not search.roots[name] then
       variables[name] = search.nodes[value]
       search.roots[name] = variables[name]
     end
   end
+  search.new_variables = {}
   name_targets(search, "", variables, queue)
   name_targets(search, "", given, queue)
+  name_from(search, queue)
+end
+
+local function follow_key(search, node, key)
+  local step, queue = step_of(search, key), {}
+  connect(search, node, { [step] = search.values[node][key] })
+  add_roots(search, {})
+  name_targets(search, search.names[node],
+    { [step] = search.edges[node][step] }, queue)
   name_from(search, queue)
 end
 
 -- Follows the keys that are nodes themselves, until no more nodes turn up. The
 -- sandbox's pairs refuses such keys, so the code cannot reach the others.
 local function complete(search)
-  while search.incomplete[1] do
-    local nodes, count = search.incomplete, #search.values
-    search.incomplete = {}
-    for _, node in ipairs(nodes) do
-      search_table(search, node, search.values[node])
-    end
-    add_roots(search, {})
-    name_from(search, nodes)
-    if #search.values == count then
-      return
+  for _, key in ipairs(search.values) do -- the list grows meanwhile
+    search.forget_steps()
+    if search.waiting[key] then
+      for _, node in ipairs(search.waiting[key]) do
+        follow_key(search, node, key)
+      end
+      search.waiting[key] = nil
     end
   end
 end
@@ -224,7 +231,8 @@ end
 function graph.of(loader, class, options)
   local sandbox = assert(loader.sandbox)
   local search = { roots = {}, edges = {}, names = {}, uses = {}, nodes = {},
-    values = {}, searched = 0, variables = {}, incomplete = {}, aliases = {},
+    values = {}, searched = 0, variables = {}, new_variables = {}, aliases = {},
+    waiting = {}, -- by key without a name: the tables that have this key
     prefixes = { [loading.chunk_of(loader, "")] = "" }, env = sandbox.env,
     forget_steps = loader.host.forget_steps }
   local roots = { options = options, ["(machine)"] = class,
@@ -237,7 +245,7 @@ function graph.of(loader, class, options)
   end
   add_roots(search, roots)
   complete(search)
-  if search.incomplete[1] then -- a key may be raft.null, or math.max
+  if next(search.waiting) then -- a key may be raft.null, or math.max
     add_roots(search, { ["(globals)"] = sandbox.globals })
     complete(search)
   end
