@@ -7,10 +7,11 @@ local watched = require "spec.lua.watch.watched"
 -- Returns the warnings about a command that follows the making of a hole.
 local function warnings_of(body)
   local machine = watched.open(watched.service([[
-    function S:init() self.rooms, self.whole = { a = { 1, 2, 3 } }, { 1 } end
+    local Sized = require("raft.service").class("Sized", { __len = type })
+    function S:init() self.rooms, self.whole = { a = { 1, 2, 3 } }, { 1, 2 } end
     function S.command:leave() self.rooms.a[2] = nil end
     function S.command:use(id)
-      local seats, own = self.rooms[id], { 1, nil, 3 }
+      local seats, own, unpack = self.rooms[id], { 1, nil, 3 }, table.unpack
       ]] .. body .. "\nend"), { instructions = 1000000 })
   machine:propose "leave"
   assert.equal("ok", machine:propose("use", "a").status)
@@ -21,23 +22,27 @@ describe("a list of the state with a hole", function()
   for _, body in ipairs { "return #self.rooms.a", "return #self.rooms[id]",
     "seats[#seats + 1] = 4", "return #(seats)", "return #own + #seats",
     "return (function() return #seats end)()", "table.unpack(seats)",
-    "return #self.rooms['a']" } do
+    "return #self.rooms['a']", "unpack(seats)" } do
     it("is reported at: " .. body, function()
       local lines = warnings_of(body)
       assert.equal(1, #lines)
-      assert.matches("^5: %S+ got state.rooms.a, which has a nil before item 3",
+      assert.matches("^6: %S+ got state.rooms.a, which has a nil before item 3",
         lines[1])
     end)
   end
 
   it("is reported at table.insert", function()
-    assert.matches("^5: table.insert got a list with a nil",
+    assert.matches("^6: table.insert got a list with a nil",
       warnings_of("table.insert(seats, 4)")[1])
   end)
 
   for _, body in ipairs { "return #self.whole", "return #own", "-- #seats",
     "return '#seats'", "table.unpack(seats, 1, 3)", "return #self.rooms",
-    "return table.concat(seats, ' ', 1, 1)" } do
+    "return table.concat(seats, ' ', 1, 1)",
+    "local function sort() end\nsort(seats)",
+    "local maps = { concat = next }\nmaps.concat(seats)",
+    "setmetatable(seats, Sized)\nreturn #seats",
+    "for i = 1, #self.whole do self.whole[i] = nil end" } do
     it("is harmless at: " .. body, function()
       assert.same({}, warnings_of(body))
     end)

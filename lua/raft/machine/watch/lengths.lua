@@ -73,11 +73,14 @@ end
 
 -- Returns the operand that begins with the name at list[at], if it is one.
 local function read_operand(list, at)
-  local user = list[at - 1].kind
+  local user, library = list[at - 1].kind, nil
   if user == "(" and list[at - 3].kind ~= "function" then
     user = list[at - 2].text or list[at - 2].kind
+    if list[at - 3].kind == "." or list[at - 3].kind == ":" then
+      library = list[at - 4].text or ""
+    end
   end
-  if user ~= "#" and not ARGUMENTS[user] then
+  if user ~= "#" and not ARGUMENTS[user] or library and library ~= "table" then
     return nil
   end
   local steps, after = read_steps(list, at)
@@ -155,16 +158,27 @@ local function key_after_hole(list)
   return last > count and last or nil
 end
 
+-- A function of the machine may have the name of one of Lua's.
+local function is_lua_function(value)
+  return type(value) == "function" and getinfo(value, "S").what ~= "C"
+end
+
 -- Returns the function that the hook calls before a line with these operands.
+-- A loop returns to its first line, but does not take the length again. So the
+-- list that an operand has just had is not examined twice.
 local function new_stop(check, operands)
   return function()
     for _, operand in ipairs(operands) do
       local looks = check.looks[operand] or 0
       if looks < LOOKS_PER_CALL and operand.misses < MISSES_MAX
          and getinfo(2, "S").source == operand.chunk then
-        local list = value_of(operand, variables_at(2))
-        local last = key_after_hole(list)
-        check.looks[operand] = looks + 1
+        local variables, last = variables_at(2), nil
+        local list = value_of(operand, variables)
+        if not rawequal(list, check.lists[operand])
+           and not is_lua_function(variables[operand.user]) then
+          last = key_after_hole(list)
+        end
+        check.looks[operand], check.lists[operand] = looks + 1, list
         if last then
           check.looks[operand] = LOOKS_PER_CALL
           table.insert(check.found,
@@ -206,7 +220,7 @@ function lengths.new(watcher)
         stops[line] = new_stop(check, operands)
       end
     end
-    check.looks = {}
+    check.looks, check.lists = {}, {}
     if next(stops) then
       watcher.host.watch_lines(stops)
     end
