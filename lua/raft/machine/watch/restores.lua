@@ -29,9 +29,10 @@ end
 local function copy_constants(watcher, names)
   local copies, count = {}, 0
   for constant in watcher.host.next, names do
-    copies[constant] = {}
+    local copy = {}
+    copies[constant] = { pairs = copy, meta = debug.getmetatable(constant) }
     for key, value in watcher.host.next, constant do
-      copies[constant][key], count = value, count + 1
+      copy[key], count = value, count + 1
     end
   end
   return copies, count
@@ -39,7 +40,9 @@ end
 
 local function has_pairs_of(watcher, t, other)
   for key, value in watcher.host.next, other do
-    if not rawequal(rawget(t, key), value) then
+    local own = rawget(t, key)
+    local are_nans = not (rawequal(own, own) or rawequal(value, value))
+    if not (rawequal(own, value) or are_nans) then
       return false
     end
   end
@@ -51,8 +54,9 @@ end
 local function check_constants(watcher, instance, names, copies)
   local changed = {}
   for constant, copy in watcher.host.next, copies do
-    if not (has_pairs_of(watcher, constant, copy)
-            and has_pairs_of(watcher, copy, constant)) then
+    if not (has_pairs_of(watcher, constant, copy.pairs)
+            and has_pairs_of(watcher, copy.pairs, constant)
+            and rawequal(debug.getmetatable(constant), copy.meta)) then
       changed[constant], copies[constant] = true, nil
     end
   end
