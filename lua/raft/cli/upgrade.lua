@@ -122,11 +122,14 @@ end
 
 --- Returns the warnings of a dry run.
 ---@param report raft.upgrade.Report
+---@param with_doubts boolean? about constants, which do not fail --strict
 ---@return string[]
-function cli_upgrade.warnings(report)
+function cli_upgrade.warnings(report, with_doubts)
   local texts = require("raft.upgrade.settings").warnings(report)
-  for _, text in ipairs(require("raft.upgrade.keep").loss_texts(report)) do
-    texts[#texts + 1] = text
+  for i, text in ipairs(require("raft.upgrade.keep").loss_texts(report)) do
+    if with_doubts or not report.losses[i].is_doubt then
+      texts[#texts + 1] = text
+    end
   end
   for _, warning in ipairs(report.warnings or {}) do
     texts[#texts + 1] = warning_text(warning)
@@ -175,6 +178,11 @@ local function report_text(report)
   if report.emptied and report.emptied[1] then
     lines[#lines + 1] = ("remark: these fields of the machine become empty or"
       .. " go away: %s\n"):format(table.concat(report.emptied, ", "))
+  end
+  for _, loss in ipairs(report.losses or {}) do
+    if loss.is_doubt then
+      lines[#lines + 1] = "remark: " .. printable.line(loss.text) .. "\n"
+    end
   end
   if report.reruns then
     lines[#lines + 1] = reruns_text(report.reruns)

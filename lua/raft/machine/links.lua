@@ -30,7 +30,7 @@ local DOUBTS_MAX = 10
 ---@field lent { constant: table, before: table }[] the constants that an
 --- upgrade has put into the state so far, inner ones first
 ---@field graph string? an encoded raft.machine.Graph of the constants
----@field heirs table<string, string[]>? during an upgrade, see heirs.find
+---@field heirs table<string, raft.machine.Heir[]>? during an upgrade
 ---@field doubts string[] about the heirs that the last upgrade has chosen
 ---@field is_same fun(a: any, b: any): boolean of a stored value and another
 ---@field semantics integer
@@ -174,22 +174,25 @@ end
 
 -- Returns the constant of this code that takes the place of an old one, if any.
 local function heir_of(self, old_name, stored)
-  local names, heir = { old_name }, nil
+  local heirs, best, rival = { { name = old_name } }, nil, nil
   if self.heirs then
-    names = self.heirs[old_name] or {}
+    heirs = self.heirs[old_name] or {}
   end
-  for _, name in ipairs(names) do
-    local constant = self.constants[name]
+  for _, heir in ipairs(heirs) do
+    local constant = self.constants[heir.name]
     if constant and have_same_pairs(self, constant, stored) then
-      if not heir then
-        heir = constant
-      elseif #self.doubts < DOUBTS_MAX then
-        table.insert(self.doubts, "the constant " .. old_name .. " becomes "
-          .. self.constant_names[heir] .. ", but could also be " .. name)
+      if not best or heir.rank < best.rank then
+        best, rival = heir, nil
+      elseif heir.rank == best.rank then
+        rival = rival or heir
       end
     end
   end
-  return heir
+  if best and rival and #self.doubts < DOUBTS_MAX then
+    table.insert(self.doubts, "the constant " .. old_name .. " becomes "
+      .. best.name .. ", but could also be " .. rival.name)
+  end
+  return best and self.constants[best.name]
 end
 
 --- Returns the table that takes the place of a decoded one, whose own tables
@@ -332,11 +335,11 @@ end
 
 ---@param instance table
 ---@param facts raft.machine.Fact[] the shape of another instance
----@return { text: string, count: integer }[]
+---@return { text: string, count: integer, is_doubt: true? }[]
 function Links:lost(instance, facts)
   local losses = shape.lost(facts, instance, self.constant_names, self.hash)
   for _, text in ipairs(self.doubts) do
-    losses[#losses + 1] = { text = text, count = 1 }
+    losses[#losses + 1] = { text = text, count = 1, is_doubt = true }
   end
   return losses
 end

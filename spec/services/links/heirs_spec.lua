@@ -3,6 +3,7 @@
 -- Tests which constant of new code takes the place of one of the old code.
 
 local Rig = require "spec.services.rig"
+local cli_upgrade = require "raft.cli.upgrade"
 local core = require "raft.core"
 local steps = require "spec.services.links.steps"
 
@@ -21,11 +22,12 @@ local function upgrade(old, new, from, to)
   local shape = rig.machine:shape()
   assert(steps.upgrade(rig,
     steps.open_files(new, { semantics = to }).machine:code()))
-  for i, loss in ipairs(select(2, core.decode(rig.machine:shape(shape)))) do
+  local _, losses = core.decode(rig.machine:shape(shape))
+  for i, loss in ipairs(losses) do
     texts[i] = loss.text
   end
   steps.restart(rig)
-  return { rig:ask "is_same", texts }
+  return { rig:ask "is_same", texts }, losses
 end
 
 local PARTS = 'return require("raft.service").new(require "a", (require "b"))'
@@ -52,6 +54,21 @@ local KEPT = {
   ["an alias that now means another constant"]
     = edited("local R = { a = {}, b = {} } local DEFAULT = R.a", "R.a", "R.b",
       "R.a", "DEFAULT"),
+  ["the removal of the constant that its new alias has meant"] = edited(
+    "local R = { b = { 2 }, a = { 1 } } local DEFAULT = R.a", ", a.*",
+    "} local DEFAULT = R.b", "R.b", "DEFAULT"),
+  ["an alias that replaces its own"] = edited(
+    "local R = { a = {}, b = {} } local NOW, LATER = R.a, R.b", "R.a, ", "",
+    "R.b", "NOW, LATER"),
+  ["an alias that now means another item of a list"] = edited(
+    "local L = { {}, {} } local DEFAULT = L[1]", "1", "2", "L[1]", "DEFAULT"),
+  ["a new item before it in a list"] = edited(
+    "local R = { a = {} } local ALL = { R.a }", "R.a", "{}, R.a", "R.a", "ALL"),
+  ["another order of a list"] = edited("local A, B = {}, {} S.ALL = { A, B }",
+    "{ A, B }", "{ B, A }", "A", "B"),
+  ["the removal of the item before it in a list"] = edited(
+    "local A, B = { x = {} }, { x = {} } S.ALL = { A, B, { x = {} } }",
+    "A, B = %b{}(.*)A,", "A, B = nil%1", "B", "A"),
   ["a move to another file"] = { { main = OPEN },
     { main = keeping('local get = require "a"', "get()"),
       a = "local OPEN = {} return function() return OPEN end" } },
@@ -60,27 +77,46 @@ local KEPT = {
 describe("an upgrade", function()
   for name, case in require("raft.ordered").pairs(KEPT) do
     it("keeps a constant in spite of " .. name, function()
-      assert.same({ true, {} }, upgrade(case[1], case[2], 5, 5))
-      assert.same({ true, {} }, upgrade(case[1], case[2], 4, 5))
-      assert.same({ true, {} }, upgrade(case[1], case[2], 5, 4))
+      assert.same({ true, {} }, (upgrade(case[1], case[2], 5, 5)))
+      assert.same({ true, {} }, (upgrade(case[1], case[2], 4, 5)))
+      assert.same({ true, {} }, (upgrade(case[1], case[2], 5, 4)))
     end)
   end
 
   it("within revision 4 has the result that logs expect", function()
-    assert.same({ false, {} }, upgrade(TWINS[1], TWINS[2], 4, 4))
+    assert.same({ false, {} }, (upgrade(TWINS[1], TWINS[2], 4, 4)))
   end)
 
   it("does not put another constant in place of a removed one", function()
+    for old, new in pairs { ["{ A, B }"] = "{ B }", A = "B" } do
+      assert.same({ false,
+        { "state.kept is the constant A, and becomes a copy of it" } }, upgrade(
+        { main = keeping("local A, B = {}, {} S.ALL = " .. old, "A", "B") },
+        { main = keeping("local B = {} S.ALL = " .. new, "B") }))
+    end
+  end)
+
+  it("does not put the next of a list in place of a removed one", function()
+    local case = edited("local R = { b = {}, a = {} } S.ALL = { R.a, R.b, {} }",
+      ", a = {}(.*)R.a,", "%1", "S.ALL[1]", "R")
     assert.same({ false,
-      { "state.kept is the constant A, and becomes a copy of it" } }, upgrade(
-      { main = keeping("local A, B = {}, {} S.ALL = { A, B }", "A", "B") },
-      { main = keeping("local B = {} S.ALL = { B }", "B") }))
+      { "state.kept is the constant R.a, and becomes a copy of it" } },
+      upgrade(case[1], case[2]))
   end)
 
   it("says so if two constants could be the old one", function()
     local case = edited("local A = {} local B = A", "= A", "= {}", "A", "B")
-    assert.same({ true, { "the constant A becomes A, but could also be B" } },
-      upgrade(case[1], case[2]))
+    local text = "the constant A becomes A, but could also be B"
+    local result, losses = upgrade(case[1], case[2])
+    assert.same({ true, { text } }, result)
+
+    local report = { losses = losses, machine = "main.lua", differences = {},
+      commands = 0, failing = 0, last = 1, pause_us = 0, bytes = 0 }
+    local shown
+    local console = { out = function(printed) shown = printed end }
+    assert.equal(0, cli_upgrade.show(console, report, { strict = true }))
+    assert.matches("remark: " .. text, shown)
+    assert.matches(text, cli_upgrade.warnings(report, true)[1])
   end)
 
   it("does not count the search for constants as instructions", function()

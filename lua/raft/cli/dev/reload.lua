@@ -33,7 +33,7 @@ end
 ---@param report raft.upgrade.Report
 ---@return string[]
 local function warnings_of(report)
-  local texts = cli_upgrade.warnings(report)
+  local texts = cli_upgrade.warnings(report, true)
   for _, one in ipairs(report.differences) do
     if not texts[1] and one.old.status == "ok" and one.new.status ~= "ok"
        and not refusal.of_service(one.new.value, one.new.status) then

@@ -19,8 +19,15 @@ local HEIRS_MAX = 4 -- for each node, so that the search stays linear
 ---@field old integer
 ---@field new integer
 ---@field length integer of the shortest such path
+---@field is_listed boolean each such path has a position in a list
+---@field parent raft.machine.Pair|{ length: integer }
+---@field is_stray boolean?
 
-local function add_pair(search, old, new, length)
+---@class raft.machine.Heir
+---@field name string
+---@field rank integer a lower one is more likely to be the old constant
+
+local function add_pair(search, old, new, parent)
   local found = search.by_old[old] or {}
   search.by_old[old] = found
   for _, pair in ipairs(found) do
@@ -29,20 +36,26 @@ local function add_pair(search, old, new, length)
     end
   end
   if #found < HEIRS_MAX then
-    local pair = { old = old, new = new, length = length }
+    local pair = { old = old, new = new, length = parent.length + 1,
+      is_listed = search.follows_lists, parent = parent }
     found[#found + 1], search.queue[#search.queue + 1] = pair, pair
+    search.by_new[new] = search.by_new[new] or pair
   end
 end
 
-local function follow(search, old_edges, new_edges, length)
+local function follow(search, old_edges, new_edges, parent)
   search.forget_steps()
   if not (old_edges and new_edges) then
     return
   end
   for _, step in ipairs(graph.steps(old_edges)) do
     search.forget_steps()
-    if old_edges[step] and new_edges[step] then
-      add_pair(search, old_edges[step], new_edges[step], length)
+    local old, new = old_edges[step], new_edges[step]
+    local is_position = match(step, "^%[%d+%]$")
+    if old and new and (search.follows_lists or not is_position) then
+      add_pair(search, old, new, parent)
+    elseif old and not new and not is_position and not match(step, "^:") then
+      search.has_lost_name[old] = true
     end
   end
 end
@@ -64,43 +77,63 @@ local function moved_roots(roots, others)
   return moved
 end
 
--- An alias such as DEFAULT or LIST[1] may now lead to another constant, which
--- then has a better claim to that heir.
----@param pair raft.machine.Pair
----@param claim raft.machine.Pair? of an old node that has only this heir
-local function is_outdone(search, pair, claim)
-  return claim ~= nil and claim ~= pair
-    and (#search.by_old[pair.old] > 1 or claim.length < pair.length)
+-- Positions come last, since an edit of a list shifts them.
+local function find_pairs(search, old, new)
+  follow(search, old.roots, new.roots, { length = 0 })
+  follow(search, moved_roots(old.roots, new.roots),
+    moved_roots(new.roots, old.roots), { length = 1 })
+  for _, follows_lists in ipairs { false, true } do
+    search.follows_lists = follows_lists
+    for _, pair in ipairs(search.queue) do -- the queue grows meanwhile
+      follow(search, old.edges[pair.old], new.edges[pair.new], pair)
+    end
+  end
 end
 
---- Returns the names of the heirs by the name of each old constant. An heir
+-- Returns whether the old node seems removed, and this path is only an alias
+-- that now leads to another node's heir.
+local function is_stray(search, pair)
+  local first = search.by_new[pair.new]
+  if not (search.has_lost_name[pair.old] or pair.parent.is_stray) then
+    return false
+  elseif pair.is_listed ~= first.is_listed then
+    return true
+  end
+  return #search.by_old[first.old] == 1 and first.length < pair.length
+end
+
+--- Returns the heirs by the name of each old constant. Within a rank, an heir
 --- with a shorter path comes first.
 ---@param old raft.machine.Graph
 ---@param new raft.machine.Graph
 ---@param host table
----@return table<string, string[]>
+---@return table<string, raft.machine.Heir[]>
 function heirs.find(old, new, host)
-  local search = { by_old = {}, queue = {}, forget_steps = host.forget_steps }
-  follow(search, old.roots, new.roots, 1)
-  follow(search, moved_roots(old.roots, new.roots),
-    moved_roots(new.roots, old.roots), 2)
-  for _, pair in ipairs(search.queue) do -- the queue grows meanwhile
-    follow(search, old.edges[pair.old], new.edges[pair.new], pair.length + 1)
-  end
+  local search = { by_old = {}, by_new = {}, queue = {}, has_lost_name = {},
+    follows_lists = false, forget_steps = host.forget_steps }
+  find_pairs(search, old, new)
 
-  local claims, found = {}, {}
+  -- An alias such as DEFAULT may now lead to the only heir of another node.
+  local is_claimed, found = {}, {}
   for _, pair in ipairs(search.queue) do
     host.forget_steps()
-    if #search.by_old[pair.old] == 1 and not claims[pair.new] then
-      claims[pair.new] = pair
+    if old.names[pair.old] then -- the number of functions may differ on Lua 5.3
+      pair.is_stray = is_stray(search, pair)
+    end
+    if #search.by_old[pair.old] == 1 and not pair.is_stray then
+      is_claimed[pair.new] = true
     end
   end
   for _, pair in ipairs(search.queue) do
     local name, heir = old.names[pair.old], new.names[pair.new]
     host.forget_steps()
-    if name and heir and not is_outdone(search, pair, claims[pair.new]) then
+    if name and heir and not pair.is_stray then
+      local rank = pair.is_listed and 1 or 0
+      if is_claimed[pair.new] then
+        rank = rank + 2
+      end
       found[name] = found[name] or {}
-      table.insert(found[name], heir)
+      table.insert(found[name], { name = heir, rank = rank })
     end
   end
   return found
