@@ -105,6 +105,28 @@ describe("an empty object", function()
     assert.same({ "ok", 1 }, { workshop.try(body) })
     assert.equal("apply_failed", (workshop.try(body, { semantics = 4 })))
   end)
+
+  it("is the only table whose protected metatable can be replaced", function()
+    assert.equal("apply_failed",
+      (workshop.try "setmetatable(setmetatable({}, { __metatable = 1 }), {})"))
+  end)
+
+  it("keeps its marker until rawset gives it a key", function()
+    local body = "return getmetatable(rawset(raft.map {}, 1, %s)) ~= nil"
+    assert.same({ "ok", true }, { workshop.try(body:format "nil") })
+    assert.same({ "ok", false }, { workshop.try(body:format "1") })
+    assert.same({ "ok", true },
+      { workshop.try(body:format "1", { semantics = 4 }) })
+  end)
+end)
+
+describe("revision 4", function()
+  it("treats the key -0.0 and %q as Lua does", function()
+    local body = [[return next { [-tonumber "0.0"] = 1 }
+      .. tostring((pcall(string.format, "%q", {})))]]
+    assert.same({ workshop.try(body, { sandbox = false }) },
+      { workshop.try(body, { semantics = 4 }) })
+  end)
 end)
 
 describe("%q", function()

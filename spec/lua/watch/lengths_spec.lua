@@ -39,6 +39,8 @@ describe("a list of the state with a hole", function()
   for _, body in ipairs { "return #self.whole", "return #own", "-- #seats",
     "return '#seats'", "table.unpack(seats, 1, 3)", "return #self.rooms",
     "return table.concat(seats, ' ', 1, 1)",
+    "seats.aa = {}\nreturn #seats[id .. id]",
+    "local function sort(seats) end",
     "local function sort() end\nsort(seats)",
     "local maps = { concat = next }\nmaps.concat(seats)",
     "setmetatable(seats, Sized)\nreturn #seats",

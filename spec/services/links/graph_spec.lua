@@ -9,12 +9,12 @@ local workshop = require "spec.support.workshop"
 -- Returns the name that a snapshot has for the value of 'kept'.
 local function name_of(top, kept, files)
   files = files or {}
-  files.main = Rig.file_of(("%s function S:init() self.kept = %s end"):format(
-    top, kept))
-  local rig = steps.open_files(files)
+  files.main = Rig.file_of(("%s function S:init(options) self.kept = %s end")
+    :format(top, kept))
+  local rig = steps.open_files(files, { options = { a = {} } })
   local facts = require("raft.upgrade.version").decode(rig.machine:shape())
   rig.machine:close()
-  return facts[1].constant
+  return facts[1] and facts[1].constant
 end
 
 describe("the name of a constant under revision 5", function()
@@ -26,8 +26,11 @@ describe("the name of a constant under revision 5", function()
     { "T[(K)].a", "local K = {} local T = { [K] = { a = {} } }", "T[K].a" },
     { "T(metatable).__index.a",
       "local T = setmetatable({}, { __index = { a = {} } })", "T.a" },
-    { "g():C", "local function new() " .. GET .. " end local f, g = new(),"
-      .. " new()", "f and g()" },
+    { "f():C", "local function new() " .. GET .. " end local f, g = new(),"
+      .. " new()", "g and f()" },
+    { "options.a", "", "options.a" },
+    { "(classes).K.a", 'service.class("K", { a = {} })',
+      'require("raft.service.classes").by_name.K.a' },
     { "C", "local T = {} do local C = {} T[T] = function() return C end end",
       "T[T]()" },
     { "a:C", 'local get = require "a"', "get()", { a = GET } },
@@ -40,6 +43,17 @@ describe("the name of a constant under revision 5", function()
       assert.equal(case[1], name_of(case[2], case[3], case[4]))
     end)
   end
+
+  it("has all digits of an integer key", function()
+    local key = rawget(math, "maxinteger") or 7
+    assert.equal("T[" .. key .. "]",
+      name_of("local T = { [" .. key .. "] = {} }", "T[" .. key .. "]"))
+  end)
+
+  it("is missing for the tables of luaraft", function()
+    assert.is_nil(name_of("", 'require "raft.service.topics"'))
+    assert.is_nil(name_of("", "math"))
+  end)
 end)
 
 describe("the search for constants", function()

@@ -69,6 +69,7 @@ local KEPT = {
   ["the removal of the item before it in a list"] = edited(
     "local A, B = { x = {} }, { x = {} } S.ALL = { A, B, { x = {} } }",
     "A, B = %b{}(.*)A,", "A, B = nil%1", "B", "A"),
+  ["a NaN in it"] = edited("local C = { 0 / 0 }", "$", " ", "C"),
   ["a move to another file"] = { { main = OPEN },
     { main = keeping('local get = require "a"', "get()"),
       a = "local OPEN = {} return function() return OPEN end" } },
@@ -117,6 +118,16 @@ describe("an upgrade", function()
     assert.equal(0, cli_upgrade.show(console, report, { strict = true }))
     assert.matches("remark: " .. text, shown)
     assert.matches(text, cli_upgrade.warnings(report, true)[1])
+  end)
+
+  it("does not guess between namesakes that have both moved", function()
+    local main = PARTS:gsub('"a"', '"c"'):gsub('"b"', '"d"')
+    local function part(command)
+      return keeping("local OPEN = {}", "OPEN"):gsub(":keep", ":" .. command)
+        :gsub(":is_same", ":is_" .. command)
+    end
+    assert.matches("becomes a copy", upgrade(TWINS[1],
+      { main = main, c = part "c", d = part "d" })[2][1])
   end)
 
   it("does not count the search for constants as instructions", function()

@@ -155,6 +155,18 @@ describe("a whole float", function()
     assert.equal(twin.machine:digest(), rig.machine:digest())
   end)
 
+  it("does not stay in a constant if migrate has put it there", function()
+    for _, float in ipairs { 'tonumber "0.0"', '-tonumber "0.0"' } do
+      local rig = steps.open([[local C = { 0 }
+        function S:init() self.c = C end
+        function S.question:text() return C[1] .. "" end
+        function S:migrate(image) self:restore(image) self.c[1] = ]] .. float
+        .. " end")
+      assert(steps.upgrade(rig, rig.machine:code()))
+      assert.equal("0", rig:ask "text")
+    end
+  end)
+
   it("stays in a constant, in place of an equal number", function()
     local rig = steps.open("local C = { a = 0 }" .. SHARE:gsub("{}", "C"))
     rig:run "split"
