@@ -181,6 +181,16 @@ describe("a further argument", function()
     assert.is_true(rig:run("forget", " k"))
   end)
 
+  it("does not shorten a lease by such an accident", function()
+    rig = Rig.new(ALL .. [[function S.command:beat(id)
+      return self.command["lease.renew"](self, id:gsub(" ", ""))
+    end]])
+    local id = rig:run("lease.grant", "2s")
+    assert.is_true(rig:run("beat", " " .. id))
+    rig:pass(S)
+    assert.is_true(rig:ask("lease.lives", id))
+  end)
+
   it("is left to a user's guard", function()
     for name, subject in pairs { purge = "q", delete = "k", transact = {},
       ["lease.renew"] = "id" } do

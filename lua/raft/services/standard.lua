@@ -26,10 +26,6 @@ local function is_standard(self, name)
     and self.ready[name] == kept.ready[name]
 end
 
---- Returns whether the service has no handler or guard of its own for a name.
----@type fun(self: raft.Service, name: string): boolean
-standard.is_standard = is_standard
-
 --- Returns whether a command has its arguments straight from the client. A
 -- user's handler or guard may have its own use for further ones, or pass them
 -- by accident, as with the second result of gsub.

@@ -69,7 +69,7 @@ end
 ---@param ttl string|number|nil
 ---@return boolean lives
 function leases.renew(self, id, ttl)
-  if ttl and not standard.is_standard(self, "lease.renew")
+  if ttl and not standard.is_direct(self, "lease.renew")
      and not units.read(ttl, units.DURATIONS) then
     ttl = nil -- the argument is for a user's handler or guard
   end
