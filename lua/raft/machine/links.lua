@@ -14,6 +14,7 @@ local links = {}
 local error, ipairs, next, type = error, ipairs, next, type
 local rawequal, rawget, rawset = rawequal, rawget, rawset
 local getmetatable, setmetatable = debug.getmetatable, debug.setmetatable
+local gmatch = string.gmatch
 local is_compact = package.loaded["raft.compact"].is_compact
 local number_type = rawget(math, "type") or type
 
@@ -195,6 +196,18 @@ local function heir_of(self, old_name, stored)
   return best and self.constants[best.name]
 end
 
+-- After --repair, any beginning of a stored name may have become an alias.
+local function constant_of(self, name)
+  if self.constants[name] or not name or self.semantics == 4 then
+    return self.constants[name]
+  end
+  local path = ""
+  for step in gmatch(name, ".[^.[]*") do
+    path = self.constant_names[self.constants[path .. step]] or path .. step
+  end
+  return self.constants[path]
+end
+
 --- Returns the table that takes the place of a decoded one, whose own tables
 -- have been linked.
 ---@param stored table
@@ -212,7 +225,7 @@ function Links:link(stored, class_name, constant_name, way)
   end
   local constant
   if way == "restore" then
-    constant = self.constants[constant_name]
+    constant = constant_of(self, constant_name)
     if constant then
       overwrite(self, constant, stored)
     end

@@ -141,8 +141,9 @@ describe("an upgrade", function()
 end)
 
 describe("a repair that gives a constant a shorter name", function()
-  it("keeps that constant", function()
-    local case = KEPT["a lost alias"]
+  it("keeps that constant, and those in it", function()
+    local case = edited("local R = { a = { { x = {} } } } local A = R.a",
+      "= R.a", "", "R.a[1].x", "A")
     local rig, repaired = steps.open_files(case[2]), steps.open_files(case[1])
     rig:run "keep"
     assert(repaired:restore(rig))

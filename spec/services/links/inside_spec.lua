@@ -157,12 +157,13 @@ describe("a whole float", function()
 
   it("does not stay in a constant if migrate has put it there", function()
     for _, float in ipairs { 'tonumber "0.0"', '-tonumber "0.0"' } do
-      local rig = steps.open([[local C = { 0 }
+      local source = [[local C = { 0 }
         function S:init() self.c = C end
         function S.question:text() return C[1] .. "" end
         function S:migrate(image) self:restore(image) self.c[1] = ]] .. float
-        .. " end")
-      assert(steps.upgrade(rig, rig.machine:code()))
+        .. " end"
+      local rig = steps.open(source, { semantics = 4 })
+      assert(steps.upgrade(rig, steps.code_of(source)))
       assert.equal("0", rig:ask "text")
     end
   end)
