@@ -48,17 +48,30 @@ void machine_links_push_method (lua_State *L, const char *name) {
   lua_insert (L, -2);
 }
 
-/* forget_steps (): the limit on instructions is for the machine's own code. */
-static int forget_steps (lua_State *L) {
+/* call_unlimited (function, ...) calls a function of luaraft without the limits
+** on instructions and memory, which users have chosen for their own code. */
+static int call_unlimited (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
-  self->instructions = 0;
-  return 0;
+  uint64_t limit = self->limit, instructions = self->options.instructions;
+  uint64_t counted = self->instructions, spent = self->spent;
+  int status;
+  self->limit = UINT64_MAX;
+  self->options.instructions = 0;
+  status = lua_pcall (L, lua_gettop (L) - 1, 0, 0);
+  if (self->bytes > limit / 2) {
+    machine_collect (L, self);
+  }
+  self->limit = limit;
+  self->options.instructions = instructions;
+  self->instructions = counted;
+  self->spent = spent;
+  return status == LUA_OK ? 0 : lua_error (L);
 }
 
 void machine_links_add_host (lua_State *L, struct lua_machine *self) {
   lua_pushlightuserdata (L, self);
-  lua_pushcclosure (L, forget_steps, 1);
-  lua_setfield (L, -2, "forget_steps");
+  lua_pushcclosure (L, call_unlimited, 1);
+  lua_setfield (L, -2, "call_unlimited");
 }
 
 int machine_links_export (lua_State *L, struct raft_buffer *out) {

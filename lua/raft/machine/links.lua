@@ -65,7 +65,6 @@ local function find_constants(self, loader, class, options)
       = require("raft.machine.links.constants").find(loader, class, options)
   end
   for node, value in ipairs(values) do
-    self.host.forget_steps()
     if self.semantics > 4 and type(value) == "table" then
       local name = graph.names[node] --[[@as string]]
       self.constant_names[value], self.constants[name] = name, value
@@ -89,7 +88,7 @@ function links.new(loader, class, options)
     self.library = loader.loaded["raft.service.classes"]
   end
   if self.library then
-    find_constants(self, loader, class, options)
+    self.host.call_unlimited(find_constants, self, loader, class, options)
     self.classes, self.class_names = self.library.by_name, self.library.names
   end
   setmetatable(self, Links)
@@ -164,9 +163,11 @@ function Links:begin_upgrade(graph, semantics)
   if semantics == 4 and self.semantics == 4 then
     return
   end
-  local _, old = assert(self.host.decode(graph))
-  local _, new = assert(self.host.decode(self.graph))
-  self.heirs = require("raft.machine.links.heirs").find(old, new, self.host)
+  self.host.call_unlimited(function()
+    local _, old = assert(self.host.decode(graph))
+    local _, new = assert(self.host.decode(self.graph))
+    self.heirs = require("raft.machine.links.heirs").find(old, new)
+  end)
   self.is_same = is_equal
   if semantics > 4 and self.semantics > 4 then
     self.is_same = is_identical

@@ -56,8 +56,8 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field emptied string[]? the machine's fields that the conversion empties
 ---@field warnings raft.upgrade.Warning[]? Lua errors on the converted state
 ---@field losses { text: string, count: integer, is_doubt: true? }[]?
---- shared tables that the
---- conversion splits, and metatables and constants that it drops
+--- shared tables that the conversion splits, and metatables and constants that
+--- it drops
 ---@field dropped_options string[]? see settings.lua
 ---@field kept_fields string[]? likewise
 ---@field left_fields string[]? likewise

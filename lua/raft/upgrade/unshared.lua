@@ -67,14 +67,14 @@ end
 ---@param code string
 ---@param real raft.upgrade.Fields
 local function compare(load, code, real)
-  local one, entry = load(), real.entry
+  local one, entry = load(), assert(real.entry)
   local ok, message = one.machine:prepare { code = code, unshared = true,
     number = one.stored.number + 1, index = entry.index, time = entry.time,
     closes_first = true }
   local apart = ok and one.machine:switch() and emptied.fields(one.machine)
   one.machine:close()
-  player.need(apart, message or "the result cannot be read")
-  return differences(real.new, apart)
+  return differences(real.new,
+    player.need(apart, message or "the result cannot be read"))
 end
 
 --- Adds 'shared_differences' or 'shared_unchecked' to the result of an upgrade
@@ -94,7 +94,8 @@ function unshared.note(result, codes, real, load)
   if ok then
     result.shared_differences = found[1] and found
   elseif player.is_failure(found) then
-    result.shared_unchecked = "with a copy at each place: " .. found.message
+    local failure = found --[[@as raft.upgrade.Failure]]
+    result.shared_unchecked = "with a copy at each place: " .. failure.message
   elseif found == "not enough memory" then
     result.shared_unchecked = found
   else

@@ -62,10 +62,13 @@ describe("the search for constants", function()
     local key, count = {}, 0
     local chain = { key }
     for _ = 1, %d do chain[key] = {} key = chain[key] end
-    local _, values = require("raft.machine.links.graph").of({ sandbox = {},
+    local graph = require "raft.machine.links.graph"
+    if jit then jit.off() end
+    debug.sethook(function() count = count + 1 end, "", 100)
+    local _, values = graph.of({ sandbox = {},
       origin = { name = "" }, sources = {},
-      loaded = { ["raft.service.classes"] = {} },
-      host = { forget_steps = function() count = count + 1 end } }, chain)
+      loaded = { ["raft.service.classes"] = {} } }, chain)
+    debug.sethook()
     return { steps = count, nodes = #values }
   ]]
 
@@ -73,6 +76,6 @@ describe("the search for constants", function()
     local _, short = workshop.try(CHAIN:format(100), { sandbox = false })
     local _, long = workshop.try(CHAIN:format(200), { sandbox = false })
     assert.equal(202, long.nodes)
-    assert.is_true(long.steps <= 2 * short.steps)
+    assert.is_true(short.steps < long.steps and long.steps < 3 * short.steps)
   end)
 end)

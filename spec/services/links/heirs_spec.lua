@@ -130,6 +130,14 @@ describe("an upgrade", function()
       { main = main, c = part "c", d = part "d" })[2][1])
   end)
 
+  it("needs no memory of the machine to search for constants", function()
+    local files = { main = keeping(
+      "local T = {} for i = 1, 15000 do T[i] = {} end", "T[7]") }
+    local rig = steps.open_files(files, { semantics = 4, memory = 5 * 2 ^ 20 })
+    rig:run "keep"
+    assert.is_true(rig:ask "is_same")
+  end)
+
   it("does not count the search for constants as instructions", function()
     local rig = steps.open_files({ main = keeping(
       "local T = {} for i = 1, 5000 do T[i] = { {} } end", "T[7]") },

@@ -19,6 +19,7 @@ local CONSTANTS = [[
   local PLANS = { [KEY] = {}, [true] = {}, [0.19] = {}, [raft.null] = {},
     [math.max] = {}, rates = { 2 / 2, 0 / 0 } }
   PLANS[ PLANS[KEY] ] = {}
+  PLANS[require("raft.ordered").count] = {}
   local CHAIN = { last = {} }
   for _ = 1, 70 do CHAIN = { next = CHAIN } end
   local function keeper() local OWN = {} return function() return OWN end end
@@ -30,7 +31,7 @@ local CONSTANTS = [[
     while link.next do link = link.next end
     return { OPEN, PLANS[KEY], PLANS[true], PLANS[0.19], PLANS[raft.null],
       PLANS[math.max], PLANS.rates, PLANS[ PLANS[KEY] ], link.last, first(),
-      second(), loaded() }
+      second(), PLANS[require("raft.ordered").count], loaded() }
   end
 ]]
 

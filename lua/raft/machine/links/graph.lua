@@ -58,7 +58,6 @@ end
 -- Adds the edges to these values, which are given by step.
 local function connect(search, node, values)
   for _, step in ipairs(graph.steps(values)) do
-    search.forget_steps()
     search.edges[node] = search.edges[node] or {}
     search.edges[node][step] = node_of(search, values[step])
   end
@@ -80,7 +79,6 @@ end
 local function search_table(search, node, t)
   local values = { ["(metatable)"] = getmetatable(t) }
   for key, value in next, t do
-    search.forget_steps()
     if IS_NODE[type(value)] then
       local step = step_of(search, key)
       if step then
@@ -130,7 +128,6 @@ local function search_new_nodes(search)
   while search.searched < #search.values do
     local node = search.searched + 1
     local value = search.values[node]
-    search.forget_steps()
     if type(value) == "table" then
       search_table(search, node, value)
     elseif type(value) == "function" then
@@ -146,7 +143,6 @@ end
 local function name_targets(search, prefix, edges, queue)
   for _, step in ipairs(graph.steps(edges)) do
     local node, name = edges[step], sub(prefix .. step, 1, NAME_BYTES)
-    search.forget_steps()
     if type(search.values[node]) == "function" then
       -- Lua 5.3 makes one function of two equal ones, unless it has collected
       -- garbage in between. So their number must not enter a table's name.
@@ -166,7 +162,6 @@ end
 
 local function name_from(search, queue)
   for _, node in ipairs(queue) do -- the queue grows meanwhile
-    search.forget_steps()
     if search.edges[node] then
       name_targets(search, search.names[node], search.edges[node], queue)
     end
@@ -210,7 +205,6 @@ end
 -- sandbox's pairs refuses such keys, so the code cannot reach the others.
 local function complete(search)
   for _, key in ipairs(search.values) do -- the list grows meanwhile
-    search.forget_steps()
     if search.waiting[key] then
       for _, node in ipairs(search.waiting[key]) do
         follow_key(search, node, key)
@@ -233,8 +227,7 @@ function graph.of(loader, class, options)
   local search = { roots = {}, edges = {}, names = {}, uses = {}, nodes = {},
     values = {}, searched = 0, variables = {}, new_variables = {}, aliases = {},
     waiting = {}, -- by key without a name: the tables that have this key
-    prefixes = { [loading.chunk_of(loader, "")] = "" }, env = sandbox.env,
-    forget_steps = loader.host.forget_steps }
+    prefixes = { [loading.chunk_of(loader, "")] = "" }, env = sandbox.env }
   local roots = { options = options, ["(machine)"] = class,
     ["(classes)"] = loader.loaded["raft.service.classes"].by_name }
   for name in next, loader.sources do
@@ -246,7 +239,8 @@ function graph.of(loader, class, options)
   add_roots(search, roots)
   complete(search)
   if next(search.waiting) then -- a key may be raft.null, or math.max
-    add_roots(search, { ["(globals)"] = sandbox.globals })
+    add_roots(search, { ["(globals)"] = sandbox.globals,
+      ["(loaded)"] = loader.loaded })
     complete(search)
   end
   return { roots = search.roots, edges = search.edges, names = search.names },

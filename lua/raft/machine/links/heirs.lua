@@ -44,12 +44,10 @@ local function add_pair(search, old, new, parent)
 end
 
 local function follow(search, old_edges, new_edges, parent)
-  search.forget_steps()
   if not (old_edges and new_edges) then
     return
   end
   for _, step in ipairs(graph.steps(old_edges)) do
-    search.forget_steps()
     local old, new = old_edges[step], new_edges[step]
     local is_position = match(step, "^%[%d+%]$")
     if old and new and (search.follows_lists or not is_position) then
@@ -106,17 +104,15 @@ end
 --- with a shorter path comes first.
 ---@param old raft.machine.Graph
 ---@param new raft.machine.Graph
----@param host table
 ---@return table<string, raft.machine.Heir[]>
-function heirs.find(old, new, host)
+function heirs.find(old, new)
   local search = { by_old = {}, by_new = {}, queue = {}, has_lost_name = {},
-    follows_lists = false, forget_steps = host.forget_steps }
+    follows_lists = false }
   find_pairs(search, old, new)
 
   -- An alias such as DEFAULT may now lead to the only heir of another node.
   local is_claimed, found = {}, {}
   for _, pair in ipairs(search.queue) do
-    host.forget_steps()
     if old.names[pair.old] then -- the number of functions may differ on Lua 5.3
       pair.is_stray = is_stray(search, pair)
     end
@@ -126,7 +122,6 @@ function heirs.find(old, new, host)
   end
   for _, pair in ipairs(search.queue) do
     local name, heir = old.names[pair.old], new.names[pair.new]
-    host.forget_steps()
     if name and heir and not pair.is_stray then
       local rank = pair.is_listed and 1 or 0
       if is_claimed[pair.new] then
