@@ -53,7 +53,8 @@ static enum start_kind kind_of (const struct replica *replica) {
   if (!replica_is_new (replica)) {
     return replica_has_ticks (replica) ? START_USED_TICKS : START_USED;
   }
-  if (replica_code (replica)->running.code.has_signals) {
+  if (replica_code (replica)->running.code.has_signals
+      || replica_has_ticks (replica)) {
     return START_NEW_SIGNALS;
   }
   return replica->options.assumes_format_2 ? START_NEW_FORMAT_2 : START_NEW;

@@ -164,7 +164,9 @@ describe("a new cluster without older builds #long", function ()
     for id = 1, 2 do
       cluster:start(id, nil, { machine = path, format = 2 })
     end
-    ledger.await(cluster, 1)
+    cluster:wait("the code for version 1", function ()
+      return cluster:status(cluster:leader()).machine_version_deferred
+    end)
     assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, "string.rep('x', 2^22)") }))
     -- Member 3 reports its failure to the leader just before it exits. That
