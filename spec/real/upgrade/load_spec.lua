@@ -165,7 +165,7 @@ describe("a new cluster without older builds #long", function ()
       cluster:start(id, nil, { machine = path, format = 2 })
     end
     cluster:wait("the code for version 1", function ()
-      return cluster:status(cluster:leader()).machine_version_deferred
+      return select(2, cluster:leader()).machine_version_deferred
     end)
     assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, "string.rep('x', 2^22)") }))

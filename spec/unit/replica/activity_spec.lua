@@ -72,7 +72,9 @@ describe("replica: the code of version 1", function ()
     made:snapshot(follower)
     start(3, SOURCES[leader])
     made:run(SECOND)
-    assert.equal("snapshot pull open restore restored apply", release(follower))
+    -- The snapshot is blank, so version 1 replaces it, and its state.
+    assert.equal("snapshot pull open restore restored"
+      .. " open snapshot apply pull apply", release(follower))
   end)
 
   it("is loaded once", function ()
