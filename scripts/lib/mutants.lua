@@ -98,7 +98,6 @@ local BY_SPEC = {
   file_before_first_version = "spec/sim/upgrade_bugs_spec only",
   first_append_unchecked = "spec/paper/section_7_compaction only",
   lease_gone_with_link = "spec/paper/diss_6_4_1 only",
-  lost_first_version_kept = "spec/sim/lost_version_bugs_spec only",
   position_not_awaited = "spec/sim/set_back_spec only",
   position_not_stored = "spec/unit/replica/bugs_spec only",
   tick_from_wall_clock = "spec/ticks/ticks_bugs_spec only",
