@@ -104,7 +104,7 @@ cross_build() (
 copy_checkout() {
   rm -rf "$1"
   mkdir -p "$1/build/gcc"
-  cp -R core docs lua scripts spec "$1"
+  cp -RL core docs lua scripts spec "$1"
   cp -R "$2"/lua-* "$1/build/gcc"
 }
 
