@@ -13,6 +13,9 @@
 #define OTHER_CONNECTIONS ((uint64_t)64)
 /* There is one spare place (places.h) for this many regular ones. */
 #define SPARE_SHARE 32u
+/* Guests get as many places, but at most one in this many of the other
+** connections. So they take no descriptor from regular places. */
+#define GUEST_SHARE 4u
 #define HTTPS_DESCRIPTORS 3u /* the most that a connection takes */
 /* The most memory that an unauthenticated peer can make an OpenSSL session
 ** allocate. Most of it is the buffer for a ClientHello that declares a size of
@@ -41,6 +44,7 @@ static uint64_t descriptors_allowed (void) {
 int real_connections_init (struct real_server *server) {
   struct real_places *regular = &server->clients.regular;
   struct real_places *spare = &server->clients.spare;
+  struct real_places *guest = &server->clients.guest;
   uint64_t descriptors = descriptors_allowed ();
   uint64_t for_clients
     = descriptors - least (OTHER_CONNECTIONS, descriptors / 2);
@@ -49,6 +53,8 @@ int real_connections_init (struct real_server *server) {
   spare->count_most = least (regular->count_most, for_clients) / SPARE_SHARE;
   spare->descriptors_most = least (HTTPS_DESCRIPTORS * spare->count_most,
                                    for_clients / SPARE_SHARE);
+  guest->count_most = spare->count_most;
+  guest->descriptors_most = (descriptors - for_clients) / GUEST_SHARE;
   regular->descriptors_most = for_clients - spare->descriptors_most;
   server->clients.limit
     = least (regular->count_most, regular->descriptors_most);

@@ -147,18 +147,21 @@ void real_admission_remove (struct real_admission *admission,
 
 struct real_applicant *real_admission_victim (
   const struct real_admission *admission, bool for_memory) {
-  struct real_applicant *oldest = NULL;
+  struct real_applicant *oldest = NULL, *stranger = NULL;
   for (struct real_applicant *one = admission->oldest; one != NULL;
        one = one->newer) {
     if (for_memory && one->bytes == 0) {
       continue;
     }
-    if (!one->is_preferred && !one->is_authenticated) {
+    if (one->is_dispensable) {
       return one;
+    }
+    if (stranger == NULL && !one->is_preferred && !one->is_authenticated) {
+      stranger = one;
     }
     oldest = oldest != NULL ? oldest : one;
   }
-  return oldest;
+  return stranger != NULL ? stranger : oldest;
 }
 
 struct real_applicant *real_admission_surplus (

@@ -40,6 +40,7 @@ struct real_applicant {
   bool is_preferred;     /* has a member's address or a member's certificate */
   /* has a valid certificate, but has not sent its first message yet */
   bool is_authenticated;
+  bool is_dispensable; /* was refused a wait, so it is closed first */
 };
 
 struct real_failures {

@@ -48,6 +48,7 @@ struct real_connection {
   bool is_shaking_hands;
   bool has_text_errors;  /* as the client's greeting asks */
   bool is_pooled;        /* gives way when it is idle (places.h) */
+  bool has_backup;       /* never gives way: that would end the backup */
   bool is_refused;       /* close after sending, if it still has no place */
   bool must_close;       /* too much unsent data: close immediately */
   bool closed_by_member; /* we hang up: close after all data is sent */
@@ -106,6 +107,9 @@ bool incoming_take_free_place (struct real_connection *connection,
 bool incoming_take_place (struct real_connection *connection,
                           enum real_place kind);
 void incoming_leave_place (struct real_connection *connection);
+/* Called when a wait is refused. Its client will keep asking, so the connection
+** becomes the first to give up its place, or its socket if it has no place. */
+void incoming_offer_place (struct real_connection *connection);
 /* Updates the numbers that the status shows. */
 void incoming_measure_places (struct real_server *server);
 

@@ -15,8 +15,11 @@
 
 static struct real_places *places_of (struct real_server *server,
                                       enum real_place kind) {
-  return kind == REAL_PLACE_SPARE ? &server->clients.spare
-                                  : &server->clients.regular;
+  switch (kind) {
+    case REAL_PLACE_SPARE: return &server->clients.spare;
+    case REAL_PLACE_GUEST: return &server->clients.guest;
+    default: return &server->clients.regular;
+  }
 }
 
 static unsigned descriptors_of (const struct real_connection *connection) {
@@ -26,7 +29,8 @@ static unsigned descriptors_of (const struct real_connection *connection) {
 /* ---- idle connections --------------------------------------------------- */
 
 static bool is_unused (const struct real_connection *connection) {
-  return connection->unanswered == 0 && connection->is_pooled
+  return connection->unanswered == 0 && !connection->has_backup
+         && (connection->is_pooled || connection->place == REAL_PLACE_GUEST)
          && uv_now (&connection->server->loop) - connection->used_at_ms
               >= IDLE_MS;
 }
@@ -119,6 +123,11 @@ bool incoming_take_place (struct real_connection *connection,
     }
   }
   return true;
+}
+
+void incoming_offer_place (struct real_connection *connection) {
+  connection->used_at_ms = 0;
+  connection->applicant.is_dispensable = true;
 }
 
 void incoming_measure_places (struct real_server *server) {

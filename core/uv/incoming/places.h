@@ -12,6 +12,10 @@
 ** lock, even if waiting queries have since filled all places. So there are a
 ** few spare places for pooled connections, in which no query may wait.
 **
+** Other clients, such as the command line, have a few guest places for the same
+** purpose. There they give way like pooled ones, or the first would stay for
+** ever. The two kinds are apart, so that neither crowds the other out.
+**
 ** A client without a place stays a new connection (admission.h), and its
 ** requests are refused. Only health checks and metrics need no place.
 **
@@ -24,7 +28,12 @@
 
 #include "base/types.h"
 
-enum real_place { REAL_PLACE_NONE, REAL_PLACE_REGULAR, REAL_PLACE_SPARE };
+enum real_place {
+  REAL_PLACE_NONE,
+  REAL_PLACE_REGULAR,
+  REAL_PLACE_SPARE,
+  REAL_PLACE_GUEST
+};
 
 /* The places of one kind. An HTTP client takes several descriptors, so these
 ** may run out first. */
@@ -37,7 +46,7 @@ struct real_places {
 };
 
 struct real_clients {
-  struct real_places regular, spare;
+  struct real_places regular, spare, guest;
   /* For the status: */
   uint64_t displaced; /* idle connections that have given way */
   uint64_t busy;      /* regular places that would not give way */

@@ -51,15 +51,20 @@ static bool find_place (struct real_connection *connection,
   bool is_probe = connection->role == ROLE_HTTP
                   && (is_method (head, "status")
                       || is_method (head, "check_read"));
+  enum real_place reserve
+    = connection->is_pooled ? REAL_PLACE_SPARE : REAL_PLACE_GUEST;
   if (connection->place == REAL_PLACE_REGULAR || is_probe
       || connection->client.access == RAFT_ACCESS_NONE
       || connection->entrance == REAL_ENTRANCE_ADMIN
       || incoming_take_place (connection, REAL_PLACE_REGULAR)) {
     return true;
   }
-  return connection->is_pooled && !may_wait (head)
-         && (connection->place == REAL_PLACE_SPARE
-             || incoming_take_place (connection, REAL_PLACE_SPARE));
+  if (may_wait (head)) {
+    incoming_offer_place (connection);
+    return false;
+  }
+  return connection->place == reserve
+         || incoming_take_place (connection, reserve);
 }
 
 static void refuse (struct real_connection *connection, uint32_t id) {
@@ -103,7 +108,7 @@ bool incoming_screen (struct real_connection *connection, const uint8_t *data,
   }
   connection->unanswered++;
   if (is_method (&head, "backup") || is_method (&head, "open_snapshot")) {
-    connection->is_pooled = false; /* the backup ends with the connection */
+    connection->has_backup = true;
   }
   return true;
 }

@@ -30,7 +30,7 @@ describe("a member whose connections are taken", function ()
     sockets = {}
     cluster = web.cluster(1, function (_, made)
       made.member.machine = "raft.services"
-      return { limits = { connections = limit } }
+      return { limits = { connections = limit, greeting = "10min" } }
     end)
     at = cluster.addresses[1]
     web.wait_for(cluster, at .. "/health?linear")
@@ -83,6 +83,9 @@ describe("a member whose connections are taken", function ()
   end
 
   local STREAM = "GET /events?topic=quiet HTTP/1.1\r\nHost: localhost\r\n\r\n"
+  local LONG_POLL = "POST /query?wait=60s HTTP/1.1\r\nHost: localhost\r\n"
+    .. "Content-Type: application/json\r\nContent-Length: 24\r\n\r\n"
+    .. '["events","quiet","0-0"]'
 
   it("admits as many streams, answers probes, and says why not", function ()
     start(5)
@@ -189,5 +192,47 @@ describe("a member whose connections are taken", function ()
     assert.equal("overloaded",
       select(3, client:query(WAIT[1], { wait = "1ms", timeout = "300ms" })))
     assert.equal(2, select(2, client:query { "get", "a" }).value)
+  end)
+
+  it("serves other clients beside the waits, one after the other", function ()
+    start(32) -- with one spare place, and one for guests
+    park(30)
+    park(2, STREAM)
+    local guest, pooled = ask_status "", ask_status(POOLED)
+    assert(probe.socket_send(guest, request("query", WAIT)))
+    assert.matches("limit connections", response(guest)[3][2])
+    local client = cluster:client()
+    finally(function () client:close() end)
+    assert(client:propose { "set", "a", 1 })
+    assert.equal("", probe.socket_receive(guest, 60000))
+    assert.equal(0, (cluster:luaraft(
+      [=[propose --to %s --timeout 60s '["set","a",2]']=], at)))
+    assert(client:propose { "set", "a", 3 })
+    assert.is_false(is_closed(pooled))
+    assert.equal(32, status().waiting_reads)
+  end)
+
+  it("first closes connections whose wait it has refused", function ()
+    start(64) -- with two spare places
+    for _ = 1, 60 do -- quicker than park
+      open(POOLED .. request("query", WAIT))
+    end
+    cluster:wait("the queries", function ()
+      return status().waiting_reads == 60
+    end)
+    park(4)
+    local older, waiter = ask_status(POOLED), ask_status(POOLED)
+    assert(probe.socket_send(waiter, request("query", WAIT)))
+    assert.matches("limit connections", response(waiter)[3][2])
+    cluster:wait("a spare place", function ()
+      return response(open(POOLED .. request("status", {})))[3] == core.null
+    end)
+    assert.is_false(is_closed(older))
+    assert.equal("", probe.socket_receive(waiter, 60000))
+    local slow = open "\148\0" -- is new until its request is complete
+    for _ = 1, 70 do -- more than there are sockets left
+      assert.matches(" 503 ", probe.socket_receive(open(LONG_POLL), 60000))
+    end
+    assert.is_false(is_closed(slow))
   end)
 end)
