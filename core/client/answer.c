@@ -79,6 +79,9 @@ static void on_not_leader (struct client *client,
                                     : CLIENT_ELECTION_DOUBLINGS);
   }
   client_retry (client, request, pause);
+  if (hint == CLIENT_NO_ENDPOINT) {
+    client_maybe_change_address (client, endpoint);
+  }
 }
 
 /* Returns how long the member asks the client to wait before a retry, in
@@ -158,6 +161,9 @@ static void try_elsewhere (struct client *client,
     client_endpoint_failed (client, endpoint, raft_error_text (rpc->error));
   }
   client_retry (client, request, pause);
+  if (rpc->error == RAFT_EMACHINE) {
+    client_maybe_change_address (client, endpoint);
+  }
 }
 
 /* Ends a call with RAFT_EUNKNOWN although its last attempt was refused. An

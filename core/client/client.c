@@ -334,6 +334,7 @@ void client_reconnect (struct client *client, unsigned endpoint) {
 void client_hang_up (struct client *client, unsigned endpoint,
                      const char *reason) {
   client_endpoint_failed (client, endpoint, reason);
+  (void)client_skip_address (client, endpoint);
   client_reconnect (client, endpoint);
 }
 

@@ -238,6 +238,10 @@ void client_endpoint_connected (struct client *client, unsigned endpoint);
 void client_endpoint_failed (struct client *client, unsigned endpoint,
                              const char *reason);
 void client_endpoint_succeeded (struct client *client, unsigned endpoint);
+/* Calls port_dial.skip_address, if the runtime has it. */
+bool client_skip_address (struct client *client, unsigned endpoint);
+/* Leaves a member that cannot serve, if its host name has other addresses. */
+void client_maybe_change_address (struct client *client, unsigned endpoint);
 void client_endpoints_on_time (struct client *client);
 raft_time client_endpoints_deadline (const struct client *client);
 raft_time client_pause (struct client *client, unsigned tries);

@@ -18,6 +18,9 @@
 ** waited, up to a maximum, so that a member that hangs costs little time. */
 #define RETURN_FACTOR 10
 #define RETURN_MAX_US (60 * RAFT_SECOND)
+/* The least time at one address of a name, if the member there answers. During
+** an election, each retry would otherwise cost a new connection. */
+#define STAY_US (500 * RAFT_MILLISECOND)
 
 /* Returns the pause before the next attempt. The pause is a random 50 to 100 %
 ** of an exponential backoff, so that clients that failed together do not retry
@@ -232,6 +235,25 @@ void client_endpoint_failed (struct client *client, unsigned endpoint,
   client_reader_drop (client, endpoint);
 }
 
+bool client_skip_address (struct client *client, unsigned endpoint) {
+  struct port_dial *dial = client->options.dial;
+  return dial->skip_address != NULL && dial->skip_address (dial, endpoint);
+}
+
+/* Other requests on the connection would lose their answers. They are refused
+** too, so the last refusal finds none. */
+void client_maybe_change_address (struct client *client, unsigned endpoint) {
+  const struct client_call *request = client_first (client, CLIENT_SENT);
+  while (request != NULL && request->endpoint != endpoint) {
+    request = client_next (client, request);
+  }
+  if (request == NULL
+      && client->now >= client->endpoints[endpoint].dialled_at + STAY_US
+      && client_skip_address (client, endpoint)) {
+    client_reconnect (client, endpoint);
+  }
+}
+
 void client_endpoint_succeeded (struct client *client, unsigned endpoint) {
   client->endpoints[endpoint].failures = 0;
   client->endpoints[endpoint].pause_until = 0;
@@ -250,6 +272,7 @@ void client_endpoints_on_time (struct client *client) {
         client->dial_us = CLIENT_DIAL_MAX_US;
       }
       client_endpoint_failed (client, i, "no response");
+      (void)client_skip_address (client, i);
       endpoint->state = ENDPOINT_IDLE;
       client->options.dial->disconnect (client->options.dial, i);
     }

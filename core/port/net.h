@@ -65,6 +65,10 @@ struct port_dial {
   /* Closes the connection. Queued messages are still sent if that is possible
   ** without waiting. */
   void (*disconnect) (struct port_dial *dial, unsigned endpoint);
+  /* Makes the endpoint's next connection go to another IP address than the
+  ** present one. Returns false if its host has only one. NULL in a runtime
+  ** without host names. */
+  bool (*skip_address) (struct port_dial *dial, unsigned endpoint);
 };
 
 #endif

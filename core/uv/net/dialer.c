@@ -4,6 +4,7 @@
 
 #include "uv/net/dialer.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,6 +22,9 @@
 static struct real_dialer *of_dial (struct port_dial *dial) {
   return (struct real_dialer *)(void *)dial;
 }
+
+static void start (struct real_dialer *dialer, unsigned endpoint,
+                   const char *address, uint32_t tried);
 
 /* ---- ending a connection attempt ---------------------------------------- */
 
@@ -78,6 +82,11 @@ static void fail (struct real_attempt *attempt, int status) {
   }
   if (!attempt->stream.is_connected || problem != NULL) {
     dialer->choices[endpoint]++;
+  }
+  if (!attempt->stream.is_connected
+      && attempt->tried + 1 < attempt->lookup.count) {
+    start (dialer, endpoint, attempt->address, attempt->tried + 1);
+    return;
   }
   drop (attempt);
   if (problem != NULL) {
@@ -204,13 +213,10 @@ static struct real_attempt *attempt_new (struct real_dialer *dialer,
   return attempt;
 }
 
-/* ---- the functions of port_dial ----------------------------------------- */
-
 /* Starts a connection attempt. If memory runs out, no failure is reported, and
 ** the client gives up after its own timeout. */
-static void dial_connect (struct port_dial *dial, unsigned endpoint,
-                          const char *address) {
-  struct real_dialer *dialer = of_dial (dial);
+static void start (struct real_dialer *dialer, unsigned endpoint,
+                   const char *address, uint32_t tried) {
   struct real_attempt *attempt;
   raft_assert (endpoint < CLIENT_ENDPOINTS_MAX);
   if (dialer->attempts[endpoint] != NULL) {
@@ -223,9 +229,28 @@ static void dial_connect (struct port_dial *dial, unsigned endpoint,
   if (attempt != NULL) {
     dialer->attempts[endpoint] = attempt;
     dialer->has_news = true;
+    (void)snprintf (attempt->address, sizeof attempt->address, "%s", address);
+    attempt->tried = tried;
     attempt->refused = begin (attempt, address);
     dialer->has_errors = dialer->has_errors || attempt->refused != 0;
   }
+}
+
+/* ---- the functions of port_dial ----------------------------------------- */
+
+static void dial_connect (struct port_dial *dial, unsigned endpoint,
+                          const char *address) {
+  start (of_dial (dial), endpoint, address, 0);
+}
+
+static bool dial_skip_address (struct port_dial *dial, unsigned endpoint) {
+  struct real_dialer *dialer = of_dial (dial);
+  const struct real_attempt *attempt = dialer->attempts[endpoint];
+  if (attempt == NULL || attempt->lookup.count < 2) {
+    return false;
+  }
+  dialer->choices[endpoint]++;
+  return true;
 }
 
 static void dial_send (struct port_dial *dial, unsigned endpoint,
@@ -265,6 +290,7 @@ int real_dialer_init (struct real_dialer *dialer) {
   dialer->dial.connect = dial_connect;
   dialer->dial.send = dial_send;
   dialer->dial.disconnect = dial_disconnect;
+  dialer->dial.skip_address = dial_skip_address;
   raft_buffer_init (&dialer->greeting, &raft_memory_plain);
   dialer->chunk = malloc (REAL_CHUNK_BYTES);
   return dialer->chunk == NULL

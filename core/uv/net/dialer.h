@@ -26,6 +26,8 @@
 struct real_attempt {
   struct real_dialer *dialer;
   unsigned endpoint;
+  char address[WIRE_ADDRESS_MAX];
+  uint32_t tried; /* IP addresses that have just refused a connection */
   struct real_lookup lookup;
   uv_connect_t connecting;
   struct real_stream stream;
@@ -61,8 +63,8 @@ struct real_dialer {
   /* The current attempt of each endpoint, or NULL. */
   struct real_attempt *attempts[CLIENT_ENDPOINTS_MAX];
   /* For each endpoint, the index of the IP address to try next, among those
-  ** that its host name resolves to. The index advances when connecting
-  ** fails. */
+  ** that its host name resolves to. The index advances when connecting fails,
+  ** and with port_dial.skip_address. */
   uint32_t choices[CLIENT_ENDPOINTS_MAX];
   unsigned endpoint_count; /* 1 + the highest endpoint index dialled so far */
   bool has_errors; /* real_dialer_report has errors to report */

@@ -34,6 +34,9 @@ exchange.EARLY_US = 1000
 ---@field send fun(self, connection: any, bytes: string, us: number): any, any
 ---@field receive fun(self, connection: any, us: number): string?, string?
 ---@field keep fun(self, at: raft.plain.Endpoint, connection: any)
+---@field skip_address fun(self, at: any, connection: any, age_us: number)?
+--- makes later attempts prefer the host's other IP addresses, if the connection
+--- is at least that old
 ---@field forget fun(self) closes the connections of the pool
 ---@field apart fun(self): raft.plain.Sockets the same with an empty pool; only
 --- needed if the pid can be unknown
@@ -51,6 +54,8 @@ local GREETING = encode { 2, "hello",
 -- How the three kinds of messages begin: [0, … and [1, … and [2, …
 local REQUEST, RESPONSE, NOTIFICATION = "\148\0", "\148\1", "\147\2"
 local CONNECT_US = 1000 * 1000
+-- The least time at one address of a name, if the member there answers.
+local STAY_US = 500 * 1000
 local PIECE_BYTES = 64 * 1024 -- each piece of a request has its own timeout
 
 local WORDS = { closed = "the connection was closed", timeout = "no response" }
@@ -115,6 +120,23 @@ local function receive(call, sockets, connection, id)
   end
 end
 
+local function cannot_serve(call, response)
+  return response.code == "machine" or response.code == "not_leader"
+    and (call.role == "reader" or (response.detail.address or "") == "")
+end
+
+-- One host name may stand for all members. nginx picks an address by itself.
+local function maybe_skip_address(call, at, connection, response)
+  local sockets = call.client.sockets
+  if not sockets.skip_address or call.task:is_over() then
+    return
+  elseif not response then
+    sockets:skip_address(at, connection, 0)
+  elseif cannot_serve(call, response) then
+    sockets:skip_address(at, connection, STAY_US)
+  end
+end
+
 --- Makes one attempt, and counts it in call.unresolved once it may have reached
 -- the member.
 ---@param call raft.plain.Request
@@ -147,6 +169,7 @@ function exchange.run(call, at, method, params_of)
   if is_sent then
     response, more = receive(call, sockets, connection, id)
   end
+  maybe_skip_address(call, at, connection, response)
   if response and more and not call.client.is_closed then
     sockets:keep(at, connection)
   else

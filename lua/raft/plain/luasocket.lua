@@ -140,6 +140,50 @@ local function connect_to(self, found, port, us)
   return connection
 end
 
+-- By connection: its IP address, and when it was made. Only for a host that has
+-- several addresses.
+local routes = setmetatable({}, { __mode = "k" })
+
+function Sockets:skip_address(at, connection, least_age_us)
+  local route = routes[connection]
+  if route and self.now() >= route.since + least_age_us then
+    at.skipped[route.ip] = self.now()
+  end
+end
+
+local function is_skipped(at, connection)
+  local route = routes[connection]
+  return route and (at.skipped[route.ip] or 0) > route.since
+end
+
+-- Returns the host's addresses in the resolver's order, but those last that
+-- were skipped last. Forgets the addresses that the host no longer has.
+local function addresses_of(at)
+  local list, reason = socket.dns.getaddrinfo(at.host)
+  if not list then
+    return {}, reason
+  end
+  local skipped = {}
+  for i, found in ipairs(list) do
+    skipped[found.addr] = at.skipped[found.addr]
+    found.rank = skipped[found.addr] or i
+  end
+  at.skipped = skipped
+  table.sort(list, function(a, b) return a.rank < b.rank end)
+  return list
+end
+
+local function secure(self, connection, at, us)
+  if not self.tls then
+    return connection, true
+  end
+  return self.tls:wrap(connection, at, function(wrapped)
+    return await(self, wrapped, "r", us, function()
+      return wrapped:dohandshake()
+    end)
+  end)
+end
+
 -- A member sends nothing on an idle connection, unless it has closed it.
 local function take_idle(self, at)
   local idle = self.idle[at] or {}
@@ -147,7 +191,8 @@ local function take_idle(self, at)
     local connection = table.remove(idle)
     connection:settimeout(0)
     local _, reason = connection:receive(1)
-    if reason == "timeout" or reason == "wantread" then
+    if (reason == "timeout" or reason == "wantread")
+       and not is_skipped(at, connection) then
       return connection
     end
     connection:close()
@@ -159,22 +204,21 @@ function Sockets:connect(at, us)
   if connection then
     return connection, false
   end
-  local list, reason = socket.dns.getaddrinfo(at.host)
-  for _, found in ipairs(list or {}) do
-    if not connection then
-      connection, reason = connect_to(self, found, at.port, us / #list)
+  local list, reason = addresses_of(at)
+  for _, found in ipairs(list) do
+    connection, reason = connect_to(self, found, at.port, us / #list)
+    if connection then
+      local ready, detail, is_denied = secure(self, connection, at, us)
+      if not ready then
+        at.skipped[found.addr] = self.now()
+      elseif #list > 1 then
+        routes[ready] = { ip = found.addr, since = self.now() }
+      end
+      return ready, detail, is_denied
     end
+    at.skipped[found.addr] = self.now()
   end
-  if not connection then
-    return nil, reason
-  elseif self.tls then
-    return self.tls:wrap(connection, at, function(wrapped)
-      return await(self, wrapped, "r", us, function()
-        return wrapped:dohandshake()
-      end)
-    end)
-  end
-  return connection, true
+  return nil, reason
 end
 
 function Sockets:send(connection, bytes, us)

@@ -12,6 +12,7 @@ local address = require "raft.support.address"
 ---@field failures integer since the last success
 ---@field pause_until number no attempt begins before this time
 ---@field silent_until number until then, other members are preferred
+---@field skipped table<string, number> when each IP address of the host failed
 ---@field reason string? why the last attempt failed
 ---@field is_down boolean? the last attempt could not connect
 ---@field is_denied boolean? one side has refused the other's certificate
@@ -56,7 +57,8 @@ local function add(self, text)
   local parsed = #self.list < address.LIST_MAX and address.parse(text)
   if parsed then
     self.list[#self.list + 1] = { address = text, host = parsed.host,
-      port = parsed.port, failures = 0, pause_until = 0, silent_until = 0 }
+      port = parsed.port, failures = 0, pause_until = 0, silent_until = 0,
+      skipped = {} }
     return self.list[#self.list]
   end
 end
