@@ -9,8 +9,8 @@ local ssl = require "ssl"
 
 ---@class raft.plain.LuaSec
 ---@field files raft.plain.Files
----@field texts string? what the files held when 'context' was made
----@field context any
+---@field texts string? what the files held when 'trust' was made
+---@field trust { context: any, thread: thread, authorities: string }
 ---@field cluster string
 local LuaSec = {}
 LuaSec.__index = LuaSec
@@ -18,6 +18,45 @@ LuaSec.__index = LuaSec
 local luasec = {}
 
 local ALTERNATIVE_NAMES = "2.5.29.17"
+
+-- OpenSSL wants a current list of every authority, and luaraft does not
+-- (core/uv/tls/lists.c). LuaSec has only the texts of errors. If OpenSSL
+-- rewords one, the member is refused.
+local HARMLESS = { ["unable to get certificate CRL"] = true,
+  ["CRL has expired"] = true, ["CRL is not yet valid"] = true }
+-- The chain has reached ca.crt, but no root. Without the former, the text has
+-- "local issuer".
+local NO_ROOT = "unable to get issuer certificate"
+
+-- OpenSSL does not check the dates at the top of a chain without a root.
+local function are_current(authorities)
+  for text in authorities:gmatch "%-+BEGIN.-END[^\n]*" do
+    local parsed = ssl.loadcertificate(text)
+    if not parsed or not parsed:validat(os.time()) then
+      return false
+    end
+  end
+  return true
+end
+
+-- With "lsec_continue" a handshake succeeds with any chain, so this decides.
+local function verify(trust, wrapped)
+  local ok, problems = wrapped:getpeerverification()
+  if ok then
+    return true
+  elseif type(problems) ~= "table" or not next(problems) then
+    return false, "certificate verify failed"
+  end
+  for _, of_certificate in pairs(problems) do
+    for _, problem in ipairs(of_certificate) do
+      if not (HARMLESS[problem]
+              or problem == NO_ROOT and are_current(trust.authorities)) then
+        return false, "certificate verify failed: " .. problem
+      end
+    end
+  end
+  return true
+end
 
 -- Returns the cluster and the role that a certificate names.
 local function identity_of(parsed)
@@ -48,10 +87,13 @@ local function load(self)
     return true
   end
   local cluster = identity_of(ssl.loadcertificate(texts[1]))
-  local context, message = ssl.newcontext { mode = "client",
+  -- In a handshake, LuaSec uses the context and the coroutine that has made it,
+  -- but it keeps neither from being collected.
+  local thread = coroutine.create(ssl.newcontext)
+  local _, context, message = assert(coroutine.resume(thread, { mode = "client",
     protocol = "tlsv1_3", verify = "peer", cafile = files.authority,
     certificate = files.certificate, key = files.key,
-    verifyext = texts[4] and "crl_check" or nil }
+    verifyext = { "lsec_continue", "crl_check", "crl_check_chain" } }))
   if not context then
     return nil, files.certificate .. ": " .. message
   elseif texts[4] and not contexts.locations(context, files.revoked) then
@@ -59,8 +101,8 @@ local function load(self)
   elseif not cluster then
     return nil, files.certificate .. ": expected a name urn:luaraft:CLUSTER:…"
   end
-  self.context, self.cluster = context, cluster
-  self.texts = table.concat(texts)
+  self.trust = { context = context, thread = thread, authorities = texts[3] }
+  self.cluster, self.texts = cluster, table.concat(texts)
   return true
 end
 
@@ -71,13 +113,17 @@ end
 ---@return any connection, any detail, boolean? is_denied
 function LuaSec:wrap(connection, at, shake_hands)
   load(self) -- files that are being replaced leave the old ones in use
-  local wrapped, reason = ssl.wrap(connection, self.context)
+  local trust = self.trust -- another coroutine may load newer files meanwhile
+  local wrapped, reason = ssl.wrap(connection, trust.context)
   if not wrapped then
     connection:close()
     return nil, reason
   end
   local ok
   ok, reason = shake_hands(wrapped)
+  if ok then
+    ok, reason = verify(trust, wrapped)
+  end
   local cluster, role = identity_of(ok and wrapped:getpeercertificate())
   if cluster == self.cluster and role == "member" then
     return wrapped, true
