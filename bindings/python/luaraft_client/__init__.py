@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A client of a luaraft cluster, over HTTP. The manual is docs/clients.md.
+"""A client of a luaraft cluster, over HTTP. See docs/clients/python.md.
 
 It needs Python 3.9 and no package. Times are in seconds. Threads may share a
 client. (luaraft.py is another module: it runs a program in the simulator.)
@@ -7,8 +7,12 @@ client. (luaraft.py is another module: it runs a program in the simulator.)
 
 from __future__ import annotations
 
+import base64
 import collections
 import contextlib
+import copy
+import encodings.idna  # noqa: F401 (a fork during its lazy import would hang)
+import functools
 import hashlib
 import http.client
 import itertools
@@ -18,14 +22,17 @@ import os
 import re
 import socket
 import ssl
+import sys
 import threading
-import uuid
+import warnings
 import weakref
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
-from threading import Event
 from time import monotonic
-from typing import Any, Callable, Iterable, TypeVar
+from typing import Any, Callable, Iterable, Iterator, TypeVar
 from urllib.parse import unquote, urlencode, urlsplit
+
+__version__ = "1.0.0"
 
 _PAUSE = 0.1  # before members that have all failed are asked again
 _POLL = 5.0  # the longest wait at one member, which may have fallen silent
@@ -34,13 +41,21 @@ _TIMEOUT_MAX = 300.0  # a command must not be repeated after its key expires
 _TRUSTED = 0.99  # the part of a ttl to rely on: clocks differ in speed
 _LATE_MAX = 5  # how many leases may arrive nearly spent until a call gives up
 _SPARE_MAX = 16  # idle connections, and those that only watch a lock or lease
+_WAITING_MAX = 256  # waiters in lines that keep a connection
+_TURN_PAUSE = 0.5  # between the questions of further waiters; a turn lasts 1 s
+_POOL_MAX = 32  # calls of an AsyncClient that run at once, of those not waiting
+_KEPT_MAX = 2048  # the cluster is told to forget a response of more bytes
+_FORGET = 0.5  # the longest time for that
 
 # After these errors a later request may succeed.
 _PASSING = {"busy", "closed", "disk_full", "diverged", "machine", "no_memory",
             "not_leader", "overloaded", "timeout", "too_stale", "unknown",
             "unreachable"}
+_CANCELLED = "the call was cancelled, or the client is closed"
 
 _H = TypeVar("_H", bound="Hold")
+_A = TypeVar("_A", bound="AsyncHold")
+_T = TypeVar("_T")
 
 
 class Error(Exception):
@@ -108,8 +123,12 @@ def _plain(value: Any) -> Any:
     return value
 
 
+_ENCODER = json.JSONEncoder(ensure_ascii=False)
+_DECODER = json.JSONDecoder(object_hook=_special)
+
+
 def _encode(value: Any) -> bytes:
-    return json.dumps(_plain(value), ensure_ascii=False).encode()
+    return _ENCODER.encode(_plain(value)).encode()
 
 
 def _micros(ttl: float) -> int:
@@ -122,31 +141,244 @@ def _duration(seconds: float) -> str:
     return f"{max(1, math.ceil(seconds * 1000))}ms"
 
 
-# ---- requests --------------------------------------------------------------
+# ---- threads and processes -------------------------------------------------
 
-def _read_tls(path: Path) -> tuple[ssl.SSLContext, str]:
-    """Returns a context, and how the URIs of the cluster's members begin."""
+# A fork waits for these mutexes, so a child never finds one taken. They are
+# reentrant for handlers of signals. Servers that fork in C run no hooks, so
+# whatever belongs to one process also has that process's id.
+_guard = threading.RLock()  # for all shared state; no holder may block
+_tls_guard = threading.RLock()  # for loading certificates
+_inherited: weakref.WeakSet[_Link | _Members] = weakref.WeakSet()
+
+
+def _after_fork() -> None:
+    for one in _inherited:
+        one.after_fork()
+
+
+if hasattr(os, "register_at_fork"):
+    for _mutex in _guard, _tls_guard:
+        os.register_at_fork(before=_mutex.acquire,
+                            after_in_parent=_mutex.release,
+                            after_in_child=_mutex.release)
+    os.register_at_fork(after_in_child=_after_fork)
+
+
+class Cancel(threading.Event):
+    """An Event that ends the calls which were given it. Another thread or a
+    handler of a signal may set it. Setting one of 'parents' sets it too."""
+
+    def __init__(self, *parents: Cancel) -> None:
+        super().__init__()
+        self._cond = threading.Condition(_guard)  # replaces Event's own mutex
+        self._links: set[_Link] = set()
+        self._parents = parents  # keeps them alive, to hear from theirs
+        self._children: weakref.WeakSet[Cancel] = weakref.WeakSet()
+        with _guard:
+            for parent in parents:
+                if not isinstance(parent, Cancel):
+                    raise TypeError(f"expected a Cancel, got {parent!r}")
+                parent._children.add(self)
+                if parent.is_set():
+                    self.set()
+
+    def set(self) -> None:
+        with _guard:
+            super().set()
+            for link in list(self._links):
+                link.interrupt()
+            for child in list(self._children):
+                child.set()
+
+
+class _Ended(Cancel):
+    """Counts as set from its deadline on. That needs no thread, which might be
+    blocked, or missing after a fork."""
+
+    deadline = 0.0
+
+    def left(self) -> float:
+        with _guard:
+            if super().is_set():
+                return 0.0
+            return max(0.0, self.deadline - monotonic())
+
+    def is_set(self) -> bool:
+        return self.left() == 0
+
+    def wait(self, timeout: float | None = None) -> bool:
+        ends = math.inf if timeout is None else monotonic() + timeout
+        while not self.is_set() and monotonic() < ends:
+            super().wait(min(self.left(), ends - monotonic(), _POLL))
+        return self.is_set()
+
+
+# ---- TLS -------------------------------------------------------------------
+
+def _blocks(pem: bytes, label: bytes) -> list[bytes]:
+    return [base64.b64decode(text) for text in re.findall(
+        b"-----BEGIN %s-----([^-]*)" % label, pem)]
+
+
+def _items(der: bytes, tag: int | None = None) -> list[bytes]:
+    """Returns the contents of consecutive DER values, or of those with a tag.
+    OpenSSL must have accepted the bytes."""
+    items, at = [], 0
+    while at < len(der):
+        start, size = at + 2, der[at + 1]
+        if size > 0x80:
+            start += size - 0x80
+            size = int.from_bytes(der[at + 2:start], "big")
+        if tag in (None, der[at]):
+            items.append(der[start:start + size])
+        at = start + size
+    return items
+
+
+class _Signed:
+    """A certificate or a revocation list (RFC 5280, 4.1 and 5.1)."""
+
+    def __init__(self, der: bytes) -> None:
+        self.body = _items(_items(der)[0])[0]
+        self.sequences = _items(self.body, 0x30)
+        self.issuer = self.name(1)
+
+    def name(self, index: int) -> bytes:
+        """Names are equal whatever their case, spaces and type of string."""
+        values = [_items(pair)[1] for part in _items(self.sequences[index])
+                  for pair in _items(part)]
+        return b"".join(b"/".join(values).replace(b"\0", b"").lower().split())
+
+    def may_have_issued(self, other: _Signed) -> bool:
+        key_id = re.search(rb"(?s)\x55\x1d\x23\x04.\x30.\x80\x14(.{20})",
+                           other.body)  # the authority key identifier
+        if key_id and key_id[1] not in self.body:
+            return False
+        return self.name(3) == other.issuer
+
+    def allows_intermediates(self) -> bool:
+        return b"\x30\x06\x01\x01\xff\x02\x01\x00" not in self.body  # pathlen 0
+
+    def serial(self) -> bytes:
+        return _items(self.body, 0x02)[0]
+
+    def revoked_serials(self) -> list[bytes]:
+        return [_items(entry)[0] for entries in self.sequences[2:]
+                for entry in _items(entries)]
+
+
+def _note_chain(link: Any, direction: str, _version: int, content: int,
+                kind: int, data: bytes) -> None:
+    """Reads the message Certificate (RFC 8446, 4.4.2), because Python 3.9 has
+    no other way to a peer's intermediates."""
+    if (direction, content, kind) == ("read", 22, 11):
+        link.chain, at = [], 8
+        while at < len(data):
+            end = at + 3 + int.from_bytes(data[at:at + 3], "big")
+            link.chain.append(data[at + 3:end])
+            at = end + 2 + int.from_bytes(data[end:end + 2], "big")
+
+
+class _Tls:
+    """The files of a TLS folder. OpenSSL would demand a current revocation list
+    of every issuer. luaraft does not, so this class looks into the lists."""
+
+    def __init__(self, path: Path, own: bytes, ca: bytes, crl: bytes) -> None:
+        cluster = re.search(rb"urn:luaraft:[!-9;-~]+:",
+                            b"".join(_blocks(own, b"CERTIFICATE")[:1]))
+        if not cluster:
+            raise ValueError(f"{path}: expected a URI urn:luaraft:CLUSTER:...")
+        self.path, self.prefix = path, unquote(cluster[0].decode()) + "member:"
+        self.context = self.new_context(ssl.PROTOCOL_TLS_CLIENT)
+        self.has_wrong_list = bool(crl) and self.has_forged_list()
+        self.authorities = [_Signed(der) for der in _blocks(ca, b"CERTIFICATE")]
+        self.revoked: set[tuple[bytes, bytes]] = set()
+        for listed in map(_Signed, _blocks(crl, b"X509 CRL")):
+            self.revoked.update((listed.issuer, serial)
+                                for serial in listed.revoked_serials())
+            if not any(one.allows_intermediates() or one.may_have_issued(listed)
+                       for one in self.authorities):
+                self.has_wrong_list = True
+        if self.revoked and sys.version_info < (3, 10):
+            setattr(self.context, "_msg_callback", _note_chain)
+
+    def new_context(self, protocol: Any) -> ssl.SSLContext:
+        context = ssl.SSLContext(protocol)
+        context.minimum_version = ssl.TLSVersion.TLSv1_3
+        context.check_hostname = False  # a member is known by its URI
+        context.verify_flags |= 0x80000  # PARTIAL_CHAIN; 3.9 lacks the name
+        context.load_cert_chain(self.path, self.path.with_suffix(".key"))
+        context.load_verify_locations(self.path.with_name("ca.crt"))
+        return context
+
+    def has_forged_list(self) -> bool:
+        """Python checks signatures only in a handshake. So the client shows
+        its certificate to itself, which checks the lists of its issuers."""
+        client = self.new_context(ssl.PROTOCOL_TLS_CLIENT)
+        judge = self.new_context(ssl.PROTOCOL_TLS_SERVER)
+        client.verify_mode, judge.verify_mode = ssl.CERT_NONE, ssl.CERT_REQUIRED
+        judge.load_verify_locations(self.path.with_name("revoked.crl"))
+        judge.verify_flags |= ssl.VERIFY_CRL_CHECK_CHAIN
+        judge.verify_flags |= 0x200000  # NO_CHECK_TIME
+        up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
+        sides = [client.wrap_bio(down, up), judge.wrap_bio(up, down, True)]
+        try:
+            for side in sides * 2:
+                with contextlib.suppress(ssl.SSLWantReadError):
+                    side.do_handshake()
+        except ssl.SSLError as error:
+            return getattr(error, "verify_code", 0) == 8  # a list's signature
+        return False
+
+    def chain(self, link: Any) -> list[_Signed]:
+        if sys.version_info >= (3, 13):
+            return [_Signed(der) for der in link.get_verified_chain()]
+        if sys.version_info >= (3, 10):
+            return [_Signed(ssl.PEM_cert_to_DER_cert(one.public_bytes()))
+                    for one in link._sslobj.get_verified_chain()]
+        sent = [_Signed(der) for der in link.chain]
+        return sent + [one for one in self.authorities
+                       if any(map(one.may_have_issued, sent))]
+
+    def check(self, link: Any) -> None:
+        """Raises unless the peer is a member of the cluster."""
+        uris = [unquote(name) for kind, name
+                in link.getpeercert().get("subjectAltName", ())
+                if kind == "URI" and name.startswith("urn:luaraft:")]
+        if self.has_wrong_list:
+            problem = ("revoked.crl: expected lists that an authority in ca.crt"
+                       " has signed; copy the cluster's own file")
+        elif not re.fullmatch(re.escape(self.prefix) + "[1-9][0-9]*",
+                              " ".join(uris)):
+            problem = f"expected the one URI {self.prefix}ID, got {uris}"
+        elif self.revoked and any((one.issuer, one.serial()) in self.revoked
+                                  for one in self.chain(link)):
+            problem = ("the member's certificate or its issuer was revoked; if"
+                       " that is wrong, remove the list from revoked.crl")
+        else:
+            return
+        raise ssl.SSLCertVerificationError(1, problem)
+
+
+_cached_tls = functools.lru_cache(16)(_Tls)
+
+
+def _read_tls(path: Path) -> _Tls:
+    """Parses the files again only if they have changed."""
     if path.is_dir():
         found = list(path.glob("client-*.crt")) or list(path.glob("tls.crt"))
         if len(found) != 1:
             raise ValueError(f"{path}: expected one client's certificate, got"
                              f" {len(found)}; name the file")
         path = found[0]
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.minimum_version = ssl.TLSVersion.TLSv1_3
-    context.check_hostname = False  # a member is known by its URI
-    first = path.read_text().partition(ssl.PEM_HEADER)[2].partition("-")[0]
-    der = ssl.PEM_cert_to_DER_cert(ssl.PEM_HEADER + first + ssl.PEM_FOOTER)
-    cluster = re.search(rb"urn:luaraft:[!-9;-~]+:", der)
-    if not cluster:
-        raise ValueError(f"{path}: expected a URI urn:luaraft:CLUSTER:...")
-    context.load_cert_chain(path, path.with_suffix(".key"))
-    context.load_verify_locations(path.with_name("ca.crt"))
-    if path.with_name("revoked.crl").exists():
-        context.load_verify_locations(path.with_name("revoked.crl"))
-        context.verify_flags |= ssl.VERIFY_CRL_CHECK_LEAF
-    return context, unquote(cluster[0].decode()) + "member:"
+    own, ca, crl = path.read_bytes(), path.with_name("ca.crt").read_bytes(), b""
+    with contextlib.suppress(FileNotFoundError):
+        crl = path.with_name("revoked.crl").read_bytes()
+    with _tls_guard:
+        return _cached_tls(path, own, ca, crl)
 
+
+# ---- requests --------------------------------------------------------------
 
 def _raise_refusal(error: Error) -> None:
     """Raises if a service has refused. A member of 0.1.0 says so, and when to
@@ -169,6 +401,7 @@ class _Call:
                  **parameters: str) -> None:
         self.path, self.body, self.key = path, body, key
         self.parameters = parameters
+        self.large_at: str | None = None  # the sender of a large response
         # When the first request that may have taken effect was sent.
         self.sent: float | None = None
 
@@ -178,112 +411,180 @@ class _Call:
         return OutcomeUnknown(code, message, detail)._with_key(self.key)
 
 
-class _Members:
-    """Sends calls to the member that answers. A 'stop' is an Event that
-    cancels the calls that were given it."""
+class _Link:
+    """A connection to 'peer', which is one IP address of 'address'."""
 
-    def __init__(self, addresses: list[str], tls: Path | None) -> None:
-        self.addresses, self.tls, self.first = addresses, tls, addresses[0]
-        self.guard = threading.Condition()
-        self.closed = Event()
-        self.stops = weakref.WeakSet([self.closed])
-        self.busy: dict[socket.socket, Event] = {}
-        self.idle: list[tuple[int, str, socket.socket]] = []
-        self.watchers = threading.Semaphore(_SPARE_MAX)
+    def __init__(self, address: str, peer: Any, has_others: bool,
+                 sock: socket.socket) -> None:
+        self.address, self.peer, self.has_others = address, peer, has_others
+        self.sock, self.pid = sock, os.getpid()
+        self.host = address.encode("idna").decode()
+        with _guard:
+            _inherited.add(self)
 
-    def new_stop(self) -> Event:
-        stop = Event()
-        with self.guard:
-            self.stops.add(stop)
-            if self.closed.is_set():
-                stop.set()
-        return stop
+    def after_fork(self) -> None:
+        if self.sock.fileno() >= 0:  # close() would wait for a reading thread
+            with contextlib.suppress(OSError):
+                os.close(self.sock.detach())
 
-    def cancel(self, *stops: Event) -> None:
-        with self.guard:
-            for stop in stops:
-                stop.set()
-            for link, stop in self.busy.items():
-                if stop.is_set():
-                    # SSLSocket.shutdown would take TLS from the other thread.
-                    with contextlib.suppress(OSError):
-                        socket.socket.shutdown(link, socket.SHUT_RDWR)
+    def interrupt(self) -> None:
+        if self.pid == os.getpid():
+            # SSLSocket.shutdown would take TLS from the other thread.
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(self.sock, socket.SHUT_RDWR)
 
-    def reuse(self, address: str) -> socket.socket | None:
-        with self.guard:
-            for entry in self.idle[::-1]:
-                if entry[:2] == (os.getpid(), address):  # never the parent's
-                    self.idle.remove(entry)
-                    link = entry[2]
-                    link.setblocking(False)
-                    with contextlib.suppress(OSError):
-                        try:
-                            link.recv(1)
-                        except (BlockingIOError, ssl.SSLWantReadError):
-                            return link
-                    link.close()  # as the member has done
-        return None
+    def begin(self, stop: Cancel, ends: float) -> None:
+        """Until _Members.put_back, 'stop' interrupts the connection."""
+        with _guard:
+            stop._links.add(self)
+        if stop.is_set():
+            raise OSError("cancelled")
+        self.sock.settimeout(max(0.001, ends - monotonic()))
 
-    def connect(self, address: str, timeout: float) -> socket.socket:
-        url = urlsplit("//" + address)
-        link = socket.create_connection((url.hostname, url.port or 0), timeout)
-        link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if not self.tls:
-            return link
-        with link:
-            context, prefix = _read_tls(self.tls)  # it may have been renewed
-            secure = context.wrap_socket(link)
-        peer: Any = secure.getpeercert()
-        for kind, name in peer.get("subjectAltName", ()):
-            if kind == "URI" and unquote(name).startswith(prefix):
-                return secure
-        secure.close()
-        raise ssl.SSLCertVerificationError(1, f"expected the URI {prefix}ID")
+    def is_usable(self) -> bool:
+        if self.pid == os.getpid():
+            with contextlib.suppress(OSError):
+                self.sock.setblocking(False)
+                try:
+                    self.sock.recv(1)
+                except (BlockingIOError, ssl.SSLWantReadError):
+                    return True
+        return False
 
-    def post(self, link: socket.socket, address: str, call: _Call,
-             parameters: dict[str, str]) -> tuple[int, dict[str, Any]]:
-        headers = {"Content-Type": "application/json"}
+    def post(self, call: _Call, query: str) -> tuple[int, dict[str, Any]]:
+        head = (f"POST {call.path}{query} HTTP/1.1\r\nHost: {self.host}\r\n"
+                "Accept-Encoding: identity\r\n"
+                "Content-Type: application/json\r\n"
+                f"Content-Length: {len(call.body)}\r\n")
         if call.key:
-            headers["Idempotency-Key"] = f'"{call.key}"'.encode().decode(
-                "latin-1")
-        connection = http.client.HTTPConnection(address)
-        connection.sock = link
+            head += f'Idempotency-Key: "{call.key}"\r\n'
         # A member that has closed the connection may have said why.
         with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
-            connection.request("POST", f"{call.path}?{urlencode(parameters)}",
-                               call.body, headers)
-        with connection.getresponse() as response:
+            self.sock.sendall(f"{head}\r\n".encode() + call.body)
+        with http.client.HTTPResponse(self.sock) as response:
+            response.begin()
             text = response.read()
+        if response.will_close:
+            self.interrupt()
         answer = None
         with contextlib.suppress(ValueError):
-            answer = json.loads(text, object_hook=_special)
+            answer = _DECODER.decode(text.decode())
         needed = "result" if response.status == 200 else "error"
         if not isinstance(answer, dict) or needed not in answer:
             raise OSError(f"expected a member, got status {response.status}")
-        answer["leader"] = urlsplit(response.getheader("Location", "")).netloc
+        if response.status != 200:
+            location = response.getheader("Location", "")
+            answer["leader"] = urlsplit(location).netloc
+        if len(text) > _KEPT_MAX:
+            call.large_at = self.address
         return response.status, answer
 
+
+class _Members:
+    """Sends calls to the member that answers."""
+
+    def __init__(self, addresses: list[str], tls: Path | None) -> None:
+        self.addresses, self.tls, self.first = addresses, tls, addresses[0]
+        self.closed = Cancel()
+        self.failed_at: dict[Any, float] = {}  # by _Link.peer
+        self.line_left = threading.Condition(_guard)
+        self.after_fork()
+        with _guard:
+            _inherited.add(self)
+
+    def after_fork(self) -> None:
+        self.idle: list[_Link] = []
+        self.in_line: list[int] = []  # threads, in order of arrival
+        self.watchers = threading.Semaphore(_SPARE_MAX)
+        self.pool = ThreadPoolExecutor(_POOL_MAX, "luaraft")  # for asyncio
+
+    @contextlib.contextmanager
+    def waiter(self) -> Iterator[None]:
+        """Client.close waits for this block, which may have a line to leave."""
+        in_line = self.in_line
+        in_line.append(threading.get_ident())
+        try:
+            yield
+        finally:
+            with _guard:
+                in_line.remove(threading.get_ident())
+                self.line_left.notify_all()
+
+    def reuse(self, address: str) -> _Link | None:
+        while True:
+            with _guard:
+                found = [link for link in self.idle if link.address == address]
+                if not found:
+                    return None
+                self.idle.remove(found[-1])
+            if found[-1].is_usable():
+                return found[-1]
+            found[-1].sock.close()
+
+    def put_back(self, link: _Link, stop: Cancel, is_reusable: bool,
+                 has_failed: bool) -> None:
+        with _guard:
+            stop._links.discard(link)
+            if has_failed and link.has_others and not stop.is_set():
+                self.failed_at[link.peer], is_reusable = monotonic(), False
+                self.close_idle()  # they would lead to the same member
+            if is_reusable and not self.closed.is_set():
+                self.idle.append(link)
+                self.close_idle(_SPARE_MAX)
+            else:
+                link.sock.close()
+
+    def close_idle(self, kept: int = 0) -> None:
+        while len(self.idle) > kept:
+            self.idle.pop(0).sock.close()
+
+    def connect(self, address: str, timeout: float, stop: Cancel) -> _Link:
+        """Tries the IP addresses of a name; last those that failed last."""
+        url = urlsplit("//" + address)
+        tls = _read_tls(self.tls) if self.tls else None  # it may be renewed
+        found = socket.getaddrinfo(url.hostname, url.port or 0,
+                                   type=socket.SOCK_STREAM)
+        found.sort(key=lambda one: self.failed_at.get(one[4], -math.inf))
+        for left, (family, *_, peer) in zip(range(len(found), 0, -1), found):
+            link = None
+            try:
+                sock = socket.socket(family)
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                if tls:
+                    sock = tls.context.wrap_socket(sock)
+                link = _Link(address, peer, len(found) > 1, sock)
+                link.begin(stop, monotonic() + timeout)
+                sock.connect(peer)
+                if tls:
+                    tls.check(sock)
+                return link
+            except BaseException as error:
+                if link:
+                    self.put_back(link, stop, False, has_failed=True)
+                if (left == 1 or isinstance(error, socket.timeout)
+                        or not isinstance(error, OSError)):
+                    raise
+        raise OSError("the name has no address")
+
     def ask(self, address: str, call: _Call, timeout: float, wait: float,
-            stop: Event) -> tuple[int, dict[str, Any]]:
+            stop: Cancel) -> tuple[int, dict[str, Any]]:
         """Makes one request. Without a response, it returns the status that a
         member would: 503 if nothing was done, and else 504."""
         ends, earlier = monotonic() + timeout + wait, call.sent
-        parameters = dict(call.parameters, timeout=_duration(timeout))
+        query = "?timeout=" + _duration(timeout)
         if wait > 0:
-            parameters["wait"] = _duration(wait)
+            query += "&wait=" + _duration(wait)
+        if call.parameters:
+            query += "&" + urlencode(call.parameters)
         link, status, code, is_reusable = None, 503, "unreachable", False
         try:
-            link = self.reuse(address) or self.connect(address, timeout)
-            with self.guard:
-                self.busy[link] = stop
-            if stop.is_set():
-                raise OSError("cancelled")
-            link.settimeout(max(0.001, ends - monotonic()))
+            link = self.reuse(address) or self.connect(address, timeout, stop)
+            link.begin(stop, ends)
             if call.sent is None or call.key is None:
                 call.sent = monotonic()
             status, code = 504, "unknown"
-            status, answer = self.post(link, address, call, parameters)
-            is_reusable = link.fileno() >= 0
+            status, answer = link.post(call, query)
+            is_reusable = True
         except (OSError, ValueError, http.client.HTTPException) as error:
             if isinstance(error, ssl.SSLCertVerificationError) or re.search(
                     "ALERT_.*(CERTIFICATE|UNKNOWN_CA)",
@@ -291,19 +592,13 @@ class _Members:
                 status, code = 503, "denied"
             answer = {"error": code, "message": str(error)}
         finally:
-            with self.guard:
-                if link:
-                    self.busy.pop(link, None)
-                    self.idle.append((os.getpid(), address, link))
-                    if not is_reusable or self.closed.is_set():
-                        self.idle.pop()[2].close()
-                    elif len(self.idle) > _SPARE_MAX:
-                        self.idle.pop(0)[2].close()
+            if link:
+                self.put_back(link, stop, is_reusable, has_failed=status >= 500)
         if status not in (200, 410, 500, 504):
             call.sent = earlier
         return status, answer
 
-    def send(self, call: _Call, timeout: float, stop: Event,
+    def send(self, call: _Call, timeout: float, stop: Cancel,
              wait: float = 0) -> Any:
         """Asks one member after the other, and returns the result."""
         wait_ends, count = monotonic() + wait, len(self.addresses)
@@ -312,7 +607,7 @@ class _Members:
         errors: dict[str, Error] = {}
         for attempt in itertools.count(1):
             if stop.is_set():
-                raise call.error("cancelled", "the client is closed")
+                raise call.error("cancelled", _CANCELLED)
             status, answer = self.ask(
                 address, call, max(0.001, min(timeout / 3, ends - monotonic())),
                 max(0, wait_ends - monotonic()), stop)
@@ -347,9 +642,70 @@ class _Members:
     def tell(self, command: list[Any]) -> bool:
         """Sends a last command, even after close. Returns whether it ran."""
         with contextlib.suppress(Error):
-            self.send(_Call("/propose", _encode(command)), _FAREWELL, Event())
+            self.send(_Call("/propose", _encode(command)), _FAREWELL, Cancel())
             return True
         return False
+
+    def forget(self, call: _Call) -> None:
+        """Frees a large result: its series may never get another key."""
+        if call.large_at:
+            self.ask(call.large_at, _Call("/forget", b"null", call.key),
+                     _FORGET, 0, Cancel())
+
+
+class _Series:
+    """Makes the attempts of one command, in a with block. At the cluster, each
+    key of a series replaces the one before. So a series goes on to another
+    command only if nobody can need its latest key."""
+
+    idle: list[tuple[int, str, int]] = []  # process, stem, latest number
+    first_ticket: str | None = None
+
+    def __init__(self, members: _Members) -> None:
+        self.members, self.pid = members, 0
+        self.latest: _Call | None = None
+        with contextlib.suppress(IndexError):
+            self.pid, self.stem, self.number = self.idle.pop()
+        if self.pid != os.getpid():
+            self.pid, self.number = os.getpid(), 0
+            self.stem = "luaraft-series-" + os.urandom(16).hex()
+
+    def attempt(self, body: bytes, ticket: str | None = None) -> _Call:
+        self.number += 1
+        key = f"{self.stem}.{self.number}"
+        if ticket:
+            key += f".{ticket}"
+        self.latest = _Call("/propose", body, key)
+        return self.latest
+
+    def __enter__(self) -> _Series:
+        return self
+
+    def __exit__(self, _kind: object, error: object, _trace: object) -> None:
+        if error is None or (isinstance(error, (Refused, Failed))
+                             and error.code != "cancelled"):
+            if self.latest:
+                self.members.forget(self.latest)
+            self.idle.append((self.pid, self.stem, self.number))
+
+
+class _GivenKey:
+    """Makes the same attempts whenever a command is repeated with its key, so
+    they get their first answers. The key of a series says where to begin."""
+
+    def __init__(self, key: str) -> None:
+        if not re.fullmatch(rb"[^\x00-\x1f\x7f]{1,255}", key.encode()):
+            raise ValueError(f"key: expected 1 to 255 bytes of text: {key!r}")
+        found = re.fullmatch(r"luaraft-series-[0-9a-f]{32}\.[0-9]+\.(.+)", key)
+        self.first_ticket = found[1] if found else None
+        self.key, self.number = key, 0
+
+    def attempt(self, body: bytes, _ticket: str | None = None) -> _Call:
+        self.number += 1
+        if self.number == 1:
+            return _Call("/propose", body, self.key)
+        stem = hashlib.sha256(self.key.encode()).hexdigest()
+        return _Call("/propose", body, f"{stem}-{self.number}")
 
 
 # ---- what is held for a time -----------------------------------------------
@@ -366,17 +722,13 @@ class Hold:
 
     def __init__(self, client: Client, ttl: float) -> None:
         self._client, self._members, self._ttl = client, client._members, ttl
-        self._ends, self._is_released = 0.0, False
-        self._guard = threading.RLock()
-        self.ended = self._members.new_stop()
+        self._pid, self._is_released = os.getpid(), False
+        self.ended = _Ended(self._members.closed)
 
     @property
     def left(self) -> float:
         """For how many seconds it is still surely held."""
-        with self._guard:
-            if self.ended.is_set():
-                return 0.0
-            return max(0.0, self._ends - monotonic())
+        return self.ended.left()
 
     @property
     def held(self) -> bool:
@@ -389,45 +741,60 @@ class Hold:
         return self._members.tell(self._release)
 
     def __enter__(self: _H) -> _H:
+        self._pid = os.getpid()  # a child that inherits the block ends nothing
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
         if not self._is_released:
             was_held = self.held
-            self.release()
+            if self._pid == os.getpid():
+                self.release()
             if kind is None and not was_held:
                 raise Lost("lost", "it has ended before the block")
 
     def _end(self) -> None:
         self._is_released = True
-        self._members.cancel(self.ended)
+        self.ended.set()
 
     def _is_kept(self, answer: Any) -> bool:
         return answer is True
 
     def _count_from(self, sent: float | None) -> None:
         assert sent is not None
-        self._ends = sent + self._ttl * _TRUSTED
+        self.ended.deadline = sent + self._ttl * _TRUSTED
 
-    def _renew(self, timeout: float, may_be_late: bool = False) -> None:
+    def _renew(self, timeout: float, stop: Cancel) -> None:
         call = _Call("/propose", _encode(self._renewal))
-        is_kept = self._members.send(call, timeout, self.ended)
-        with self._guard:
+        is_kept = self._members.send(call, timeout, stop)
+        with _guard:
             if not is_kept:
-                self._ends = 0
-            elif self.held or may_be_late:
+                self.ended.set()
+            elif not stop.is_set():
                 self._count_from(call.sent)
 
-    def _start(self, sent: float | None) -> bool:
+    def _start(self, sent: float | None, stop: Cancel) -> bool:
         """Returns whether enough is left to hand it to the program."""
         self._count_from(sent)
         if self.left < self._ttl / 3:
             with contextlib.suppress(Error):
-                self._renew(self._client.timeout, may_be_late=True)
+                self._renew(self._client.timeout, stop)
+        if stop.is_set():
+            raise Failed("cancelled", _CANCELLED)
         if self.left < self._ttl / 3:
             return False
-        threading.Thread(target=self._keep, name="luaraft", daemon=True).start()
+        # The thread has a copy, so that only the program refers to this one.
+        twin = copy.copy(self)
+        weakref.finalize(self, twin._warn).atexit = False
+        threading.Thread(target=twin._keep, name="luaraft", daemon=True).start()
         return True
+
+    def _warn(self) -> None:
+        if self.held and self._pid == os.getpid():
+            warnings.warn(
+                f"luaraft: nothing refers to the {type(self).__name__}"
+                f" {self._release[1]!r}, which stays held until its client is"
+                " closed; keep it in a variable, or release it",
+                RuntimeWarning, stacklevel=3)
 
     def _rest(self, idle: float) -> None:
         """Waits, and notices if another client ends it meanwhile."""
@@ -442,7 +809,7 @@ class Hold:
         finally:
             self._members.watchers.release()
         if not self._is_kept(answer):
-            self._ends = 0
+            self.ended.set()
         else:  # a user's own question may not wait
             self.ended.wait(min(_PAUSE, ends - monotonic()))
 
@@ -453,9 +820,10 @@ class Hold:
                 if idle > 0:
                     self._rest(min(idle, _POLL))
                 else:
-                    self._renew(min(self.left, self._client.timeout))
+                    self._renew(min(self.left, self._client.timeout),
+                                self.ended)
             except Error:
-                self.ended.wait(min(_PAUSE, self.left))
+                self.ended.wait(_PAUSE)
         self.ended.set()
 
 
@@ -483,14 +851,14 @@ class Lease(Hold):
         self._renewal, self._release = ["lease.renew", id], ["lease.revoke", id]
         self._question = ["lease.lives", id]
 
-    def set(self, key: str, value: Any) -> int:
+    def set(self, key: str, value: Any, *, cancel: Cancel | None = None) -> int:
         """Sets a key of this lease, and returns the new revision."""
         try:
             return int(self._client.propose(
-                ["set", key, value, {"lease": self.id}]))
+                ["set", key, value, {"lease": self.id}], cancel=cancel))
         except Refused as refusal:
             if refusal.code == "lease_ended":
-                self._members.cancel(self.ended)
+                self.ended.set()
             raise
 
 
@@ -509,12 +877,13 @@ class Job(Hold):
     def done(self) -> bool:
         """Deletes the job, and returns whether it still existed."""
         self._end()
-        call = _Call("/propose", _encode(["done", self._receipt]),
-                     uuid.uuid4().hex)
-        return bool(self._members.send(call, self._client.timeout, Event()))
+        with _Series(self._members) as series:
+            call = series.attempt(_encode(["done", self._receipt]))
+            return bool(self._members.send(call, self._client.timeout,
+                                           Cancel()))
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if self._is_released:
+        if self._is_released or self._pid != os.getpid():
             return
         if kind is None:
             self.done()
@@ -535,11 +904,11 @@ class Watch:
         self._client, self._topic, self._prefix = client, topic, prefix
         self._on_contact, self._has_contact = on_contact, True
         self._events: collections.deque[dict[str, Any]] = collections.deque()
-        self._stop = client._members.new_stop()
+        self._stop = Cancel(client._members.closed)
 
     def close(self) -> None:
         """Ends the iteration, also from another thread."""
-        self._client._members.cancel(self._stop)
+        self._stop.set()
 
     def __iter__(self) -> Watch:
         return self
@@ -547,29 +916,35 @@ class Watch:
     def __next__(self) -> dict[str, Any]:
         while not self._stop.is_set():
             if self._events:
-                self.position = self._events[0]["position"]
-                return self._events.popleft()
-            self._fetch()
+                return self._pop()
+            self._accept(self._fetch(self._stop))
         raise StopIteration
 
-    def _fetch(self) -> None:
+    def _pop(self) -> dict[str, Any]:
+        self.position = self._events[0]["position"]
+        return self._events.popleft()
+
+    def _fetch(self, stop: Cancel) -> Any:
+        """Returns None in an outage. It changes nothing, so that its answer
+        may be dropped."""
         question = ["events", self._topic, self.position, self._prefix]
         try:
-            answer = self._client._members.send(
+            return self._client._members.send(
                 _Call("/query", _encode(question), read="follower"),
-                self._client.timeout, self._stop,
-                _POLL if self._has_contact else 0)
+                self._client.timeout, stop, _POLL if self._has_contact else 0)
         except Failed as error:
-            if self._stop.is_set():
-                return
-            if error.code not in _PASSING:
-                raise
-            self._note_contact(False)
+            if stop.is_set() or error.code in _PASSING:
+                return None
+            raise
+
+    def _accept(self, answer: Any) -> None:
+        if self._stop.is_set():
             return
-        self._note_contact(True)
-        self._events.extend(answer["events"])
-        if not self._events:
-            self.position = answer["position"]
+        self._note_contact(answer is not None)
+        if answer is not None:
+            self._events.extend(answer["events"])
+            if not self._events:
+                self.position = answer["position"]
 
     def _note_contact(self, has_contact: bool) -> None:
         had_contact, self._has_contact = self._has_contact, has_contact
@@ -606,20 +981,18 @@ class Client:
             path = Path(tls).absolute()
             _read_tls(path)
         self.timeout, self._members = timeout, _Members(listed, path)
-        self._in_line: list[int] = []  # the threads that close waits for
 
     def close(self) -> None:
         """Ends all calls and watches. Locks, leases and jobs are no longer
         held; they expire unless their holders give them back."""
         members = self._members
-        with members.guard:
-            members.cancel(*members.stops)
-            while members.idle:
-                members.idle.pop()[2].close()
+        with _guard:
+            members.closed.set()
+            members.close_idle()
             # A handler of a signal may have interrupted this thread's own wait.
             own = {threading.get_ident()}
-            members.guard.wait_for(lambda: own.issuperset(self._in_line),
-                                   2 * _FAREWELL)
+            members.line_left.wait_for(lambda: own.issuperset(members.in_line),
+                                       2 * _FAREWELL)
 
     def __enter__(self) -> Client:
         return self
@@ -628,41 +1001,38 @@ class Client:
         self.close()
 
     def propose(self, command: Any, *, wait: float | None = None,
-                key: str | None = None) -> Any:
+                key: str | None = None, cancel: Cancel | None = None) -> Any:
         """Applies a command once, and returns its result. With 'wait', a
         service's command waits until it is ready. 'key' is the idempotency
         key, by default a new one."""
-        if key is not None and not re.fullmatch(
-                rb"[^\x00-\x1f\x7f]{1,255}", key.encode()):
-            raise ValueError(f"key: expected 1 to 255 bytes of text: {key!r}")
-        used = key or uuid.uuid4().hex
+        stop = self._stop(cancel)
+        if key is None:
+            with _Series(self._members) as series:
+                return self._propose(command, wait, series, stop)
         try:
-            if wait is not None:
-                return self._wait_in_line(command, wait, used)[0]
-            return self._members.send(_Call("/propose", _encode(command), used),
-                                      self.timeout, self._members.closed)
+            return self._propose(command, wait, _GivenKey(key), stop)
         except OutcomeUnknown as error:
-            error.key = used
+            error.key = key
             raise
         except Failed as error:
-            if key is None or error.code not in (*_PASSING, "cancelled",
-                                                 "denied"):
+            if error.code not in (*_PASSING, "cancelled", "denied"):
                 raise
             # An earlier call with this key may have been applied.
             raise OutcomeUnknown(*error.args)._with_key(key) from None
 
     def query(self, question: Any, *, wait: float = 0, read: str = "linear",
-              max_age: float | None = None) -> Any:
+              max_age: float | None = None,
+              cancel: Cancel | None = None) -> Any:
         """Returns the answer. With 'wait', a question may wait for a change."""
         call = _Call("/query", _encode(question), read=read)
         if max_age is not None:
             call.parameters["max_age"] = _duration(max_age)
-        ends = monotonic() + wait
+        ends, stop = monotonic() + wait, self._stop(cancel)
         while True:
             began = monotonic()
             try:
                 answer = self._members.send(
-                    call, self.timeout, self._members.closed,
+                    call, self.timeout, stop,
                     min(ends - began, _POLL) if ends > began else 0)
                 # An answer at the end of a poll may be that nothing happened.
                 if monotonic() >= ends or monotonic() - began < 0.9 * _POLL:
@@ -672,25 +1042,26 @@ class Client:
                     raise
 
     def lock(self, name: str, *, ttl: float = 10, wait: float = math.inf,
-             owner: str | None = None, count: int = 1) -> Lock:
+             owner: str | None = None, count: int = 1,
+             cancel: Cancel | None = None) -> Lock:
         """Waits for a lock, which 'count' clients may hold at once."""
         if owner is None:
             owner = f"{socket.gethostname()}:{os.getpid()}"
         command = ["acquire", name, owner, _micros(ttl)]
         if count != 1:
             command = ["acquire_slot", *command[1:], count]
-        return self._obtain(command, wait,
+        return self._obtain(command, wait, cancel,
                             lambda token: Lock(self, ttl, name, token))
 
-    def lease(self, *, ttl: float = 10) -> Lease:
+    def lease(self, *, ttl: float = 10, cancel: Cancel | None = None) -> Lease:
         """Returns a new lease of the store."""
-        return self._obtain(["lease.grant", _micros(ttl)], 0,
+        return self._obtain(["lease.grant", _micros(ttl)], 0, cancel,
                             lambda id: Lease(self, ttl, id))
 
-    def take(self, queue: str, *, ttl: float = 30,
-             wait: float = math.inf) -> Job:
+    def take(self, queue: str, *, ttl: float = 30, wait: float = math.inf,
+             cancel: Cancel | None = None) -> Job:
         """Waits for the oldest free job of a queue."""
-        return self._obtain(["take", queue, _micros(ttl)], wait,
+        return self._obtain(["take", queue, _micros(ttl)], wait, cancel,
                             lambda job: Job(self, ttl, job))
 
     def watch(self, topic: str, *, after: str | None = None,
@@ -702,63 +1073,82 @@ class Client:
             after = self.query(["events", topic])["position"]
         return Watch(self, topic, after, prefix, on_contact)
 
-    def _obtain(self, command: list[Any], wait: float,
+    def _stop(self, cancel: Cancel | None) -> Cancel:
+        if cancel is None:
+            return self._members.closed
+        return Cancel(self._members.closed, cancel)
+
+    def _propose(self, command: Any, wait: float | None,
+                 keys: _Series | _GivenKey, stop: Cancel) -> Any:
+        if wait is not None:
+            with self._members.waiter():
+                return self._wait_in_line(command, wait, keys, stop)[0]
+        return self._members.send(keys.attempt(_encode(command)), self.timeout,
+                                  stop)
+
+    def _obtain(self, command: list[Any], wait: float, cancel: Cancel | None,
                 make: Callable[[Any], _H]) -> _H:
-        ends = monotonic() + wait
+        ends, stop = monotonic() + wait, self._stop(cancel)
         for _ in range(_LATE_MAX):
-            result, sent = self._wait_in_line(command, ends - monotonic(),
-                                              uuid.uuid4().hex, make)
-            hold, is_fresh = make(result), False
-            try:
-                is_fresh = hold._start(sent)
-            finally:
-                if not is_fresh:
-                    hold.release()
-            if is_fresh:
-                return hold
+            with self._members.waiter():
+                hold = None
+                try:
+                    with _Series(self._members) as series:
+                        result, sent = self._wait_in_line(
+                            command, ends - monotonic(), series, stop, make)
+                        hold = make(result)
+                    if hold._start(sent, stop):
+                        return hold
+                except BaseException:
+                    if hold:
+                        hold.release()
+                    raise
+                hold.release()
         raise Failed("timeout", "the cluster answers too slowly for this ttl")
 
-    def _wait_in_line(self, command: Any, wait: float, key: str,
+    def _wait_in_line(self, command: Any, wait: float,
+                      keys: _Series | _GivenKey, stop: Cancel,
                       make: Callable[[Any], Hold] | None = None,
                       ) -> tuple[Any, float | None]:
         """Returns the result, and when its attempt was sent; for the steps see
-        docs/services.md. A call that is repeated with its key makes the same
-        attempts, and gets their first answers."""
-        ends, text = monotonic() + wait, _encode(command)
-        stem = hashlib.sha256(key.encode()).hexdigest()
-        ticket, call = None, None
-        with self._members.guard:
-            self._in_line.append(threading.get_ident())
+        docs/reference/services.md."""
+        ends, text, pid = monotonic() + wait, _encode(command), os.getpid()
+        ticket, call = keys.first_ticket, None
         try:
-            for attempt in itertools.count(2):
-                call = _Call("/propose", b'["line.try",%s,%s]'
-                             % (text, _encode(ticket)), key)
-                answer = self._try(call, ends, may_run_twice=make is not None)
+            while True:
+                call = keys.attempt(
+                    b'["line.try",%s,%s]' % (text, _encode(ticket)), ticket)
+                answer = self._try(call, ends, stop, make is not None)
                 if "ticket" not in answer:
-                    break
-                ticket, key = answer["ticket"], f"{stem}-{attempt}"
-                call.sent = None
-                while not self.query(["line.turn", ticket],
-                                     wait=ends - monotonic()):
-                    if monotonic() >= ends:
-                        raise Refused("not_ready", "the wait has ended")
-            assert call
-            return answer.get("result"), call.sent
+                    return answer.get("result"), call.sent
+                ticket, call = answer["ticket"], None
+                self._await_turn(answer["ticket"], ends, stop)
         except BaseException:
-            self._leave(call, ticket, make)
+            if pid == os.getpid():  # a handler of a signal may have forked
+                self._leave(call, ticket, make)
             raise
-        finally:
-            with self._members.guard:
-                self._in_line.remove(threading.get_ident())
-                self._members.guard.notify_all()
 
-    def _try(self, call: _Call, ends: float,
+    def _await_turn(self, ticket: str, ends: float, stop: Cancel) -> None:
+        while True:
+            wait = ends - monotonic()
+            if threading.get_ident() in self._members.in_line[_WAITING_MAX:]:
+                stop.wait(min(_TURN_PAUSE, wait))
+                wait = 0
+            try:
+                if self.query(["line.turn", ticket], wait=wait, cancel=stop):
+                    return
+            except Failed as error:
+                if monotonic() >= ends or error.code not in _PASSING:
+                    raise
+            if monotonic() >= ends:
+                raise Refused("not_ready", "the wait has ended")
+
+    def _try(self, call: _Call, ends: float, stop: Cancel,
              may_run_twice: bool) -> dict[str, Any]:
         while True:
             try:
                 # An empty table of Lua arrives as a list.
-                return dict(self._members.send(call, self.timeout,
-                                               self._members.closed))
+                return dict(self._members.send(call, self.timeout, stop))
             except (Failed, OutcomeUnknown) as error:
                 if monotonic() >= ends or error.code not in _PASSING:
                     raise
@@ -770,9 +1160,190 @@ class Client:
         """An attempt without an answer may have got a ticket, or the lock."""
         if call and call.sent is not None:
             with contextlib.suppress(Error):
-                answer = dict(self._members.send(call, _FAREWELL, Event()))
+                answer = dict(self._members.send(call, _FAREWELL, Cancel()))
                 ticket = answer.get("ticket")
                 if make and "result" in answer:
                     make(answer["result"]).release()
+                    self._members.forget(call)
         if ticket:
             self._members.tell(["line.leave", ticket])
+
+
+# ---- asyncio ---------------------------------------------------------------
+
+def _spawn(work: Callable[[], _T]) -> Future[_T]:
+    def run() -> None:
+        try:
+            future.set_result(work())
+        except BaseException as error:
+            future.set_exception(error)
+
+    future: Future[_T] = Future()
+    future.set_running_or_notify_cancel()
+    threading.Thread(target=run, name="luaraft", daemon=True).start()
+    return future
+
+
+async def _run(work: Callable[[Cancel], _T],
+               pool: ThreadPoolExecutor | None = None) -> _T:
+    """Awaits a blocking call. Without a pool it gets a thread of its own, so
+    that it delays no other call, however long it waits."""
+    import asyncio  # other programs need not load it
+
+    def give_back() -> None:
+        if future.exception() is None:
+            result = future.result()
+            if isinstance(result, Hold):
+                result.release()
+
+    cancel = Cancel()
+    future = pool.submit(work, cancel) if pool else _spawn(lambda: work(cancel))
+    try:
+        return await asyncio.wrap_future(future)
+    except asyncio.CancelledError:
+        cancel.set()
+        if not future.cancel():
+            # The process may end next. A second cancellation ends only this
+            # wait, and not the thread.
+            with contextlib.suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(asyncio.wrap_future(_spawn(give_back)),
+                                       2 * _FAREWELL)
+        raise
+
+
+class AsyncHold:
+    """A Hold for asyncio. It is renewed even while the loop is blocked."""
+
+    _hold: Hold
+
+    @property
+    def left(self) -> float:
+        return self._hold.left
+
+    @property
+    def held(self) -> bool:
+        return self._hold.held
+
+    async def wait_ended(self) -> None:
+        """Returns when it is lost or given back."""
+        while self.held:
+            await _run(lambda cancel: Cancel(cancel, self._hold.ended).wait(
+                self.left))
+
+    async def release(self) -> bool:
+        return await _run(lambda _: self._hold.release())
+
+    async def __aenter__(self: _A) -> _A:
+        self._hold.__enter__()
+        return self
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        await _run(lambda _: self._hold.__exit__(kind))
+
+
+class AsyncLock(AsyncHold):
+    def __init__(self, lock: Lock) -> None:
+        self._hold, self.name, self.token = lock, lock.name, lock.token
+
+
+class AsyncLease(AsyncHold):
+    _hold: Lease
+
+    def __init__(self, lease: Lease) -> None:
+        self._hold, self.id = lease, lease.id
+
+    async def set(self, key: str, value: Any) -> int:
+        return await _run(
+            lambda cancel: self._hold.set(key, value, cancel=cancel),
+            self._hold._members.pool)
+
+
+class AsyncJob(AsyncHold):
+    _hold: Job
+
+    def __init__(self, job: Job) -> None:
+        self._hold, self.id = job, job.id
+        self.value, self.attempt = job.value, job.attempt
+
+    async def done(self) -> bool:
+        return await _run(lambda _: self._hold.done())
+
+
+class AsyncWatch:
+    """A Watch for one task. A cancellation loses no event."""
+
+    def __init__(self, watch: Watch) -> None:
+        self._watch = watch
+
+    @property
+    def position(self) -> str:
+        return self._watch.position
+
+    def close(self) -> None:
+        self._watch.close()
+
+    def __aiter__(self) -> AsyncWatch:
+        return self
+
+    async def __anext__(self) -> dict[str, Any]:
+        watch = self._watch
+        while not watch._stop.is_set():
+            if watch._events:
+                return watch._pop()
+            watch._accept(await _run(
+                lambda cancel: watch._fetch(Cancel(cancel, watch._stop))))
+        raise StopAsyncIteration
+
+
+class AsyncClient:
+    """A Client for asyncio. Cancelling a task cancels its call."""
+
+    def __init__(self, addresses: str | Iterable[str] | None = None, *,
+                 tls: str | os.PathLike[str] | None = None,
+                 timeout: float = 10) -> None:
+        self._client = Client(addresses, tls=tls, timeout=timeout)
+
+    async def close(self) -> None:
+        await _run(lambda _: self._client.close())
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def propose(self, command: Any, *, wait: float | None = None,
+                      key: str | None = None) -> Any:
+        return await self._run(wait, lambda cancel: self._client.propose(
+            command, wait=wait, key=key, cancel=cancel))
+
+    async def query(self, question: Any, *, wait: float = 0,
+                    read: str = "linear", max_age: float | None = None) -> Any:
+        return await self._run(wait, lambda cancel: self._client.query(
+            question, wait=wait, read=read, max_age=max_age, cancel=cancel))
+
+    async def lock(self, name: str, *, ttl: float = 10, wait: float = math.inf,
+                   owner: str | None = None, count: int = 1) -> AsyncLock:
+        return AsyncLock(await self._run(wait, lambda cancel: self._client.lock(
+            name, ttl=ttl, wait=wait, owner=owner, count=count, cancel=cancel)))
+
+    async def lease(self, *, ttl: float = 10) -> AsyncLease:
+        return AsyncLease(await self._run(0, lambda cancel: self._client.lease(
+            ttl=ttl, cancel=cancel)))
+
+    async def take(self, queue: str, *, ttl: float = 30,
+                   wait: float = math.inf) -> AsyncJob:
+        return AsyncJob(await self._run(wait, lambda cancel: self._client.take(
+            queue, ttl=ttl, wait=wait, cancel=cancel)))
+
+    async def watch(self, topic: str, *, after: str | None = None,
+                    prefix: str | None = None,
+                    on_contact: Callable[[bool], object] | None = None,
+                    ) -> AsyncWatch:
+        if after is None:
+            after = (await self.query(["events", topic]))["position"]
+        return AsyncWatch(Watch(self._client, topic, after, prefix, on_contact))
+
+    async def _run(self, wait: float | None,
+                   work: Callable[[Cancel], _T]) -> _T:
+        return await _run(work, None if wait else self._client._members.pool)

@@ -6,10 +6,12 @@ import os
 import signal
 import sys
 import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 from luaraft_client import Client, Error
 
+warnings.filterwarnings("ignore", "luaraft: nothing refers")
 client = Client(timeout=60)
 start = ThreadPoolExecutor().submit
 

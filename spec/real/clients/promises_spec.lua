@@ -56,13 +56,13 @@ end
 
 local MISTAKES = {
   { "sends no idempotency key", "watch", "comes twice",
-    py = { '"Idempotency-Key"', '"Other"' },
+    py = { "Idempotency-Key:", "Other:" },
     mjs = { '"Idempotency-Key"', '"Other"' } },
   { "resumes a watch from the wrong place", "watch", "a gap",
     py = { "self._events[0][", "self._events[-1][" },
     mjs = { "position = event.position", "position = answer.position" } },
   { "counts a lock's time from the answer", "lock", "two holders",
-    py = { "self._ends = sent +", "self._ends = monotonic() +" },
+    py = { "deadline = sent +", "deadline = monotonic() +" },
     mjs = { "Number(call.sent) +", "now() +" } },
 }
 
