@@ -339,8 +339,8 @@ static const struct field_words optional_words
   = { OPTIONAL_WORDS, 4, WAL_MEMBERS };
 static const char *const ENTRY_WORDS[]
   = { "noop", "configuration", "command", "session_open", "session_close",
-      "agreed", "version", "switch", "tick" };
-static const struct field_words entry_words = { ENTRY_WORDS, 9, 1 };
+      "agreed", "version", "switch", "tick", "forget" };
+static const struct field_words entry_words = { ENTRY_WORDS, 10, 1 };
 
 static void set_text (lua_State *L, const char *name, struct wire_view text) {
   if (text.size > 0) {

@@ -16,7 +16,7 @@ paths:
       parameters:
         - name: Idempotency-Key
           in: header
-          description: A repetition with this key returns the first result.
+          description: A repetition with this key returns the first result. A key luaraft-series-NAME.NUMBER replaces the lower numbers of NAME.
           schema: {type: string, minLength: 1, maxLength: 255}
           example: order-4711
         - $ref: "#/components/parameters/timeout"
@@ -32,6 +32,30 @@ paths:
         "409": {$ref: "#/components/responses/conflict"}
         "410": {$ref: "#/components/responses/lost"}
         "422": {$ref: "#/components/responses/raised"}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /forget:
+    post:
+      operationId: forget
+      summary: Free the result of an idempotency key
+      description: The key still prevents a second run. A repetition gets result_lost.
+      parameters:
+        - name: Idempotency-Key
+          in: header
+          required: true
+          schema: {type: string, minLength: 1, maxLength: 255}
+          example: order-4710
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {description: "Ignored."}
+            example: {}
+      responses:
+        "200": {$ref: "#/components/responses/result"}
+        "307": {$ref: "#/components/responses/redirect"}
         4XX: {$ref: "#/components/responses/refused"}
         "503": {$ref: "#/components/responses/unavailable"}
         5XX: {$ref: "#/components/responses/failed"}

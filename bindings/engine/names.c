@@ -10,7 +10,7 @@
 
 static const char *const entries[]
   = { "noop", "configuration", "command", "session_open", "session_close",
-      "agreed", "version", "switch", "tick" };
+      "agreed", "version", "switch", "tick", "forget" };
 
 static const char *const messages[]
   = { "pre_vote", "pre_vote_result", "vote",
@@ -33,7 +33,7 @@ static const char *const effects[]
 static const char *const roles[]
   = { "follower", "pre_candidate", "candidate", "leader" };
 
-_Static_assert (COUNT (entries) == RAFT_ENTRY_TICK, "entries");
+_Static_assert (COUNT (entries) == RAFT_ENTRY_FORGET, "entries");
 _Static_assert (COUNT (messages) == RAFT_MESSAGE_READ_RESULT, "messages");
 _Static_assert (COUNT (reads) == RAFT_READ_STALE, "reads");
 _Static_assert (COUNT (events) == RAFT_EVENT_MEASURED, "events");

@@ -24,6 +24,7 @@ enum raft_entry_kind {
   RAFT_ENTRY_VERSION = 7,      /* proposes code for the state machine */
   RAFT_ENTRY_SWITCH = 8,       /* accepts or rejects the proposed code */
   RAFT_ENTRY_TICK = 9,         /* tells the machine how much time has passed */
+  RAFT_ENTRY_FORGET = 10,      /* frees the result of an idempotency key */
   /* Makes all members take a snapshot and compare their states. */
   RAFT_ENTRY_SNAPSHOT = 128
 };

@@ -12,6 +12,7 @@
 **                                        to answer such a query
 **   open_session   []                  -> the session's id
 **   close_session  [id]
+**   forget         [key]               frees the result of an idempotency key
 **   status         [] or ["state_hash"]
 **   backup, backup_read                see snapshot/backup.c
 **   first_entry    []                  -> entry 1, for members that join
@@ -95,6 +96,7 @@ static const struct service_method methods[] = {
   { "check_read", RAFT_RIGHT_READ, replica_serve_check_read, NULL },
   { "open_session", RAFT_RIGHT_WRITE, replica_serve_open_session, NULL },
   { "close_session", RAFT_RIGHT_WRITE, replica_serve_close_session, NULL },
+  { "forget", RAFT_RIGHT_WRITE, replica_serve_forget, NULL },
   { "status", RAFT_RIGHT_STATUS, serve_status, NULL },
   { "first_entry", RAFT_RIGHT_STATUS, serve_first_entry, NULL },
   { "backup", RAFT_RIGHT_BACKUP, replica_serve_backup, NULL },

@@ -38,7 +38,7 @@ static bool is_denied (const struct session_table *table,
 }
 
 int replica_admit_command (struct session_table *table,
-                           const struct wire_entry *entry,
+                           const struct wire_entry *entry, uint64_t agreed,
                            struct session_record **record, bool *is_fresh) {
   enum session_verdict verdict = SESSION_FRESH;
   *is_fresh = false;
@@ -46,7 +46,7 @@ int replica_admit_command (struct session_table *table,
     return RAFT_EDENIED;
   }
   if (entry->key.size > 0) {
-    verdict = replica_keys_command (table, entry, record);
+    verdict = replica_keys_command (table, entry, agreed, record);
   } else if (entry->session != 0) {
     verdict = replica_session_command (table, entry->session, entry->sequence,
                                        entry->first_unacknowledged, record);
@@ -91,7 +91,7 @@ int replica_admit_again (struct session_table *table, uint64_t *agreed,
   } else if (entry->kind == RAFT_ENTRY_SESSION_CLOSE) {
     status = replica_admit_close (table, entry);
   } else if (entry->kind == RAFT_ENTRY_COMMAND) {
-    status = replica_admit_command (table, entry, record, is_fresh);
+    status = replica_admit_command (table, entry, *agreed, record, is_fresh);
   }
   /* The result of a command with an idempotency key is not stored, because a
   ** replay only has to recognise retries of the command. */

@@ -37,7 +37,7 @@ int replica_admit_open (struct session_table *table,
 ** hold, the command's result. *record is left unchanged for a command that has
 ** neither a session nor an idempotency key. */
 int replica_admit_command (struct session_table *table,
-                           const struct wire_entry *entry,
+                           const struct wire_entry *entry, uint64_t agreed,
                            struct session_record **record, bool *is_fresh);
 /* Closes the entry's session. Errors: RAFT_EDENIED (another client owns the
 ** session), RAFT_ESESSION_EXPIRED (there is no such session). */

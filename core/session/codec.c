@@ -267,7 +267,7 @@ static int get_key (struct session_table *table, struct session_reader *reader,
     return RAFT_ENOMEM;
   }
   reader->keys--;
-  record = replica_keys_add (table);
+  record = replica_keys_add (table, image.sequence != 0);
   if (image.has_result) {
     replica_keys_keep (table, record, -(int)image.status, image.result);
   }

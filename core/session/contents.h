@@ -27,7 +27,7 @@
 ** first. 'owner' is the name of the client that opened the session. A 'record'
 ** is the stored outcome of one command: [sequence, -status, size, result or
 ** nil]. A session's records are in the order in which their commands were
-** applied. */
+** applied. The sequence of a key's record is its number in a series, or 0. */
 
 #ifndef RAFT_SESSION_CONTENTS_H
 #define RAFT_SESSION_CONTENTS_H

@@ -8,11 +8,22 @@
 
 #include "base/checksum.h"
 #include "base/panic.h"
+#include "wire/version.h"
 
 /* Maximum number of expired keys freed after each batch of applied entries. It
 ** exceeds the number of keys that a batch can add, so expired keys cannot pile
 ** up. */
 #define KEYS_SWEPT (4 * SESSION_TRIM_ENTRIES)
+
+#define SERIES_PREFIX "luaraft-series-"
+#define SERIES_DIGITS_MAX 15 /* so that the number is below 2^53 */
+
+/* What the table finds a key by. */
+struct key_name {
+  struct wire_view client;
+  struct wire_view text; /* the key; in a series, up to its first dot */
+  uint64_t number;       /* in the series; 0: the key belongs to none */
+};
 
 static size_t text_size (const struct session_key *key) {
   return (size_t)key->client_size + key->key_size;
@@ -23,31 +34,102 @@ static void key_free (struct session_table *table, struct session_key *key) {
   raft_release (table->memory, key, sizeof *key + text_size (key));
 }
 
-static uint64_t hash_of (const struct wire_entry *entry) {
-  uint64_t salt = raft_checksum (entry->client.data, entry->client.size, 0);
-  return raft_checksum (entry->key.data, entry->key.size, salt);
+/* ---- finding keys ------------------------------------------------------ */
+
+/* Returns the number before the next dot or 'end', or 0 if there is none. */
+static uint64_t series_number (const uint8_t *digits, const uint8_t *end) {
+  uint64_t number = 0;
+  for (const uint8_t *at = digits; at < end && *at != '.'; at++) {
+    if (*at < '0' || *at > '9' || at - digits == SERIES_DIGITS_MAX) {
+      return 0;
+    }
+    number = number * 10 + (uint64_t)(*at - '0');
+  }
+  return number;
 }
 
-static bool is_same (const uint8_t *text, size_t size, struct wire_view other) {
-  return size == other.size
-         && (size == 0 || memcmp (text, other.data, size) == 0);
+static struct key_name name_key (struct wire_view client, struct wire_view key,
+                                 bool has_series) {
+  struct key_name name = { client, key, 0 };
+  size_t prefix_size = strlen (SERIES_PREFIX);
+  const uint8_t *dot;
+  if (!has_series || key.size < prefix_size
+      || memcmp (key.data, SERIES_PREFIX, prefix_size) != 0) {
+    return name;
+  }
+  dot = memchr (key.data, '.', key.size);
+  if (dot != NULL) {
+    name.number = series_number (dot + 1, key.data + key.size);
+  }
+  if (name.number != 0) {
+    name.text.size = (size_t)(dot - key.data);
+  }
+  return name;
 }
 
-/* Returns the stored idempotency key that matches the entry, or NULL. Skips
-** keys that have expired but have not been freed yet. */
-static struct session_key *find (const struct session_keys *keys,
-                                 const struct wire_entry *entry) {
-  struct session_link *link = replica_slots_chain (&keys->slots,
-                                                   hash_of (entry));
+static struct wire_view whole_key (const struct session_key *key) {
+  return (struct wire_view){ key->text + key->client_size, key->key_size };
+}
+
+static struct key_name name_stored (const struct session_key *key,
+                                    bool has_series) {
+  struct wire_view client = { key->text, key->client_size };
+  return name_key (client, whole_key (key), has_series);
+}
+
+static uint64_t hash_of (const struct key_name *name) {
+  uint64_t salt = raft_checksum (name->client.data, name->client.size, 0);
+  return raft_checksum (name->text.data, name->text.size, salt);
+}
+
+static bool is_same (struct wire_view a, struct wire_view b) {
+  return a.size == b.size
+         && (a.size == 0 || memcmp (a.data, b.data, a.size) == 0);
+}
+
+static bool has_name (const struct session_key *key,
+                      const struct key_name *name) {
+  struct key_name own = name_stored (key, key->record.sequence != 0);
+  return (own.number != 0) == (name->number != 0)
+         && is_same (own.client, name->client)
+         && is_same (own.text, name->text);
+}
+
+/* Skips keys that have expired at 'time' but have not been freed yet. */
+static struct session_key *find_named (const struct session_keys *keys,
+                                       const struct key_name *name,
+                                       raft_time time) {
+  uint64_t hash = hash_of (name);
+  struct session_link *link = replica_slots_chain (&keys->slots, hash);
   for (; link != NULL; link = link->next) {
     struct session_key *key = (struct session_key *)link;
-    if (entry->time < key->expires
-        && is_same (key->text, key->client_size, entry->client)
-        && is_same (key->text + key->client_size, key->key_size, entry->key)) {
+    if (link->hash == hash && time < key->expires && has_name (key, name)) {
       return key;
     }
   }
   return NULL;
+}
+
+/* Returns the entry's key, or else the latest key of its series, or NULL. A key
+** that was stored before the members agreed on series belongs to none. */
+static struct session_key *find (const struct session_keys *keys,
+                                 const struct wire_entry *entry) {
+  struct key_name alone = name_key (entry->client, entry->key, false);
+  struct key_name series = name_key (entry->client, entry->key, true);
+  struct session_key *key = find_named (keys, &alone, entry->time);
+  if (key == NULL && series.number != 0) {
+    key = find_named (keys, &series, entry->time);
+  }
+  return key;
+}
+
+struct session_record *replica_keys_find (const struct session_table *table,
+                                          const struct wire_entry *entry) {
+  struct session_key *key = find (&table->keys, entry);
+  if (key == NULL || !is_same (whole_key (key), entry->key)) {
+    return NULL;
+  }
+  return &key->record;
 }
 
 /* ---- reserving memory for keys ----------------------------------------- */
@@ -78,7 +160,6 @@ int replica_keys_reserve (struct session_table *table,
     free_spare (table);
     return RAFT_ENOMEM;
   }
-  key->record.link.hash = hash_of (entry);
   key->record.status = RAFT_ERESULT_LOST;
   key->checksum = entry->payload_checksum;
   key->expires = entry->time + entry->keep_us;
@@ -104,20 +185,52 @@ int replica_keys_reserve (struct session_table *table,
 ** if its entry specifies a shorter retention time (keep_us) than earlier
 ** entries did. */
 static void insert (struct session_keys *keys, struct session_key *key) {
-  struct session_key **place
-    = keys->added != NULL && keys->added->expires <= key->expires
-        ? &keys->added->next : &keys->oldest;
+  struct session_key **place = &keys->oldest;
+  if (keys->added != NULL && keys->added->expires <= key->expires) {
+    key->previous = keys->added;
+    place = &keys->added->next;
+  }
   while (*place != NULL && (*place)->expires <= key->expires) {
+    key->previous = *place;
     place = &(*place)->next;
   }
   key->next = *place;
+  if (key->next != NULL) {
+    key->next->previous = key;
+  }
   *place = key;
   keys->added = key;
 }
 
-struct session_record *replica_keys_add (struct session_table *table) {
+/* Removes a key from the list and the hash table. It counts until key_drop. */
+static void key_unlink (struct session_keys *keys, struct session_key *key) {
+  if (key->previous != NULL) {
+    key->previous->next = key->next;
+  } else {
+    keys->oldest = key->next;
+  }
+  if (key->next != NULL) {
+    key->next->previous = key->previous;
+  }
+  if (keys->added == key) {
+    keys->added = key->previous;
+  }
+  replica_slots_remove (&keys->slots, &key->record.link);
+}
+
+static void key_drop (struct session_table *table, struct session_key *key) {
+  table->keys.count--;
+  table->keys.bytes -= SESSION_KEY_BYTES + text_size (key) + key->record.size;
+  key_free (table, key);
+}
+
+struct session_record *replica_keys_add (struct session_table *table,
+                                         bool has_series) {
   struct session_keys *keys = &table->keys;
   struct session_key *key = take_spare (keys);
+  struct key_name name = name_stored (key, has_series);
+  key->record.sequence = name.number;
+  key->record.link.hash = hash_of (&name);
   replica_slots_add (&keys->slots, &key->record.link);
   insert (keys, key);
   keys->count++;
@@ -125,16 +238,50 @@ struct session_record *replica_keys_add (struct session_table *table) {
   return &key->record;
 }
 
+/* Adds the next reserved key in place of its predecessor. */
+static struct session_record *succeed (struct session_table *table,
+                                       struct session_key *predecessor) {
+  struct session_keys *keys = &table->keys;
+  struct session_key *added = keys->added;
+  struct session_record *record;
+  /* After key_expire was lowered, the successor inherits the longer time. It
+  ** then belongs beside its predecessor, far from where other keys go. */
+  bool inherits = keys->spare->expires < predecessor->expires;
+  if (inherits) {
+    keys->spare->expires = predecessor->expires;
+    keys->added = predecessor;
+  }
+  record = replica_keys_add (table, true);
+  if (inherits) {
+    keys->added = added;
+  }
+  key_unlink (keys, predecessor);
+  predecessor->next = keys->replaced;
+  keys->replaced = predecessor;
+  return record;
+}
+
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
+                                           uint64_t agreed,
                                            struct session_record **record) {
   struct session_key *known = find (&table->keys, entry);
+  struct key_name name;
   if (known == NULL) {
-    *record = replica_keys_add (table);
+    *record = replica_keys_add (table, (agreed & WIRE_FEATURE_KEY_SERIES) != 0);
+    return SESSION_FRESH;
+  }
+  name = name_key (entry->client, entry->key, known->record.sequence != 0);
+  if (name.number > known->record.sequence) {
+    *record = succeed (table, known);
     return SESSION_FRESH;
   }
   key_free (table, take_spare (&table->keys));
-  if (known->checksum != entry->payload_checksum) {
+  if (name.number < known->record.sequence) {
+    return SESSION_LOST;
+  }
+  if (known->checksum != entry->payload_checksum
+      || !is_same (whole_key (known), entry->key)) {
     return SESSION_CONFLICT;
   }
   *record = &known->record;
@@ -150,6 +297,16 @@ void replica_keys_keep (struct session_table *table,
   replica_session_copy_result (table, record, result.data);
 }
 
+void replica_keys_forget (struct session_table *table,
+                          struct session_record *record) {
+  table->keys.bytes -= record->size;
+  raft_block_release (record->large);
+  record->large = NULL;
+  record->has_result = false;
+  record->status = RAFT_ERESULT_LOST;
+  record->size = 0;
+}
+
 /* ---- limits ------------------------------------------------------------ */
 
 bool replica_keys_have_space (const struct session_table *table,
@@ -163,14 +320,15 @@ bool replica_keys_have_space (const struct session_table *table,
 void replica_keys_sweep (struct session_table *table, raft_time time) {
   struct session_keys *keys = &table->keys;
   free_spare (table);
+  while (keys->replaced != NULL) {
+    struct session_key *key = keys->replaced;
+    keys->replaced = key->next;
+    key_drop (table, key);
+  }
   for (uint32_t i = 0; i < KEYS_SWEPT && keys->oldest != NULL
          && keys->oldest->expires <= time; i++) {
     struct session_key *key = keys->oldest;
-    keys->oldest = key->next;
-    keys->added = keys->added == key ? NULL : keys->added;
-    keys->count--;
-    keys->bytes -= SESSION_KEY_BYTES + text_size (key) + key->record.size;
-    replica_slots_remove (&keys->slots, &key->record.link);
-    key_free (table, key);
+    key_unlink (keys, key);
+    key_drop (table, key);
   }
 }

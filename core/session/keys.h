@@ -7,12 +7,18 @@
 ** log entry that uses a key says how long the key is kept, so all members
 ** expire it at the same entry, even if they are configured differently.
 **
+** A key of the form "luaraft-series-NAME.NUMBER" or "….NUMBER.ANYTHING" belongs
+** to a series, once the members have agreed on WIRE_FEATURE_KEY_SERIES. By
+** sending it, the client says that it has the results of all lower numbers. So
+** the key replaces its predecessor, and refuses late duplicates in its place.
+**
 ** Invariant: whether a key is known depends on the log alone. Expiry is checked
 **            against the time of the entry being applied, so it does not matter
 **            when the key's memory is freed.
-** Rule: a key is never dropped early. When the keys reach their memory limit,
-**       the leader refuses commands with new keys before those commands enter
-**       the log (replica/requests/sender.c). */
+** Rule: a key protects its command for its whole time, itself or through a
+**       successor. When the keys reach their memory limit, the leader refuses
+**       commands with new keys before those commands enter the log
+**       (replica/requests/sender.c). */
 
 #ifndef RAFT_SESSION_KEYS_H
 #define RAFT_SESSION_KEYS_H
@@ -25,9 +31,11 @@
 
 struct session_key {
   /* Must be the first field, because a pointer to it is cast to struct
-  ** session_key. record.session_id is 0. */
+  ** session_key. record.session_id is 0. record.sequence is the key's number
+  ** in its series, or 0. */
   struct session_record record;
   struct session_key *next;
+  struct session_key *previous; /* only in the list that is sorted by expiry */
   /* The command's checksum, to detect reuse of the key for another command. */
   uint64_t checksum;
   /* The key is expired for entries with this time or later. */
@@ -47,31 +55,41 @@ int replica_keys_reserve (struct session_table *table,
 /* Looks up the key of an entry. Entries must be passed in the same order as to
 ** replica_keys_reserve. If the key is unknown, adds it and returns
 ** SESSION_FRESH. If the key is known, returns SESSION_DUPLICATE for the same
-** command and SESSION_CONFLICT for a different command. Sets *record except on
-** a conflict. */
+** command and SESSION_CONFLICT for a different command. Returns SESSION_LOST if
+** the key's series has a higher number. Sets *record for the first two
+** verdicts. 'agreed' holds the features in use at the entry. */
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
+                                           uint64_t agreed,
                                            struct session_record **record);
+/* Returns the record of exactly the entry's key, or NULL. */
+struct session_record *replica_keys_find (const struct session_table *table,
+                                          const struct wire_entry *entry);
 /* Adds the next of the keys that replica_keys_reserve has prepared, and returns
-** its record. Does not check whether the key is already known. */
-struct session_record *replica_keys_add (struct session_table *table);
+** its record. Does not check whether the key is already known. Unless
+** 'has_series' is set, the key belongs to no series, whatever its form. */
+struct session_record *replica_keys_add (struct session_table *table,
+                                         bool has_series);
 /* Stores the result of a command in the record of its idempotency key, so that
 ** retries get the same result. If memory runs out, the record keeps only the
 ** result's status and size. */
 void replica_keys_keep (struct session_table *table,
                         struct session_record *record, int status,
                         struct wire_view result);
+/* Frees the result of a key. The key stays, so retries get "result_lost". */
+void replica_keys_forget (struct session_table *table,
+                          struct session_record *record);
 
 /* Returns whether a leader may append this entry. It may if the stored keys
 ** take less than 'bytes_max', if the oldest key has expired, or if the entry's
-** key is already stored. */
+** key or its series is already stored. */
 bool replica_keys_have_space (const struct session_table *table,
                               const struct wire_entry *entry,
                               uint64_t bytes_max);
 
-/* Releases unused memory from replica_keys_reserve, and frees some of the keys
-** that have expired at 'time'. Must not be called while a batch is being
-** applied. */
+/* Releases unused memory from replica_keys_reserve, and frees the replaced keys
+** and some of those that have expired at 'time'. Must not be called while a
+** batch is being applied. */
 void replica_keys_sweep (struct session_table *table, raft_time time);
 
 RAFT_HIDDEN_END

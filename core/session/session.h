@@ -95,7 +95,10 @@ struct session {
 struct session_keys {
   struct session_slots slots;
   struct session_key *oldest;
-  struct session_key *added; /* the key added last; NULL: it was freed */
+  struct session_key *added; /* the next key probably follows it; or NULL */
+  /* Keys that a successor has replaced in the current batch. The member may
+  ** hold pointers to their records until the batch ends. */
+  struct session_key *replaced;
   /* Keys allocated in advance for the current batch, in log order. */
   struct session_key *spare;
   struct session_key *spare_last;

@@ -59,6 +59,9 @@ bool wire_version_supports_entry (const struct wire_version *version,
       || kind == RAFT_ENTRY_TICK) {
     return (version->features & WIRE_FEATURE_FORMAT_2) != 0;
   }
+  if (kind == RAFT_ENTRY_FORGET) {
+    return (version->features & WIRE_FEATURE_KEY_SERIES) != 0;
+  }
   return (kind >= RAFT_ENTRY_NOOP && kind <= RAFT_ENTRY_SESSION_CLOSE)
          || kind >= RAFT_ENTRY_MUST_UNDERSTAND;
 }

@@ -29,7 +29,8 @@
   X(PROBE, 6, "probes that measure round trips, syncs and clocks") \
   X(IDLE, 7, "the field idle of AppendEntries and their results") \
   X(RANDOM_SESSIONS, 8, "session numbers that the leader draws at random") \
-  X(MAJORITY, 9, "a leader lets the code of a majority become version 1")
+  X(MAJORITY, 9, "a leader lets the code of a majority become version 1") \
+  X(KEY_SERIES, 10, "series of idempotency keys, and entries of kind FORGET")
 
 enum wire_feature {
 #define X(symbol, bit, meaning) WIRE_FEATURE_##symbol = 1 << (bit),

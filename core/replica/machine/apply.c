@@ -139,6 +139,8 @@ static bool plan_one (struct replica *replica, raft_index index,
     replica_plan_open (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_SESSION_CLOSE) {
     replica_plan_close (replica, &entry, plan);
+  } else if (entry.kind == RAFT_ENTRY_FORGET) {
+    replica_plan_forget (replica, entry, plan);
   } else if (entry.kind == RAFT_ENTRY_AGREED) {
     return replica_apply_features (replica, &entry);
   } else if (entry.kind != RAFT_ENTRY_NOOP
@@ -332,6 +334,9 @@ static void result_of (struct replica *replica, raft_index index,
   switch (plan->kind) {
     case PLAN_SKIP:
     case PLAN_NUMBER:
+      return;
+    case PLAN_FORGET:
+      replica_keys_forget (&replica->machine->sessions, plan->record);
       return;
     case PLAN_MACHINE:
       result_of_machine (replica, index, plan, outcome);

@@ -25,6 +25,7 @@
 /* How one entry of the batch gets its result. */
 enum replica_plan_kind {
   PLAN_SKIP,      /* not a command: the result is nil */
+  PLAN_FORGET,    /* free the result of 'record' */
   PLAN_MACHINE,   /* the machine applies it; see results[slot] */
   PLAN_DUPLICATE, /* a retry: its result is stored in 'record' */
   PLAN_NUMBER,    /* a session was opened: the result is its id */
@@ -174,6 +175,8 @@ bool replica_plan_tick (struct replica *replica, const struct wire_entry *entry,
                         struct replica_plan *plan);
 void replica_plan_open (struct replica *replica, const struct wire_entry *entry,
                         struct replica_plan *plan);
+void replica_plan_forget (struct replica *replica, struct wire_entry entry,
+                          struct replica_plan *plan);
 void replica_plan_close (struct replica *replica,
                          const struct wire_entry *entry,
                          struct replica_plan *plan);

@@ -8,7 +8,9 @@
 #include "replica/machine/inside.h"
 #include "replica/members/members.h"
 #include "session/admit.h"
+#include "session/keys.h"
 #include "wire/rpc.h"
+#include "wire/value.h"
 
 void replica_describe_entry (const struct session_table *sessions,
                              const struct wire_entry *entry,
@@ -49,6 +51,7 @@ void replica_plan_command (struct replica *replica,
                            struct replica_plan *plan) {
   bool is_fresh;
   plan->status = replica_admit_command (&replica->machine->sessions, entry,
+                                        replica_features (replica),
                                         &plan->record, &is_fresh);
   if (is_fresh) {
     plan_machine (replica, entry, plan);
@@ -73,6 +76,19 @@ bool replica_plan_tick (struct replica *replica, const struct wire_entry *entry,
     replica->machine->apply.entries[plan->slot].elapsed_us = elapsed_us;
   }
   return true;
+}
+
+/* The result is freed in the second pass, because an earlier entry of the batch
+** may still produce it or be answered with it. */
+void replica_plan_forget (struct replica *replica, struct wire_entry entry,
+                          struct replica_plan *plan) {
+  struct wire_cursor cursor = { entry.payload, entry.payload_size, 0 };
+  if (wire_cursor_string (&cursor, &entry.key) == RAFT_OK) {
+    plan->record = replica_keys_find (&replica->machine->sessions, &entry);
+  }
+  if (plan->record != NULL) {
+    plan->kind = PLAN_FORGET;
+  }
 }
 
 void replica_plan_open (struct replica *replica,

@@ -99,6 +99,8 @@ void replica_serve_propose (struct replica *replica,
                             struct service_request *request);
 void replica_serve_open_session (struct replica *replica,
                                  struct service_request *request);
+void replica_serve_forget (struct replica *replica,
+                           struct service_request *request);
 void replica_serve_close_session (struct replica *replica,
                                   struct service_request *request);
 void replica_serve_query (struct replica *replica,

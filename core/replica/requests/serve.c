@@ -10,9 +10,11 @@
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/members/members.h"
 #include "replica/machine/versions.h"
 #include "replica/replies/replies.h"
 #include "replica/requests/inside.h"
+#include "session/keys.h"
 
 static void service_admit (struct replica *replica,
                            struct service_request *request) {
@@ -172,6 +174,58 @@ void replica_serve_close_session (struct replica *replica,
   }
   propose_session (replica, request, RAFT_ENTRY_SESSION_CLOSE,
                    (uint64_t)id.integer);
+}
+
+/* Proposes a FORGET entry, if the key has a result. The payload of that entry
+** is 'encoded', the key as a MessagePack string. */
+static int propose_forget (struct replica *replica, struct wire_view client,
+                           struct wire_view key, struct wire_view encoded) {
+  const struct session_table *table = replica_sessions (replica);
+  struct wire_entry sought
+    = { .client = client, .key = key, .time = table->time };
+  const struct session_record *record = replica_keys_find (table, &sought);
+  struct replica_caller nobody = { 0 };
+  struct wire_entry entry = {
+    .kind = RAFT_ENTRY_FORGET, .client = client, .payload = encoded.data,
+    .payload_size = (uint32_t)encoded.size,
+    .payload_checksum = raft_checksum (encoded.data, encoded.size, 0) };
+  int status = propose_is_allowed (replica, client.size + encoded.size);
+  if (status != RAFT_OK) {
+    return status;
+  }
+  if ((replica_features (replica) & WIRE_FEATURE_KEY_SERIES) == 0) {
+    return RAFT_EUNSUPPORTED;
+  }
+  if (record == NULL || !record->has_result) {
+    return RAFT_OK;
+  }
+  return replica_queue_propose (&replica->requests->queue, &nobody, &entry);
+}
+
+/* Answers without waiting for the entry. If the entry is lost, the result only
+** stays until its key is replaced or expires. */
+void replica_serve_forget (struct replica *replica,
+                           struct service_request *request) {
+  static const uint8_t yes[] = { 0xc3 };
+  struct wire_cursor cursor = { request->params.data, request->params.size, 0 };
+  struct wire_view encoded = { NULL, 0 }, key;
+  uint32_t count;
+  int status;
+  if (wire_cursor_array (&cursor, &count) == RAFT_OK && count == 1) {
+    encoded.data = cursor.data + cursor.at;
+    encoded.size = cursor.size - cursor.at;
+  }
+  if (encoded.size == 0 || wire_cursor_string (&cursor, &key) != RAFT_OK) {
+    replica_answer_error (replica, &request->caller, RAFT_EMALFORMED,
+                          "forget: expected [key], a string");
+    return;
+  }
+  status = propose_forget (replica, request->sender, key, encoded);
+  if (status == RAFT_OK) {
+    replica_answer_value (replica, &request->caller, yes, sizeof yes);
+  } else {
+    service_refuse (replica, request, status, encoded.size);
+  }
 }
 
 /* ---- reads ------------------------------------------------------------ */

@@ -8,11 +8,13 @@
 
 /* Returns the features of this build that members do not announce. Recorded
 ** runs rely on the features of their settings, since a feature can add log
-** entries and messages. So a new feature needs a new value of 'settings'. */
+** entries and messages. So a new feature needs a new value of 'settings'.
+** KEY_SERIES has none, because no simulated client sends such keys. */
 static uint64_t withheld (const struct sim_options *options) {
-  uint64_t features = WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY;
+  uint64_t features = WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY
+                      | WIRE_FEATURE_KEY_SERIES;
   if (options->settings == SIM_SETTINGS_REAL) {
-    return 0;
+    return WIRE_FEATURE_KEY_SERIES;
   }
   return options->idle_after_us == 0 ? features | WIRE_FEATURE_IDLE : features;
 }

@@ -260,7 +260,7 @@ static int replay_entry (struct replaying *now) {
     return raft_fail (now->replay->detail, RAFT_EUNSUPPORTED,
                       "%s: expected entries of kinds 1 to %d at offset %llu, "
                       "got kind %d", now->replay->name,
-                      RAFT_ENTRY_TICK,
+                      RAFT_ENTRY_FORGET,
                       (unsigned long long)now->place.offset, envelope->kind);
   }
   return append (now, envelope);

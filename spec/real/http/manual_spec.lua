@@ -69,8 +69,8 @@ describe("the commands of #once", function ()
   it("docs/http.md print what it says", function ()
     local text = run((commands_of "docs/http.md":gsub("127[%d.]+",
       Cluster.host())))
-    assert.matches('"result":3}.*"result":4}.*"result":4}.*"result":0}.*'
-      .. "raft_term", text)
+    assert.matches('"result":3}.*"result":4}.*"result":4}.*"result":6}.*'
+      .. '"result":true}.*"result":0}.*raft_term', text)
   end)
 
   it("docs/kubernetes.md make members that pass their probes", function ()

@@ -12,7 +12,7 @@ local ALLOWED = {
   close_session = "write admin", query = "read write admin",
   status = "read write admin member", first_entry = "read write admin member",
   backup = "backup admin", backup_read = "backup admin",
-  check_read = "read write admin",
+  check_read = "read write admin", forget = "write admin",
 }
 
 describe("a client with a certificate", function ()

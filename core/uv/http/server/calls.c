@@ -126,18 +126,34 @@ static bool read_body (struct http_connection *connection) {
                          "at most %zu bytes, got one of %zu", most, value.size);
 }
 
+/* Reads the header Idempotency-Key. On failure, sends an error response and
+** returns false. */
+static bool read_key (struct http_connection *connection,
+                      struct wire_view *key) {
+  const char *header = connection->request.headers.key;
+  *key = http_key_of (header != NULL ? header : "");
+  return (key->size > 0 && key->size <= KEY_BYTES_MOST)
+         || http_refuse (connection, 0, RAFT_EMALFORMED, "Idempotency-Key: "
+                         "expected 1 to %d bytes, got %zu", KEY_BYTES_MOST,
+                         key->size);
+}
+
+static void start_forget (struct http_connection *connection) {
+  struct raft_buffer *params = &connection->daemon->params;
+  struct wire_view key;
+  if (read_key (connection, &key)) {
+    int status = wire_value_array (params, 1);
+    status |= wire_value_string (params, key.data, key.size);
+    call_encoded (connection, "forget", params, status);
+  }
+}
+
 static void start_propose (struct http_connection *connection) {
-  const char *key = connection->request.headers.key;
   struct wire_propose propose = { .session = 0 };
   struct raft_buffer *params = &connection->daemon->params;
-  if (key != NULL) {
-    propose.key = http_key_of (key);
-    if (propose.key.size == 0 || propose.key.size > KEY_BYTES_MOST) {
-      (void)http_refuse (connection, 0, RAFT_EMALFORMED, "Idempotency-Key: "
-                         "expected 1 to %d bytes, got %zu", KEY_BYTES_MOST,
-                         propose.key.size);
-      return;
-    }
+  if (connection->request.headers.key != NULL
+      && !read_key (connection, &propose.key)) {
+    return;
   }
   if (read_body (connection)) {
     propose.command = view_of (&connection->request.bytes);
@@ -192,6 +208,8 @@ static const struct http_route routes[] = {
     NULL, NULL },
   { "/query", true, HTTP_NO_GUESTS, "read,max_age,index,timeout,wait",
     start_query, send_json, NULL, NULL },
+  { "/forget", true, HTTP_NO_GUESTS, "timeout", start_forget, send_json,
+    NULL, NULL },
   { "/events", false, HTTP_NO_GUESTS, "topic,after,prefix,timeout",
     http_stream_start, http_stream_on_result, NULL, NULL },
   { "/status", false, HTTP_NO_GUESTS, "timeout", start_status, send_json,

@@ -55,7 +55,7 @@ end
 
 -- By enum raft_entry_kind.
 local ENTRIES = { "noop", "configuration", "command", "session", "session",
-  "features", "version", "switch", "tick", [128] = "snapshot" }
+  "features", "version", "switch", "tick", "forget", [128] = "snapshot" }
 
 local ITEMS = {}
 

@@ -1,0 +1,220 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests series of idempotency keys, and the method "forget".
+--
+-- The test machine answers "big" with 3000 bytes, and other commands with the
+-- number of commands so far.
+
+local harness = require "spec.support.harness"
+local helper = require "spec.support.helper"
+
+local WITH_SERIES = harness.FORMAT_2 + 1024
+local A, B = "luaraft-series-a.", "luaraft-series-b."
+
+local function status(made, id)
+  return harness.client(made, id or 1, 99):ask("status", {}).result
+end
+
+local function update(made, id)
+  made:crash(id)
+  made:set_version(id, 1, 1, WITH_SERIES)
+  made:start(id)
+  made:run(3e6)
+end
+
+local function restart(made, from_snapshot)
+  if from_snapshot then
+    made:snapshot(1)
+    made:run(1e6)
+    assert.equal(made:status(1).applied, status(made).snapshot_index)
+  end
+  update(made, 1)
+end
+
+local function new(limits)
+  local made = harness.new({ limits = limits }, 2)
+  update(made, 1)
+  return made, harness.client(made, 1, 1, "ann")
+end
+
+local function outcome(client, key, command)
+  local answer = client:ask("propose", { command or "x", { key = key } })
+  return answer.code or answer.result
+end
+
+describe("replica: a key of a series", function ()
+  it("replaces its predecessor, which is never applied again", function ()
+    local made, ann = new()
+    assert.equal(3000, #outcome(ann, A .. 1, "big"))
+    for round = 1, 3 do
+      assert.equal(2, outcome(ann, A .. "10.ticket"))
+      assert.equal("result_lost", outcome(ann, A .. 1, "big"))
+      assert.equal("result_lost", outcome(ann, A .. 9))
+      assert.equal("conflict", outcome(ann, A .. 10))
+      assert.equal("conflict", outcome(ann, A .. "10.ticket", "y"))
+      assert.same({ 1, 190 }, { status(made).keys, status(made).key_bytes })
+      restart(made, round == 2)
+    end
+    assert.equal(2, #made:applied(1))
+  end)
+
+  it("must have exactly the form of one", function ()
+    local made, ann = new()
+    local keys = { A .. 5, "order.2", "order.1", A .. 0, A, A .. "1x", A .. -1,
+      A .. ("9"):rep(16), "luaraft-series-a", "luaraft-series", A .. "x.9",
+      "Luaraft-series-a.2", "Luaraft-series-a.1" }
+    for _ = 1, 2 do
+      for i, key in ipairs(keys) do
+        assert.equal(i, outcome(ann, key), key)
+      end
+      restart(made, true)
+    end
+  end)
+
+  it("is accepted while new keys are refused", function ()
+    local _, ann = new { key_bytes = 300 }
+    assert.same({ 1, 2 }, { outcome(ann, A .. 1), outcome(ann, "own") })
+    assert.equal("overloaded", outcome(ann, B .. 1))
+    for number = 3, 20 do
+      assert.equal(number, outcome(ann, A .. number))
+    end
+  end)
+
+  it("lasts from its last command on, and then frees all", function ()
+    local made, ann = new { key_expire_us = 10e6 }
+    outcome(ann, A .. 1)
+    outcome(ann, "own")
+    made:run(6e6)
+    outcome(ann, A .. 2)
+    made:run(6e6)
+    assert.equal("result_lost", outcome(ann, A .. 1))
+    assert.equal(1, status(made).keys)
+    made:run(6e6)
+    ann:ask("propose", { "x" })
+    assert.same({ 0, 0 }, { status(made).keys, status(made).key_bytes })
+  end)
+
+  it("is an ordinary key until all members know series", function ()
+    local made = harness.new({ members = 3 }, 2)
+    local function leader()
+      return harness.client(made, harness.leader(made, 3))
+    end
+    update(made, 1)
+    update(made, 2)
+    assert.same({ 1, 2, 1 }, { outcome(leader(), A .. 1),
+      outcome(leader(), A .. 2), outcome(leader(), A .. 1) })
+    assert.equal("unsupported", leader():ask("forget", { A .. 2 }).code)
+    update(made, 3)
+    restart(made, true)
+    assert.same({ 2, 3, 4, 2, "result_lost" }, { outcome(leader(), A .. 2),
+      outcome(leader(), A .. 3), outcome(leader(), A .. 4),
+      outcome(leader(), A .. 2), outcome(leader(), A .. 3) })
+    made:run(1e6)
+    for id = 1, 3 do
+      assert.same({ 3, 4 }, { status(made, id).keys, #made:applied(id) })
+    end
+  end)
+
+  it("counts once whichever allocation fails", function ()
+    for nth = 1, 25 do
+      local made, ann = new()
+      outcome(ann, A .. 1, "big")
+      made:fail_memory(1, nth)
+      ann:send_quietly("forget", { A .. 1 })
+      ann:send_quietly("propose", { "big", { key = A .. 2 } })
+      made:run(1e6)
+      made:fail_memory(1, 0)
+      if made:state(1) ~= "up" then
+        restart(made)
+      end
+      outcome(ann, A .. 2, "big")
+      assert.equal("result_lost", outcome(ann, A .. 1, "big"))
+      assert.equal(2, #made:applied(1))
+    end
+  end)
+
+  it("agrees with a table of highest numbers, in any batches", function ()
+    helper.check(40, function (random)
+      local made, ann = new()
+      local clients = { ann, harness.client(made, 1, 2, "bob") }
+      local latest, count, series_count = {}, 0, 0
+      local function expect(name, number)
+        local known = latest[name]
+        if not known then
+          series_count = series_count + 1
+        elseif number < known.number then
+          return "result_lost"
+        elseif number == known.number then
+          return known.result
+        end
+        count = count + 1
+        latest[name] = { number = number, result = count }
+        return count
+      end
+      for round = 1, 8 do
+        local client, expected, got = random:pick(clients), {}, {}
+        for _ = 1, random:integer(1, 8) do
+          local series = random:pick { A, B, "luaraft-series-." }
+          local number = round + random:integer(0, 3)
+          local id = client:send("propose", { "x", { key = series .. number } })
+          expected[id] = expect(client.name .. series, number)
+        end
+        made:settle()
+        for _, answer in ipairs(harness.answers(made)) do
+          got[answer.id] = answer.code or answer.result
+        end
+        assert.same(expected, got)
+        if random:integer(1, 3) == 3 then
+          restart(made, random:integer(1, 2) == 2)
+        end
+        assert.equal(series_count, status(made).keys)
+      end
+    end)
+  end)
+end)
+
+describe("replica: forget", function ()
+  for _, key in ipairs { A .. 1, "own" } do
+    it("frees the result of " .. key .. ", and keeps the key", function ()
+      local made, ann = new()
+      outcome(ann, key, "big")
+      assert.is_true(ann:ask("forget", { key }).result)
+      for round = 1, 3 do
+        assert.equal("result_lost", outcome(ann, key, "big"))
+        assert.equal(160 + #"ann" + #key, status(made).key_bytes)
+        restart(made, round == 2)
+      end
+      assert.equal(1, #made:applied(1))
+    end)
+  end
+
+  it("logs nothing for another client's key, or another number", function ()
+    local made, ann = new()
+    outcome(ann, A .. 2)
+    local last = status(made).last
+    harness.client(made, 1, 2, "bob"):ask("forget", { A .. 2 })
+    for _, key in ipairs { A .. 1, A .. 3, "none", "" } do
+      assert.is_true(ann:ask("forget", { key }).result)
+    end
+    assert.equal(last, status(made).last)
+    assert.equal(1, outcome(ann, A .. 2))
+  end)
+
+  it("spares a successor that reaches the log first", function ()
+    local made, ann = new()
+    outcome(ann, A .. 1)
+    ann:send("propose", { "x", { key = A .. 2 } })
+    ann:send("forget", { A .. 1 })
+    made:settle()
+    assert.equal(2, outcome(ann, A .. 2))
+  end)
+
+  it("needs a key, and the leader", function ()
+    local made = harness.new({ members = 3 }, 2)
+    local follower = harness.client(made, harness.leader(made, 3) % 3 + 1)
+    assert.equal("not_leader", follower:ask("forget", { "k" }).code)
+    for _, params in ipairs { {}, { 7 }, { "a", "b" } } do
+      assert.equal("malformed", follower:ask("forget", params).code)
+    end
+  end)
+end)
