@@ -138,7 +138,7 @@ describe("HTTP", function ()
   it("is what docs/openapi.yaml describes #once", function ()
     local read = "200 200 400"
     assert.same({ ["/propose"] = "200 307 400 422 409",
-    ["/forget"] = "200 400 400",
+      ["/forget"] = "200 400 400",
       ["/query"] = "200 307 400 422", ["/health"] = read, ["/status"] = read,
       ["/members"] = read, ["/cluster"] = read, ["/metrics"] = read,
       ["/events"] = "422 400 400", ["/"] = read },
