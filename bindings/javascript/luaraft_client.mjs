@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: MIT
 //
-// A client of a luaraft cluster, over HTTP. The manual is docs/clients.md.
-// It needs Node.js 18 and no package. Times are in milliseconds.
+// A client of a luaraft cluster, over HTTP. It needs Node.js 18 and no package.
+// The manual is docs/clients/javascript.md. Times are in milliseconds.
 
-import { X509Certificate, createHash, randomUUID } from "node:crypto";
+import crypto, { X509Certificate, createHash, randomUUID } from "node:crypto";
+import dns from "node:dns/promises";
 import fs from "node:fs";
 import http from "node:http";
 import net from "node:net";
@@ -11,7 +12,6 @@ import { hostname } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { performance } from "node:perf_hooks";
 import { unescape } from "node:querystring";
-import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 
 const PAUSE = 100; // before members that have all failed are asked again
@@ -20,8 +20,13 @@ const FAREWELL = 3000; // the longest time to leave a line, or give a lock back
 const TIMEOUT_MAX = 300000; // no command may be repeated after its key expires
 const TRUSTED = 0.99; // the part of a ttl to rely on: clocks differ in speed
 const LATE_MAX = 5; // how many leases may arrive nearly spent in one call
-const SPARE_MAX = 16; // idle connections, and those that only watch a hold
-const SOCKETS_MAX = 64; // to one member, for calls that may stand in a queue
+const WATCHERS_MAX = 16; // connections that only watch a hold
+const CALLS_MAX = 64; // under way from one queue; also the idle connections
+const OPENING_MAX = 8; // of those, how many may be connecting
+const WAITERS_MAX = 512; // connections that wait for a turn; a member has 1024
+const CROWDED = 1000; // the least pause after a member had no room for a wait
+const RESULT_MAX = 2048; // bytes; the cluster is asked to forget larger results
+const FORGET = 500; // the longest time for that
 
 // After these errors a later request may succeed.
 const PASSING = ["busy", "closed", "disk_full", "diverged", "machine",
@@ -29,10 +34,7 @@ const PASSING = ["busy", "closed", "disk_full", "diverged", "machine",
   "unreachable"];
 
 const now = () => performance.now();
-
-/** @param {number} ms @param {AbortSignal} [signal] ends it early */
-const pause = (ms, signal, ref = true) =>
-  sleep(ms, undefined, { signal, ref }).catch(() => {});
+const ignore = () => {};
 
 /** The base of this module's errors. */
 export class RaftError extends Error {
@@ -122,6 +124,7 @@ function encode(value) {
 /** JSON.parse would round large integers, so they pass it as marked strings.
  *  @param {string} text */
 function decode(text) {
+  if (!/\d{17}|9\d{15}|"\$/.test(text)) return JSON.parse(text);
   const mark = randomUUID();
   const marked = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][-+.\de]*/g,
     (token) => /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token))
@@ -150,9 +153,174 @@ function endOf(wait) {
   return now() + wait;
 }
 
-// ---- requests ---------------------------------------------------------------
+// ---- certificates -----------------------------------------------------------
+//
+// The rules are those of docs/secure.md. Node.js's option 'crl' has others: it
+// needs a list of every authority, and refuses a list after its nextUpdate.
 
-/** @param {string} path @returns {tls.ConnectionOptions} */
+/** Returns the DER in each PEM block whose label ends with 'label'.
+ *  @param {string} text @param {string} label */
+function blocks(text, label) {
+  const found = text.matchAll(new RegExp(`BEGIN [^-]*${label}-+([^-]*)`, "g"));
+  return Array.from(found, (block) => Buffer.from(block[1], "base64"));
+}
+
+/** Returns the contents of the first DER value, and where that value ends.
+ *  @param {Buffer} der */
+function unwrap(der) {
+  const start = der[1] < 0x80 ? 2 : 2 + der[1] - 0x80;
+  const end = start + (start === 2 ? der[1] : der.readUIntBE(2, start - 2));
+  if (end > der.length) throw new Error("expected a whole revoked.crl");
+  return { contents: der.subarray(start, end), end };
+}
+
+/** Returns the values in a DER sequence. @param {Buffer} der */
+function fields(der) {
+  const found = [];
+  for (let rest = unwrap(der).contents; rest.length > 0;) {
+    const { end } = unwrap(rest);
+    found.push(rest.subarray(0, end));
+    rest = rest.subarray(end);
+  }
+  return found;
+}
+
+/** Splits a certificate or a revocation list (RFC 5280, 4.1 and 5.1).
+ *  @param {Buffer} der */
+function parse(der) {
+  const [signed, , bits] = fields(der), parts = fields(signed);
+  const [, issuer, entries, subject] = parts.filter(([tag]) => tag === 0x30);
+  const last = parts[parts.length - 1];
+  /** @type {Record<string, Buffer>} by the object identifier's DER, in hex */
+  const extensions = {};
+  if (last[0] >= 0xa0) {
+    for (const one of fields(unwrap(last).contents).map(fields)) {
+      extensions[one[0].toString("hex")] = unwrap(one[one.length - 1]).contents;
+    }
+  }
+  return { signed, signature: unwrap(bits).contents.subarray(1), issuer,
+    subject, entries, serial: parts.filter(([tag]) => tag === 2)[0],
+    keyId: extensions["0603551d0e"], issuerKeyId: extensions["0603551d23"],
+    constraints: extensions["0603551d13"] };
+}
+
+/** Tries each algorithm, since Node.js knows none by its identifier.
+ *  @param {X509Certificate} signer @param {ReturnType<parse>} list */
+function hasSigned({ publicKey: key }, { signed, signature }) {
+  for (const hash of [null, ...crypto.getHashes()]) {
+    for (const padding of [undefined, crypto.constants.RSA_PKCS1_PSS_PADDING]) {
+      try {
+        if (crypto.verify(hash, signed, { key, padding }, signature)) {
+          return true;
+        }
+      } catch { /* not an algorithm for this key */ }
+    }
+  }
+  return false;
+}
+
+/** Another cluster's list would silently undo all revocations.
+ *  @param {ReturnType<parse>} list @param {X509Certificate[]} authorities
+ *  @param {X509Certificate[]} own the client's chain */
+function checkList(list, authorities, own) {
+  const named = [...authorities, ...own].filter(({ raw }) => {
+    const { subject, keyId } = parse(raw);
+    if (!subject.equals(list.issuer)) return false;
+    if (!keyId || !list.issuerKeyId) return true;
+    const [id] = fields(list.issuerKeyId);
+    return id[0] !== 0x80 || id.subarray(1).equals(keyId.subarray(1));
+  });
+  const noIntermediates = Buffer.from("30060101ff020100", "hex"); // pathlen:0
+  const mayHaveIntermediates = authorities.some(({ raw }) =>
+    !parse(raw).constraints?.equals(noIntermediates));
+  if (named.length === 0 && mayHaveIntermediates) return;
+  if (![...named, ...authorities].some((signer) => hasSigned(signer, list))) {
+    throw new Error("revoked.crl: expected a list that an authority in ca.crt "
+      + "has signed");
+  }
+}
+
+/** Returns the cluster, role and name in a certificate, or an empty list.
+ *  @param {X509Certificate} certificate */
+function identity({ subjectAltName = "" }) {
+  const uris = subjectAltName.split(", ")
+    .filter((name) => /^URI:"?urn:luaraft:/.test(name));
+  if (uris.length !== 1) return [];
+  const text = uris[0].slice("URI:".length);
+  const uri = String(text.startsWith('"') ? JSON.parse(text) : text);
+  const parts = uri.split(":").slice(2).map((part) => unescape(part));
+  return parts.length === 3 ? parts : [];
+}
+
+/** Returns a member's chain up to an authority, or nothing. Node.js links the
+ *  certificates that the member has sent, which OpenSSL need not have used.
+ *  @param {any} peer @param {X509Certificate[]} authorities */
+function chainOf(peer, authorities) {
+  const chain = [new X509Certificate(peer.raw)];
+  /** @param {X509Certificate} issuer */
+  const isNext = (issuer) => chain[chain.length - 1].checkIssued(issuer)
+    && chain[chain.length - 1].verify(issuer.publicKey)
+    && Date.parse(issuer.validTo) >= Date.now();
+  for (let link = peer; ; link = link.issuerCertificate) {
+    const authority = authorities.find((one) =>
+      isNext(one) || one.raw.equals(link.raw));
+    if (authority) return [...chain, authority];
+    if (!link.issuerCertificate || link.issuerCertificate === link) return;
+    const issuer = new X509Certificate(link.issuerCertificate.raw);
+    if (!issuer.ca || !isNext(issuer)) return;
+    chain.push(issuer);
+  }
+}
+
+/** OpenSSL ends a chain at an intermediate only if that is marked as trusted.
+ *  @param {X509Certificate} authority */
+function asAnchor(authority) {
+  const { raw, keyUsage } = authority, serverAuth = "1.3.6.1.5.5.7.3.1";
+  if (keyUsage && !keyUsage.includes(serverAuth)) return authority.toString();
+  const forServers = Buffer.from("300c300a06082b06010505070301", "hex");
+  const digits = Buffer.concat([raw, forServers]).toString("base64");
+  return "-----BEGIN TRUSTED CERTIFICATE-----\n"
+    + digits.replace(/.{1,64}/g, "$&\n") + "-----END TRUSTED CERTIFICATE-----";
+}
+
+/** @param {ReturnType<readTls>} files @returns {tls.ConnectionOptions} */
+function tlsOptions({ cert, key, ca, crl }) {
+  const [own, authorities] = [cert, ca].map((text) =>
+    blocks(text, "CERTIFICATE").map((der) => new X509Certificate(der)));
+  const lists = blocks(crl ?? "", "X509 CRL").map(parse).map((list) => {
+    checkList(list, authorities, own);
+    const entries = list.entries ? fields(list.entries) : [];
+    return { ...list, serials: entries.map((entry) => fields(entry)[0]) };
+  });
+  if (authorities.length === 0 || crl !== undefined && lists.length === 0) {
+    throw new Error("expected ca.crt and revoked.crl in PEM format");
+  }
+  const [cluster] = identity(own[0]);
+  /** @param {string} _ the host, which does not count @param {any} peer */
+  function checkServerIdentity(_, peer) {
+    const [name, role, id] = identity(new X509Certificate(peer.raw));
+    if (name !== cluster || role !== "member" || !/^[1-9]\d*$/.test(id)) {
+      return new Error(`expected the URI:urn:luaraft:${cluster}:member:ID`);
+    }
+    if (lists.length === 0) return;
+    const chain = chainOf(peer, authorities);
+    if (!chain) return new Error("expected only its chain in a member's .crt");
+    for (const { raw, issuer, subject } of chain) {
+      const { serial } = parse(raw);
+      const signers = [...chain, ...authorities]
+        .filter((one) => one.subject === issuer);
+      if (lists.some((list) => list.serials.some((one) => one.equals(serial))
+          && signers.some((signer) => hasSigned(signer, list)))) {
+        return new Error(`the certificate ${subject} was revoked`);
+      }
+    }
+  }
+  return { checkServerIdentity, rejectUnauthorized: true,
+    secureContext: tls.createSecureContext({ cert, key, minVersion: "TLSv1.3",
+      ca: authorities.map(asAnchor) }) };
+}
+
+/** @param {string} path */
 function readTls(path) {
   if (fs.statSync(path).isDirectory()) {
     const names = fs.readdirSync(path);
@@ -164,25 +332,197 @@ function readTls(path) {
     }
     path = join(path, found[0]);
   }
-  const cert = fs.readFileSync(path), crl = join(dirname(path), "revoked.crl");
-  const cluster = /URI:urn:luaraft:[^:]+:/.exec(
-    new X509Certificate(cert).subjectAltName || "");
-  if (!cluster) {
-    throw new TypeError(`${path}: expected a URI urn:luaraft:CLUSTER:...`);
-  }
-  const prefix = `${unescape(cluster[0])}member:`;
+  const crl = join(dirname(path), "revoked.crl");
   return {
-    cert, minVersion: "TLSv1.3", rejectUnauthorized: true,
-    key: fs.readFileSync(path.replace(/\.[^./]*$/, ".key")),
-    ca: fs.readFileSync(join(dirname(path), "ca.crt")),
-    crl: fs.existsSync(crl)
-      ? fs.readFileSync(crl, "latin1").split(/(?<=END X509 CRL-+\s)(?=-)/) : [],
-    // A member is known by its URI, whatever its host.
-    checkServerIdentity: (_, { subjectaltname = "" }) =>
-      subjectaltname.split(", ").some((uri) => unescape(uri).startsWith(prefix))
-        ? undefined : new Error(`expected the ${prefix}ID`),
+    cert: fs.readFileSync(path, "latin1"),
+    key: fs.readFileSync(path.replace(/\.[^./]*$/, ".key"), "latin1"),
+    ca: fs.readFileSync(join(dirname(path), "ca.crt"), "latin1"),
+    crl: fs.existsSync(crl) ? fs.readFileSync(crl, "latin1") : undefined,
   };
 }
+
+// ---- connections ------------------------------------------------------------
+
+/** The look-ups under way, by host. Each takes one of Node.js's few threads.
+ *  @type {Map<string, Promise<{address: string, family: number}[]>>} */
+const lookups = new Map();
+
+/** @param {string} host */
+function lookUp(host) {
+  const found = lookups.get(host)
+    ?? dns.lookup(host, { all: true }).finally(() => lookups.delete(host));
+  lookups.set(host, found);
+  return found;
+}
+
+/** The connections to one HOST:PORT, whose host may have several addresses. */
+class Pool extends http.Agent {
+  /** @param {string} address @param {() => tls.ConnectionOptions} [secure] */
+  constructor(address, secure) {
+    super({ keepAlive: true, maxFreeSockets: CALLS_MAX });
+    const colon = address.lastIndexOf(":");
+    this.host = address.slice(0, colon).replace(/[[\]]/g, "");
+    this.port = Number(address.slice(colon + 1));
+    this.secure = secure;
+    /** @type {string[]} the host's addresses; the latest to fail is last */
+    this.ips = [];
+  }
+
+  /** @returns {net.Socket} with the 'ip' that it tries, or has reached */
+  createConnection() {
+    /** @type {any} */
+    let socket;
+    /** @param {string} host @param {any} options @param {Function} done */
+    const lookup = (host, { all }, done) => lookUp(host).then((found) => {
+      const sorted = [...found].sort((a, b) =>
+        this.ips.indexOf(a.address) - this.ips.indexOf(b.address));
+      this.ips = sorted.map((one) => one.address);
+      socket.ip = this.ips[0];
+      done(null, all ? sorted : socket.ip, sorted[0].family);
+    }, (error) => done(error));
+    const to = { host: this.host, port: this.port, lookup };
+    try {
+      if (this.secure) socket = tls.connect({ ...to, ...this.secure() });
+      else socket = net.connect(to);
+    } catch (error) {
+      return new net.Socket().destroy(/** @type {Error} */ (error));
+    }
+    socket.once("connect", () => (socket.ip = socket.remoteAddress));
+    return socket.setNoDelay();
+  }
+
+  /** Lets further requests prefer other addresses. @param {any} socket */
+  avoid(socket) {
+    if (!socket) return;
+    if (this.ips.includes(socket.ip)) {
+      this.ips = [...this.ips.filter((ip) => ip !== socket.ip), socket.ip];
+    }
+    socket.destroy();
+    this.closeIdle();
+  }
+
+  closeIdle() {
+    for (const idle of Object.values(this.freeSockets).flat()) idle?.destroy();
+  }
+}
+
+// ---- waiting ----------------------------------------------------------------
+
+/** Cancels a task, which waits for one thing at a time. An AbortController for
+ *  each call would be slow. */
+class Stop {
+  aborted = false;
+  /** @type {any} */
+  reason;
+  /** Ends the task's present wait. */
+  wake = ignore;
+
+  /** @param {any} reason */
+  abort(reason) {
+    if (this.aborted) return;
+    this.aborted = true;
+    this.reason = reason;
+    this.wake();
+  }
+
+  /** Waits until the time is over, the task cancelled, or the place given.
+   *  @param {number} ms
+   *  @param {{isBackground?: boolean, place?: Place}} [options] */
+  pause(ms, { isBackground, place } = {}) {
+    if (this.aborted || place?.isGiven) return;
+    return new Promise((resume) => {
+      const timer = ms < Infinity ? setTimeout(resume, ms) : undefined;
+      if (isBackground) timer?.unref();
+      this.wake = () => resume(clearTimeout(timer));
+      if (place) place.wake = this.wake;
+    });
+  }
+}
+
+/** The tasks of each signal. They share a listener: Node.js warns of eleven.
+ *  @type {WeakMap<AbortSignal, {stops: Set<Stop>, abort: () => void}>} */
+const followers = new WeakMap();
+
+/** Lets a signal cancel a task, until the returned function is called.
+ *  @param {AbortSignal | undefined} signal @param {Stop} stop */
+function follow(signal, stop) {
+  if (!signal) return ignore;
+  if (signal.aborted) stop.abort(signal.reason);
+  const stops = followers.get(signal)?.stops ?? new Set();
+  const abort = followers.get(signal)?.abort
+    ?? (() => stops.forEach((one) => one.abort(signal.reason)));
+  if (stops.add(stop).size === 1) {
+    followers.set(signal, { stops, abort });
+    signal.addEventListener("abort", abort);
+  }
+  return () => {
+    stops.delete(stop);
+    if (stops.size === 0) signal.removeEventListener("abort", abort);
+  };
+}
+
+/** @typedef {{isGiven: boolean, wake: () => void}} Place */
+
+/** Gives out places in the order of arrival. Only a few of their owners may be
+ *  connecting, since handshakes that share the processor would all time out. */
+class Queue {
+  /** @type {Set<Place>} */
+  waiting = new Set();
+  order = this.waiting.values(); // a new iterator would pass all deleted places
+  /** @type {Set<Place>} */
+  opening = new Set();
+  /** When a member last answered one of its calls. */
+  answered = 0;
+  /** @type {Failed | undefined} of a call that has begun and failed since */
+  failure;
+
+  /** @param {number} free */
+  constructor(free, openingMax = OPENING_MAX) {
+    this.free = free;
+    this.openingMax = openingMax;
+  }
+
+  join() {
+    const place = { isGiven: false, wake: ignore };
+    this.waiting.add(place);
+    this.admit();
+    return place;
+  }
+
+  admit() {
+    while (this.waiting.size > 0 && this.free > 0
+        && this.opening.size < this.openingMax) {
+      const place = this.order.next().value;
+      this.waiting.delete(place);
+      this.opening.add(place);
+      this.free--;
+      place.isGiven = true;
+      place.wake();
+    }
+  }
+
+  /** @param {Place} place */
+  onConnected(place) {
+    this.opening.delete(place);
+    this.admit();
+  }
+
+  /** @param {Place} place */
+  leave(place) {
+    if (this.waiting.delete(place)) {
+      this.order = this.waiting.values(); // an unused one keeps garbage alive
+    } else {
+      this.free++;
+      this.onConnected(place);
+    }
+  }
+}
+
+// ---- requests ---------------------------------------------------------------
+
+/** The key series that no call of this process uses; see docs/protocol.md.
+ *  @type {{stem: string, number: number}[]} */
+const idleSeries = [];
 
 /** Throws if a service has refused. A member of 0.1.0 says so, and when to try
  *  again, only in the text.
@@ -198,101 +538,145 @@ function throwRefusal(error) {
 }
 
 /**
- * A command or question. A command without a key is safe to repeat.
+ * A command or question.
  * @typedef {object} Call
  * @property {string} path
  * @property {string} body
- * @property {string} [key]
- * @property {Record<string, string>} [parameters]
- * @property {boolean} [isUrgent] it never waits for a free connection
+ * @property {string} queue calls wait only behind those with the same name
+ * @property {string} [key] a command without one is safe to repeat
+ * @property {boolean} [isInSeries] it gets a key when it leaves its queue
+ * @property {string} [ticket] the end of that key
+ * @property {string} [parameters] of the URL, each after an "&"
  * @property {boolean} [isBackground] it does not keep the process alive
+ * @property {() => void} [onConnected]
  * @property {number} [sent] when the first request that may have taken effect
  *   was sent
+ * @property {string} [largeAt] the member that has given a large answer
  */
+
+/** @typedef {{status: number, answer: any, location?: string}} Reply */
+
+/** @param {Call} call @param {RaftError} error */
+function judged(call, error) {
+  if (!call.key || call.sent === undefined) return error;
+  return new OutcomeUnknown(error, call.key);
+}
+
+/** @param {Call} call @param {Stop} stop */
+function throwIfCancelled(call, stop) {
+  if (!stop.aborted) return;
+  if (!call.key || call.sent === undefined) throw stop.reason;
+  throw judged(call, new Failed("cancelled", "the call is cancelled"));
+}
 
 /** Sends calls to the member that answers. */
 class Members {
+  isClosed = false;
+  watchers = 0;
+  /** @type {Map<Stop, Promise<unknown>>} */
+  running = new Map();
+  /** @type {Map<string, Pool>} */
+  pools = new Map();
+  /** @type {Map<string, Queue>} */
+  queues = new Map([["wait", new Queue(Infinity)],
+    ["holder", new Queue(Infinity, Infinity)],
+    ["renewal", new Queue(CALLS_MAX, Infinity)]]);
+  waiters = new Queue(WAITERS_MAX, Infinity);
+  /** @type {{text: string, options: tls.ConnectionOptions} | undefined} */
+  credentials;
+
   /** @param {string[]} addresses @param {string} [tlsPath] */
   constructor(addresses, tlsPath) {
     this.addresses = addresses;
     this.first = addresses[0];
-    this.tlsPath = tlsPath;
-    this.isClosed = false;
-    this.watchers = 0;
-    /** @type {Map<AbortController, Promise<unknown>>} */
-    this.running = new Map();
-    this.agents = [SOCKETS_MAX, Infinity].map((maxSockets) => Object.assign(
-      new http.Agent({ keepAlive: true, maxSockets,
-        maxFreeSockets: SPARE_MAX }),
-      { createConnection: this.connect.bind(this) }));
+    this.secure = tlsPath ? () => this.loadTls(tlsPath) : undefined;
   }
 
-  /** @param {{host: string, port: number}} to */
-  connect({ host, port }) {
-    if (!this.tlsPath) return net.connect({ host, port });
-    try { // The files may have been renewed.
-      return tls.connect({ host, port, ...readTls(this.tlsPath) });
+  /** Takes renewed files once they work, as a member does.
+   *  @param {string} path */
+  loadTls(path) {
+    try {
+      const files = readTls(path), text = JSON.stringify(files);
+      if (text !== this.credentials?.text) {
+        this.credentials = { text, options: tlsOptions(files) };
+      }
     } catch (error) {
-      return new net.Socket().destroy(/** @type {Error} */ (error));
+      if (!this.credentials) throw new Failed("denied", `${path}: ${error}`);
     }
+    return this.credentials.options;
   }
 
-  /** Runs a task with a signal that follows the given ones and close().
+  /** @param {string} address */
+  pool(address) {
+    const pool = this.pools.get(address) ?? new Pool(address, this.secure);
+    this.pools.set(address, pool);
+    return pool;
+  }
+
+  /** @param {Call} call */
+  queue({ queue: name }) {
+    const queue = this.queues.get(name) ?? new Queue(CALLS_MAX);
+    this.queues.set(name, queue);
+    return queue;
+  }
+
+  /** Runs a task that the signals and close() cancel.
    *  @template T @param {(AbortSignal | undefined)[]} signals
-   *  @param {(signal: AbortSignal) => Promise<T>} task */
+   *  @param {(stop: Stop) => Promise<T>} task */
   async run(signals, task) {
     if (this.isClosed) throw new Failed("cancelled", "the client is closed");
-    const stop = new AbortController();
-    const given = signals.flatMap((signal) => signal || []);
-    const follow = () => given.forEach((signal) => {
-      if (signal.aborted) stop.abort(signal.reason);
-    });
-    follow();
-    given.forEach((signal) => signal.addEventListener("abort", follow));
+    const stop = new Stop();
+    const unfollows = signals.map((signal) => follow(signal, stop));
     try {
-      const promise = task(stop.signal);
+      const promise = task(stop);
       this.running.set(stop, promise);
       return await promise;
     } finally {
       this.running.delete(stop);
-      given.forEach((signal) => signal.removeEventListener("abort", follow));
+      for (const unfollow of unfollows) unfollow();
     }
   }
 
   /** Makes one request. Without a response, it returns the status that a member
    *  would: 503 if nothing was done, and else 504.
    *  @param {string} address @param {Call} call @param {number} timeout
-   *  @param {number} wait @param {AbortSignal} [signal]
-   *  @returns {Promise<{status: number, answer: any, location?: string}>} */
-  ask(address, call, timeout, wait, signal) {
-    const parameters = new URLSearchParams(call.parameters);
-    parameters.set("timeout", duration(timeout));
-    if (wait > 0) parameters.set("wait", duration(wait));
-    const request = http.request(`http://${address}${call.path}?${parameters}`,
-      { method: "POST", agent: this.agents[Number(call.isUrgent || wait > 0)],
-        headers: { "Content-Type": "application/json" } });
+   *  @param {number} wait @param {Stop} stop @returns {Promise<Reply>} */
+  ask(address, call, timeout, wait, stop) {
+    const pool = this.pool(address), body = Buffer.from(call.body);
+    let path = `${call.path}?timeout=${duration(timeout)}`;
+    if (call.parameters) path += call.parameters;
+    if (wait > 0) path += `&wait=${duration(wait)}`;
+    /** @type {any} a list is quicker than a map */
+    const headers = ["Host", address, "Content-Type", "application/json",
+      "Content-Length", String(body.length)];
     if (call.key) {
-      request.setHeader("Idempotency-Key",
+      headers.push("Idempotency-Key",
         Buffer.from(`"${call.key}"`).toString("latin1"));
     }
+    const request = http.request({ host: pool.host, port: pool.port, path,
+      method: "POST", agent: pool, headers });
     return new Promise((settle) => {
-      let status = 503, code = "unreachable";
+      let status = 503, code = "unreachable", isOver = false;
       /** @param {any} error */
       const fail = (error) => {
+        if (isOver) return;
         const socket = /** @type {tls.TLSSocket?} */ (request.socket);
-        if (socket && socket.authorizationError
-            || /ALERT_.*(CERTIFICATE|UNKNOWN_CA)/.test(error.code)) {
+        if (socket?.authorizationError
+            || /^denied|ALERT_.*(CERTIFICATE|UNKNOWN_CA)/.test(error.code)) {
           [status, code] = [503, "denied"];
         }
-        finish({ status, answer: { error: code, message: error.message } });
+        finish({ status,
+          answer: { error: code, message: error.message || error.code } });
         request.destroy();
+        call.onConnected?.(); // or it has given up
+        if (!stop.aborted) pool.avoid(socket);
       };
       const giveUp = () => fail(new Error("no answer"));
-      const timer = setTimeout(giveUp, timeout + wait);
-      /** @param {{status: number, answer: any, location?: string}} reply */
+      const timer = setTimeout(giveUp, Math.ceil(timeout + wait));
+      /** @param {Reply} reply */
       const finish = (reply) => {
+        isOver = true;
         clearTimeout(timer);
-        if (signal) signal.removeEventListener("abort", giveUp);
         settle(reply);
       };
       const write = () => {
@@ -301,27 +685,32 @@ class Members {
         }
         if (call.sent === undefined || !call.key) call.sent = now();
         [status, code] = [504, "unknown"];
-        request.end(Buffer.from(call.body));
+        request.end(body);
+        call.onConnected?.();
       };
       if (call.isBackground) timer.unref();
-      if (signal) signal.addEventListener("abort", giveUp);
+      stop.wake = giveUp;
       request.on("error", fail).on("socket", (socket) => {
         if (call.isBackground) socket.unref();
         if (!socket.connecting) write();
-        else socket.once(this.tlsPath ? "secureConnect" : "connect", write);
+        else socket.once(this.secure ? "secureConnect" : "connect", write);
       }).on("response", (response) => {
-        let text = "";
-        const { statusCode = 0, headers: { location } } = response;
-        response.setEncoding("utf8").on("data", (part) => (text += part));
+        /** @type {Buffer[]} */
+        const parts = [], { statusCode = 0, socket } = response;
+        response.on("data", (part) => parts.push(part));
         response.on("error", fail).on("end", () => {
+          const bytes = parts.length === 1 ? parts[0] : Buffer.concat(parts);
           let answer;
           try {
-            answer = Object(decode(text));
+            answer = Object(decode(bytes.toString()));
           } catch {
             answer = {};
           }
           if ((statusCode === 200 ? "result" : "error") in answer) {
+            const { location } = response.headers;
             finish({ status: statusCode, answer, location });
+            if (bytes.length > RESULT_MAX) call.largeAt = address;
+            if (statusCode >= 500 && pool.ips.length > 1) pool.avoid(socket);
           } else {
             fail(new Error(`expected a member, got status ${statusCode}`));
           }
@@ -330,27 +719,80 @@ class Members {
     });
   }
 
+  /** Returns a call's result. Its time in the queue counts only from the last
+   *  answer on: a burst may take long, but an outage ends all of it.
+   *  @param {Call} call @param {number} timeout @returns {Promise<any>} */
+  async send(call, timeout, stop = new Stop(), wait = 0) {
+    const began = now(), queue = this.queue(call), place = queue.join();
+    call.onConnected = () => queue.onConnected(place);
+    try {
+      if (!place.isGiven) await stop.pause(Infinity, { place });
+      throwIfCancelled(call, stop);
+      const waitEnds = began + wait;
+      const due = Math.max(waitEnds, queue.answered) + timeout;
+      if (queue.failure && now() >= due) {
+        const { code, message, detail } = queue.failure;
+        throw judged(call, new Failed(code, message, detail));
+      }
+      const ends = Math.max(due, now() + timeout / 3);
+      const askAll = () => this.askAll(call, timeout, stop, waitEnds, ends);
+      if (call.isInSeries && !call.key) {
+        return await this.inSeries(call, askAll);
+      }
+      return await askAll();
+    } finally {
+      queue.leave(place);
+    }
+  }
+
+  /** Gives a command the next key of a series. An unknown outcome ends the
+   *  series, since a later key would replace the one that the caller repeats.
+   *  @param {Call} call @param {() => Promise<any>} askAll */
+  async inSeries(call, askAll) {
+    const series = idleSeries.pop() ?? { number: 0,
+      stem: `luaraft-series-${crypto.randomBytes(16).toString("hex")}` };
+    let key = `${series.stem}.${++series.number}`, isCertain = true;
+    if (call.ticket) key += `.${call.ticket}`;
+    call.key = key;
+    try {
+      return await askAll();
+    } catch (error) {
+      isCertain = call.sent === undefined;
+      throw error;
+    } finally {
+      if (isCertain && call.largeAt) {
+        const forget = { path: "/forget", body: "null", key, queue: "" };
+        await this.ask(call.largeAt, forget, FORGET, 0, new Stop());
+      }
+      if (isCertain) {
+        call.key = undefined;
+        idleSeries.push(series);
+      }
+    }
+  }
+
   /** Asks one member after the other, and returns the result.
-   *  @param {Call} call @param {number} timeout @param {AbortSignal} [signal]
-   *  @returns {Promise<any>} */
-  async send(call, timeout, signal, wait = 0) {
-    const waitEnds = now() + wait, ends = waitEnds + timeout;
+   *  @param {Call} call @param {number} timeout @param {Stop} stop
+   *  @param {number} waitEnds @param {number} ends @returns {Promise<any>} */
+  async askAll(call, timeout, stop, waitEnds, ends) {
     const count = this.addresses.length;
+    const queue = this.queue(call), { answered } = queue;
     let address = this.first, turn = this.addresses.indexOf(address);
     /** @type {Map<string, Failed>} */
     const errors = new Map();
-    /** @param {RaftError} error */
-    const judged = (error) => call.key && call.sent !== undefined
-      ? new OutcomeUnknown(error, call.key) : error;
+    /** @type {Record<string, number>} */
+    const tries = {};
     for (let attempt = 1; ; attempt++) {
-      if (signal && signal.aborted) {
-        const error = judged(new Failed("cancelled", "the call is cancelled"));
-        throw error instanceof OutcomeUnknown ? error : signal.reason;
-      }
+      throwIfCancelled(call, stop);
       const earlier = call.sent;
       const { status, answer, location = "" } = await this.ask(address, call,
         Math.max(1, Math.min(timeout / 3, ends - now())),
-        Math.max(0, waitEnds - now()), signal);
+        Math.max(0, waitEnds - now()), stop);
+      const isFinal = status < 500 && status !== 307 && status !== 408;
+      if (isFinal) {
+        queue.answered = now();
+        queue.failure = undefined;
+      }
       if (status === 200) return answer.result;
       if (![410, 500, 504].includes(status)) call.sent = earlier;
       if (["apply_failed", "conflict"].includes(answer.error)) {
@@ -358,15 +800,22 @@ class Members {
       }
       const error = new Failed(answer.error, answer.message, answer.detail);
       throwRefusal(error);
-      if (status < 500 && status !== 307 && status !== 408) throw judged(error);
-      if (signal && signal.aborted) continue;
+      if (isFinal) throw judged(call, error);
+      if (stop.aborted) continue;
       errors.set(address, error);
+      tries[address] = (tries[address] ?? 0) + 1;
       const isRoundOver = attempt % (count + 1) === 0;
       address = location.split("/")[2];
       if (!address || isRoundOver) address = this.addresses[++turn % count];
-      this.first = address;
-      if (isRoundOver) await pause(PAUSE, signal, !call.isBackground);
-      const denied = [...errors.values()].filter((e) => e.code === "denied");
+      if (error.code === "overloaded" && now() < waitEnds) {
+        const pause = CROWDED * (1 + Math.random());
+        await stop.pause(Math.min(pause, waitEnds - now() + 1), call);
+      } else {
+        this.first = address;
+        if (isRoundOver) await stop.pause(PAUSE, call);
+      }
+      const denied = [...errors].filter(([at, { code }]) =>
+        code === "denied" && tries[at] >= this.pool(at).ips.length);
       if (now() >= ends || denied.length > count / 2) break;
     }
     /** @param {Failed} error */
@@ -374,14 +823,16 @@ class Members {
       [...PASSING.slice(0, -1), "denied", "unreachable"].indexOf(error.code);
     const [best] = [...errors.values()].sort((a, b) => rank(a) - rank(b));
     const text = [...errors].map(([at, e]) => `${at}: ${e.message}`).join("; ");
-    throw judged(new Failed(best.code, text, best.detail));
+    const failure = new Failed(best.code, text, best.detail);
+    if (queue.answered === answered) queue.failure = failure;
+    throw judged(call, failure);
   }
 
   /** Sends a last command, even after close. Returns whether it ran.
    *  @param {any[]} command */
   tell(command) {
     return this.send({ path: "/propose", body: encode(command),
-      isUrgent: true }, FAREWELL).then(() => true, () => false);
+      queue: "farewell" }, FAREWELL).then(() => true, () => false);
   }
 }
 
@@ -400,14 +851,20 @@ export class Hold {
     this._terms = { isKept: Boolean, ...terms };
     this._ends = 0;
     this._isReleased = false;
+    this._isInUse = false;
     this._stop = new AbortController();
-    /** Is aborted when it is lost or given back. */
-    this.signal = this._stop.signal;
+  }
+
+  /** Is aborted when it is lost or given back.
+   *  @returns {AbortSignal} */
+  get signal() {
+    if (!this.held) this._end(); // no timer runs while the program computes
+    return this._stop.signal;
   }
 
   /** For how many milliseconds it is still surely held. */
   get left() {
-    if (this.signal.aborted || this._members.isClosed) return 0;
+    if (this._stop.signal.aborted || this._members.isClosed) return 0;
     return Math.max(0, this._ends - now());
   }
 
@@ -423,15 +880,23 @@ export class Hold {
     return this._members.tell(this._terms.release);
   }
 
+  /** Ends it at its deadline, wherever its renewal is stuck. */
+  _expire() {
+    if (!this.held) return this._end();
+    this._timer = setTimeout(() => this._expire(), Math.min(this.left, POLL));
+    if (!this._isInUse) this._timer.unref();
+  }
+
   _end() {
+    clearTimeout(this._timer);
     this._stop.abort(new Lost("lost", "it is no longer held"));
   }
 
   /** @template T @param {(hold: this) => T} callback */
   async _use(callback) {
     // The callback may be waiting for nothing but the signal.
-    const alive = setInterval(() => {}, POLL);
-    this.signal.addEventListener("abort", () => clearInterval(alive));
+    this._isInUse = true;
+    this._timer?.ref();
     try {
       const result = await callback(this);
       if (!this._isReleased) await this._finish();
@@ -450,58 +915,60 @@ export class Hold {
     this._ends = Number(call.sent) + this._ttl * TRUSTED;
   }
 
-  /** @param {number} timeout @param {AbortSignal} signal */
-  async _renew(timeout, signal, isBackground = true) {
+  /** @param {number} timeout @param {Stop} stop */
+  async _renew(timeout, stop, isBackground = true) {
     const call = { path: "/propose", body: encode(this._terms.renew),
-      isUrgent: true, isBackground };
-    if (!await this._members.send(call, timeout, signal)) this._ends = 0;
+      queue: isBackground ? "renewal" : "urgent", isBackground };
+    if (!await this._members.send(call, timeout, stop)) this._ends = 0;
     else if (this.held || !isBackground) this._countFrom(call);
   }
 
   /** Returns whether enough is left to hand it to the program.
-   *  @param {Call} call @param {AbortSignal} signal */
-  async _start(call, signal) {
+   *  @param {Call} call @param {Stop} stop */
+  async _start(call, stop) {
     this._countFrom(call);
     if (this.left < this._ttl / 3) {
-      await this._renew(this._client.timeout, signal, false).catch(() => {});
+      await this._renew(this._client.timeout, stop, false).catch(() => {});
     }
-    if (signal.aborted || this.left < this._ttl / 3) return false;
-    this._members.run([this.signal], (stop) => this._keep(stop));
+    if (stop.aborted || this.left < this._ttl / 3) return false;
+    this._expire();
+    this._members.run([this.signal], (own) => this._keep(own));
     return true;
   }
 
   /** Waits, and notices if another client ends it meanwhile.
-   *  @param {number} idle @param {AbortSignal} signal */
-  async _rest(idle, signal) {
+   *  @param {number} idle @param {Stop} stop */
+  async _rest(idle, stop) {
     const members = this._members, { question, isKept } = this._terms;
-    if (!question || members.watchers >= SPARE_MAX) {
-      return pause(idle, signal, false);
+    if (!question || members.watchers >= WATCHERS_MAX) {
+      return stop.pause(idle, { isBackground: true });
     }
     const ends = now() + idle;
+    const call = { path: "/query", body: encode(question), queue: "holder",
+      isBackground: true };
     members.watchers++;
-    const answer = await members.send(
-      { path: "/query", body: encode(question), isBackground: true },
-      Math.min(this._ttl / 6, this._client.timeout), signal, idle,
+    const answer = await members.send(call,
+      Math.min(this._ttl / 6, this._client.timeout), stop, idle,
     ).finally(() => members.watchers--);
     if (!isKept(answer)) {
       this._ends = 0;
     } else if (now() < ends) { // a user's own question may not wait
-      await pause(Math.min(PAUSE, ends - now()), signal, false);
+      await stop.pause(Math.min(PAUSE, ends - now()), { isBackground: true });
     }
   }
 
-  /** @param {AbortSignal} signal */
-  async _keep(signal) {
+  /** @param {Stop} stop */
+  async _keep(stop) {
     while (this.held) {
       const idle = this.left - this._ttl * 2 / 3;
       try {
         if (idle > 0) {
-          await this._rest(Math.min(idle, POLL), signal);
+          await this._rest(Math.min(idle, POLL), stop);
         } else {
-          await this._renew(Math.min(this.left, this._client.timeout), signal);
+          await this._renew(Math.min(this.left, this._client.timeout), stop);
         }
       } catch {
-        await pause(Math.min(PAUSE, this.left), signal, false);
+        await stop.pause(Math.min(PAUSE, this.left), { isBackground: true });
       }
     }
     this._end();
@@ -560,8 +1027,9 @@ export class Job extends Hold {
   done() {
     this._isReleased = true;
     this._end();
-    return this._members.send({ path: "/propose", key: randomUUID(),
-      body: encode(["done", this._receipt]) }, this._client.timeout);
+    const call = { path: "/propose", body: encode(["done", this._receipt]),
+      queue: "urgent", isInSeries: true };
+    return this._members.send(call, this._client.timeout);
   }
 
   async _finish() {
@@ -581,6 +1049,7 @@ export class Watch {
     /** A watch that starts after it gets the events that are still to come. */
     this.position = position;
     this._stop = new AbortController();
+    /** @type {WatchOptions & {client: Client, topic: string}} */
     this._terms = { ...options, client, topic };
   }
 
@@ -598,7 +1067,9 @@ export class Watch {
       return this._stop.signal.aborted || members.isClosed;
     };
     for (let hasContact = true; !isOver();) {
-      const call = { path: "/query", parameters: { read: "follower" },
+      /** @type {Call} */
+      const call = { path: "/query", parameters: "&read=follower",
+        queue: hasContact ? "wait" : "follower",
         body: encode(["events", topic, this.position, prefix]) };
       const answer = await members.run([signal, this._stop.signal], (stop) =>
         members.send(call, client.timeout, stop, hasContact ? POLL : 0),
@@ -647,7 +1118,9 @@ export class Client {
     if (!(Number.isFinite(timeout) && timeout > 0 && timeout <= TIMEOUT_MAX)) {
       throw new RangeError(`timeout: expected up to 300000 ms, got ${timeout}`);
     }
-    if (tls) readTls(tls);
+    if (tls && identity(new X509Certificate(readTls(tls).cert)).length === 0) {
+      throw new TypeError(`${tls}: expected a URI urn:luaraft:CLUSTER:...`);
+    }
     this.timeout = timeout;
     this._members = new Members(listed, tls && resolve(tls));
   }
@@ -661,11 +1134,7 @@ export class Client {
       stop.abort(new Failed("cancelled", "the client is closed"));
     }
     await Promise.allSettled(members.running.values());
-    for (const agent of members.agents) {
-      Object.values(agent.freeSockets).flat().forEach((idle) => {
-        if (idle) idle.destroy();
-      });
-    }
+    for (const pool of members.pools.values()) pool.closeIdle();
   }
 
   /** Applies a command once, and returns its result. With 'wait', a service's
@@ -679,20 +1148,22 @@ export class Client {
         && !(/^\P{Cc}+$/u.test(key) && Buffer.byteLength(key) <= 255)) {
       throw new TypeError(`key: expected 1 to 255 bytes of text: "${key}"`);
     }
-    const used = key || randomUUID(), body = encode(command);
+    const body = encode(command);
     try {
-      return await this._members.run([signal], async (stop) => {
+      return await this._members.run([signal], (stop) => {
         if (wait !== undefined) {
-          return (await this._waitInLine(body, endOf(wait), used, stop)).result;
+          return this._waitInLine(body, endOf(wait), key, stop)
+            .then(({ result }) => result);
         }
-        return this._members.send({ path: "/propose", body, key: used },
-          this.timeout, stop);
+        return this._members.send({ path: "/propose", body, queue: "command",
+          key, isInSeries: !key }, this.timeout, stop);
       });
     } catch (error) {
+      if (!key) throw error;
       // An earlier call with the caller's key may have been applied.
-      if (error instanceof OutcomeUnknown || key && error instanceof Failed
+      if (error instanceof OutcomeUnknown || error instanceof Failed
           && [...PASSING, "cancelled", "denied"].includes(error.code)) {
-        throw new OutcomeUnknown(error, used);
+        throw new OutcomeUnknown(error, key);
       }
       throw error;
     }
@@ -704,23 +1175,12 @@ export class Client {
    *    maxAge?: number, signal?: AbortSignal}} [options]
    *  @returns {Promise<any>} */
   async query(question, { wait = 0, read = "linear", maxAge, signal } = {}) {
-    /** @type {Record<string, string>} */
-    const parameters = { read }, ends = endOf(wait);
-    if (maxAge !== undefined) parameters.max_age = duration(maxAge);
-    const call = { path: "/query", body: encode(question), parameters };
-    return this._members.run([signal], async (stop) => {
-      for (;;) {
-        const began = now();
-        try {
-          const answer = await this._members.send(call, this.timeout, stop,
-            Math.max(0, Math.min(ends - began, POLL)));
-          // An answer at the end of a poll may be that nothing happened.
-          if (now() >= ends || now() - began < 0.9 * POLL) return answer;
-        } catch (error) {
-          if (now() >= ends || !isPassing(error)) throw error;
-        }
-      }
-    });
+    const ends = endOf(wait);
+    let parameters = `&read=${encodeURIComponent(read)}`;
+    if (maxAge !== undefined) parameters += `&max_age=${duration(maxAge)}`;
+    const call = { path: "/query", body: encode(question), parameters,
+      queue: wait > 0 ? "wait" : read };
+    return this._members.run([signal], (stop) => this._poll(call, ends, stop));
   }
 
   /** Waits for a lock, which 'count' clients may hold at once. With a callback,
@@ -778,7 +1238,7 @@ export class Client {
     const got = await this._members.run([signal], async (stop) => {
       for (let late = 0; late < LATE_MAX; late++) {
         const { result, call } = await this._waitInLine(encode(command), ends,
-          randomUUID(), stop, make);
+          undefined, stop, make);
         const hold = make(result);
         if (await hold._start(call, stop)) return hold;
         await hold.release();
@@ -788,43 +1248,78 @@ export class Client {
     return callback ? got._use(callback) : got;
   }
 
-  /** Returns the result and its attempt; for the steps see docs/services.md. A
-   *  call that is repeated with its key makes the same attempts, and gets their
-   *  first answers.
-   *  @param {string} text @param {number} ends @param {string} key
-   *  @param {AbortSignal} signal @param {(result: any) => Hold} [make] */
-  async _waitInLine(text, ends, key, signal, make) {
-    const stem = createHash("sha256").update(key).digest("hex");
-    let ticket, call;
-    try {
-      for (let attempt = 2; ; attempt++) {
-        call = /** @type {Call} */ ({ path: "/propose", key, isUrgent: !!ticket,
-          body: `["line.try",${text},${encode(ticket)}]` });
-        const answer = await this._try(call, ends, signal, Boolean(make));
-        const { result = null } = answer;
-        if (!answer.ticket) return { result, call };
-        [ticket, key, call] = [answer.ticket, `${stem}-${attempt}`, undefined];
-        while (!await this.query(["line.turn", ticket],
-          { wait: ends - now(), signal })) {
-          if (now() >= ends) {
-            throw new Refused("not_ready", "the wait has ended");
-          }
-        }
+  /** @param {Call} call a question @param {number} ends @param {Stop} stop */
+  async _poll(call, ends, stop) {
+    for (;;) {
+      const began = now();
+      try {
+        const answer = await this._members.send(call, this.timeout, stop,
+          Math.max(0, Math.min(ends - began, POLL)));
+        // An answer at the end of a poll may be that nothing happened.
+        if (now() >= ends || now() - began < 0.9 * POLL) return answer;
+      } catch (error) {
+        if (stop.aborted || now() >= ends || !isPassing(error)) throw error;
       }
-    } catch (error) {
-      await this._leave(call, ticket, make);
-      throw make && signal.aborted ? signal.reason : error;
     }
   }
 
-  /** @param {Call} call @param {number} ends @param {AbortSignal} signal
+  /** Only the oldest waiters keep a connection. The others ask now and then.
+   *  @param {string} ticket @param {number} ends @param {Stop} stop */
+  async _awaitTurn(ticket, ends, stop) {
+    const { waiters } = this._members, place = waiters.join();
+    const call = { path: "/query", body: encode(["line.turn", ticket]),
+      queue: "wait" };
+    try {
+      do {
+        await stop.pause(Math.max(0, Math.min(POLL, ends - now())), { place });
+        try {
+          if (await this._poll(call, place.isGiven ? ends : 0, stop)) return;
+        } catch (error) {
+          if (stop.aborted || now() >= ends || !isPassing(error)) throw error;
+        }
+      } while (now() < ends);
+      throw new Refused("not_ready", "the wait has ended");
+    } finally {
+      waiters.leave(place);
+    }
+  }
+
+  /** Returns the result and its attempt; for the steps see docs/services.md. A
+   *  call that is repeated with its key makes the same attempts, and gets their
+   *  first answers. A series forgets earlier attempts, so its key has the
+   *  ticket with which to go on.
+   *  @param {string} text @param {number} ends @param {string | undefined} key
+   *  @param {Stop} stop @param {(result: any) => Hold} [make] */
+  async _waitInLine(text, ends, key, stop, make) {
+    const stem = key && createHash("sha256").update(key).digest("hex");
+    let ticket = key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
+    let call;
+    try {
+      for (let attempt = 2; ; attempt++) {
+        call = /** @type {Call} */ ({ path: "/propose", key, isInSeries: !key,
+          ticket, queue: ticket ? "urgent" : "command",
+          body: `["line.try",${text},${encode(ticket)}]` });
+        const answer = await this._try(call, ends, stop, Boolean(make));
+        const { result = null } = answer;
+        if (!answer.ticket) return { result, call };
+        [ticket, call] = [answer.ticket, undefined];
+        if (stem) key = `${stem}-${attempt}`;
+        await this._awaitTurn(answer.ticket, ends, stop);
+      }
+    } catch (error) {
+      await this._leave(call, ticket, make);
+      throw make && stop.aborted ? stop.reason : error;
+    }
+  }
+
+  /** @param {Call} call @param {number} ends @param {Stop} stop
    *  @param {boolean} mayRunTwice */
-  async _try(call, ends, signal, mayRunTwice) {
+  async _try(call, ends, stop, mayRunTwice) {
     for (;;) {
       try {
-        return Object(await this._members.send(call, this.timeout, signal));
+        return Object(await this._members.send(call, this.timeout, stop));
       } catch (error) {
-        if (now() >= ends || !isPassing(error)) throw error;
+        if (stop.aborted || now() >= ends || !isPassing(error)) throw error;
         if (call.sent !== undefined && !mayRunTwice) throw error;
       }
     }
@@ -835,6 +1330,7 @@ export class Client {
    *  @param {(result: any) => Hold} [make] */
   async _leave(call, ticket, make) {
     if (call && call.sent !== undefined) {
+      call.queue = "farewell";
       const answer = await this._members.send(call, FAREWELL)
         .then(Object, () => ({ ticket }));
       ticket = answer.ticket;
