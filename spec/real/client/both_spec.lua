@@ -111,30 +111,6 @@ describe("a client of a service, with TLS", function()
           return denied(copy):find "revoked"
         end)
       end)
-
-      it("refuses a member that was revoked", function()
-        local tls = ("%s/%s.later"):format(cluster.dir, module)
-        Cluster.sh(("cp -r %s %s"):format(cluster.member.tls, tls))
-        assert(raft.cert.revoke { tls = tls, name = 1 })
-        assert.matches("certificate", denied(tls))
-      end)
-
-      it("trusts only a member of its cluster", function()
-        local tls = ("%s/%s.other"):format(cluster.dir, module)
-        assert(raft.cert.authority { tls = tls, name = "spec" })
-        assert(raft.cert.client { tls = tls, name = "spec", role = "write" })
-        -- The member would accept this certificate, but ca.crt is another.
-        Cluster.sh(("cp %s/client-spec.* %s"):format(cluster.member.tls, tls))
-        local other, _, code = require(module) { cluster.addresses[1],
-          tls = tls, timeout = "60s" }
-        assert.equal("denied", code or code_of(other:status(1)))
-        Cluster.sh(("cp %s/ca.* %s"):format(cluster.member.tls, tls))
-        assert.equal(0, (Cluster.sh(("cd %s && openssl req -config /dev/null"
-          .. " -x509 -CA ca.crt -CAkey ca.key -newkey ed25519 -noenc -subj"
-          .. " /CN=x -addext subjectAltName=URI:urn:luaraft:else:write:x"
-          .. " -keyout client-spec.key -out client-spec.crt"):format(tls))))
-        assert.matches("else", denied(tls))
-      end)
     end)
   end
 

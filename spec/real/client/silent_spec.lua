@@ -85,22 +85,4 @@ describe("a client of a server that never answers", function ()
     probe.socket_close(first)
     probe.socket_close(second)
   end)
-
-  for _, module in ipairs(Cluster.CLIENTS) do
-    it("asks another member instead: " .. module, function ()
-      local cluster = Cluster.new { count = 1,
-        member = { machine = "raft.kv" } }
-      finally(function ()
-        cluster:close()
-      end)
-      cluster:start_all()
-      cluster:leader()
-      client = require(module) { host .. ":7101", cluster.addresses[1],
-        timeout = "60s" }
-      for i = 1, 3 do
-        assert.is_true((client:propose { "set", "x", i }))
-      end
-      assert.same({ true, 3 }, { client:query { "get", "x" } })
-    end)
-  end
 end)

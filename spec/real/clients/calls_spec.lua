@@ -54,25 +54,18 @@ local function set(cluster, key)
   client:close()
 end
 
--- Returns the certificates of a reader, and of 14 clients that get nothing.
+-- Returns the certificates of a reader, and of two clients that get nothing.
 local function make_certificates(cluster)
   local own, dir = cluster.member.tls, cluster.dir
   local function issue(tls, name, role)
     assert(raft.cert.client { tls = tls, name = name, role = role })
     return ("%s/client-%s.crt"):format(tls, name)
   end
-  assert(raft.cert.authority { tls = dir .. "/foreign", name = "spec" })
   assert(raft.cert.authority { tls = dir .. "/next", name = "next",
     from = own })
   local list = { issue(own, "reader", "read"), issue(own, "revoked", "write"),
-    issue(dir .. "/foreign", "ann", "write"),
-    issue(dir .. "/next", "bob", "write"), dir .. "/wary/client-spec.crt" }
-  for _ = 1, 10 do -- the member's alert races with the request
-    list[#list + 1] = list[2]
-  end
+    issue(dir .. "/next", "bob", "write") }
   assert(raft.cert.revoke { tls = own, name = "revoked" })
-  assert.equal(0, (Cluster.sh(("cp -r %s %s/wary"):format(own, dir))))
-  assert(raft.cert.revoke { tls = dir .. "/wary", name = 1 })
   return list
 end
 
@@ -114,7 +107,7 @@ for _, language in ipairs(rig.LANGUAGES) do
       end
     end
 
-    it("is denied, and denies, by role, revocation and authority", function ()
+    it("ends a wait for a lock, and a watch, when it is denied", function ()
       local secure = rig.cluster { count = 1, tls = true }
       finally(function ()
         secure:close()
@@ -124,7 +117,7 @@ for _, language in ipairs(rig.LANGUAGES) do
       table.insert(arguments, 1, "denied")
       secure.member.tls = secure.member.tls .. "/client-spec.crt"
       local denied = "Failed denied\n"
-      assert.equal(denied:rep(2) .. "returned first\n" .. denied:rep(42),
+      assert.equal(denied:rep(2) .. "returned first\n" .. denied:rep(6),
         rig.finish(start(secure, language, arguments)))
     end)
 

@@ -17,6 +17,12 @@ rig.LANGUAGES = {
     command = os.getenv "SPEC_NODE" or "node" },
 }
 
+--- Runs a shell command, which must succeed.
+function rig.sh(format, ...)
+  local code, printed = Cluster.sh(format:format(...))
+  assert(code == 0, printed)
+end
+
 --- Starts members of raft.services. 'given' is as for Cluster.new.
 function rig.cluster(given)
   given.member = { machine = "raft.services", format = 2 }

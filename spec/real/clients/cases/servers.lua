@@ -1,0 +1,123 @@
+-- SPDX-License-Identifier: MIT
+--
+-- servers.lua - the members and listeners that the cases of list.lua share.
+-- Each starts when a case first names it.
+
+local Cluster = require "spec.real.cluster"
+local probe = require "raft.probe"
+local raft = require "raft"
+local rig = require "spec.real.clients.rig"
+
+local Servers = {}
+Servers.__index = Servers
+
+local CLUSTERS = {
+  leader = { count = 2 },
+  leaderless = { count = 2 }, -- member 2 never runs
+  forgetful = { limits = { session_expire = "200ms", key_expire = "200ms" } },
+  single = {},
+  secure = {}, -- see Servers:restart_secure
+}
+
+function Servers.new()
+  return setmetatable({ clusters = {}, listeners = {} }, Servers)
+end
+
+local function cluster_of(self, name)
+  if not self.clusters[name] then
+    local cluster = Cluster.new { count = CLUSTERS[name].count or 1,
+      steady = true, member = { machine = "raft.kv", format = 2,
+        http_hosts = "raft.test", limits = CLUSTERS[name].limits } }
+    self.clusters[name] = cluster
+    if name == "leaderless" then
+      cluster:start(1)
+      cluster:wait("the member", function () return cluster:status(1) end)
+    elseif name ~= "secure" then
+      cluster:start_all()
+      cluster:ready()
+    end
+  end
+  return self.clusters[name]
+end
+
+--- Returns HOST:PORT. All servers but the follower have the port 7101.
+function Servers:address(name)
+  if name == "follower" then
+    return cluster_of(self, "leader").addresses[2]
+  elseif CLUSTERS[name] then
+    return cluster_of(self, name).addresses[1]
+  end
+  local host = Cluster.host()
+  if name == "silent" then
+    table.insert(self.listeners, (assert(probe.socket_listen(host, 7101))))
+  else
+    assert(name == "closed", name)
+  end
+  return host .. ":7101"
+end
+
+--- Stops the member "secure", calls fill(), and starts it with the folder.
+function Servers:restart_secure(tls, fill)
+  local cluster = cluster_of(self, "secure")
+  cluster:kill(1)
+  cluster:wait_end(1)
+  fill()
+  cluster:start(1, nil, { tls = tls })
+  cluster.watcher:close()
+  cluster.watcher = cluster:client { tls = tls }
+  cluster:ready()
+end
+
+--- Makes the leader and its follower change roles.
+function Servers:transfer()
+  local cluster = cluster_of(self, "leader")
+  cluster:transfer(3 - cluster:ready())
+end
+
+function Servers:freeze()
+  cluster_of(self, "single"):kill(1, "STOP")
+end
+
+function Servers.outlast_expiry()
+  rig.sh "sleep 0.3"
+end
+
+function Servers:backup()
+  local cluster = cluster_of(self, "single")
+  os.remove(cluster.dir .. "/backup")
+  assert(raft.backup.save { dir = cluster:dir_of(1),
+    file = cluster.dir .. "/backup" })
+end
+
+function Servers:restore()
+  local cluster = cluster_of(self, "single")
+  cluster:kill(1)
+  cluster:wait_end(1)
+  rig.sh("rm -r %s", cluster:dir_of(1))
+  assert(raft.backup.restore { file = cluster.dir .. "/backup", id = 1,
+    dir = cluster:dir_of(1), members = cluster.addresses })
+  cluster:start(1)
+  cluster:ready()
+end
+
+--- Undoes 'freeze' and 'transfer'.
+function Servers:reset()
+  local single, pair = self.clusters.single, self.clusters.leader
+  if single and single.signals[1] == "STOP" then
+    single:kill(1, "CONT")
+  end
+  if pair then
+    pair:transfer(1)
+  end
+end
+
+function Servers:close()
+  for _, listener in ipairs(self.listeners) do
+    probe.socket_close(listener)
+  end
+  for _, cluster in pairs(self.clusters) do
+    cluster:close()
+  end
+end
+
+return Servers

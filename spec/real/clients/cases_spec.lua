@@ -1,0 +1,113 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Runs each case of cases/list.lua with all four clients at once.
+
+local Cluster = require "spec.real.cluster"
+local Drivers = require "spec.real.clients.cases.drivers"
+local Servers = require "spec.real.clients.cases.servers"
+local certificates = require "spec.real.clients.cases.certificates"
+local list = require "spec.real.clients.cases.list"
+local rig = require "spec.real.clients.rig"
+local web = require "spec.real.http.web"
+
+-- A correct client gives these codes if the computer stalls. The case then
+-- begins again, with new clients.
+local AFTER_STALL = { session_expired = true, timeout = true, unknown = true,
+  unreachable = true }
+local ROUNDS_MAX = 3
+
+describe("each client #once", function ()
+  local dir, drivers, servers, member_folder
+  local round = 0
+
+  lazy_setup(function ()
+    dir, servers = Cluster.folder(), Servers.new()
+    drivers = Drivers.new(dir)
+    certificates.make(dir)
+  end)
+
+  lazy_teardown(function ()
+    servers:close()
+    drivers:close()
+    rig.sh("rm -r %s", dir)
+  end)
+
+  local function install(client, member)
+    if client then
+      certificates.install(dir, client, dir .. "/client")
+    end
+    if member then
+      servers:restart_secure(dir .. "/member", function ()
+        certificates.install(dir, member, dir .. "/member")
+      end)
+      member_folder = member
+    end
+  end
+
+  local function begin(case)
+    round = round + 1
+    servers:reset()
+    install(case.client, case.member ~= member_folder and case.member)
+    local to = {}
+    for i, name in ipairs(case.to or case.name or { "secure" }) do
+      to[i] = servers:address(name)
+    end
+    if case.name then
+      web.write(dir .. "/addresses", (table.concat(to, " "):gsub(":7101", "")))
+      to = { "raft.test:7101" }
+    end
+    drivers:ask({ to = to, tls = case.client and dir .. "/client",
+      timeout = case.timeout or Cluster.WAIT }, round)
+  end
+
+  local function call(step, number, wrong)
+    for name, answer in pairs(drivers:ask(step, round)) do
+      local expected, difference = step.gives, (step.but or {})[name]
+      if difference then
+        assert.is_string(difference[2])
+        expected = difference[1]
+      end
+      if answer[1] ~= expected and not wrong[name] then
+        wrong[name] = { step = number, expected = expected, got = answer[1],
+          message = answer[2] }
+      end
+    end
+  end
+
+  -- Returns the first wrong answer of each client.
+  local function run(case)
+    local wrong = {}
+    begin(case)
+    for i = 2, #case do
+      local step = case[i]
+      if type(step) == "string" then
+        servers[step](servers)
+      elseif step.gives then
+        call(step, i - 1, wrong)
+      else
+        install(step.client, step.member)
+      end
+    end
+    return wrong
+  end
+
+  local function may_have_stalled(wrong)
+    for _, one in pairs(wrong) do
+      if not AFTER_STALL[one.got] then
+        return false
+      end
+    end
+    return next(wrong) ~= nil
+  end
+
+  for _, case in ipairs(list) do
+    it(case[1], function ()
+      local last = round + ROUNDS_MAX
+      local wrong = run(case)
+      while round < last and may_have_stalled(wrong) do
+        wrong = run(case)
+      end
+      assert(not next(wrong), Cluster.source(wrong))
+    end)
+  end
+end)
