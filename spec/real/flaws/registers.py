@@ -4,7 +4,13 @@
 With the flaw "none" the service is correct. Each other flaw breaks it in one
 way, which does no harm while nothing fails; look for its name below.
 """
-import asyncio, json, os, random, socket, sys, time
+import asyncio
+import json
+import os
+import random
+import socket
+import sys
+import time
 
 flaw, me, start, host, port, folder = sys.argv[1:7]
 peers = [peer.split(":") for peer in sys.argv[7:]]

@@ -4,7 +4,12 @@
 DIR.synced gets what each file held then. A last write, which is not synced,
 appends "!" to it.
 """
-import ctypes, mmap, os, random, shutil, sys
+import ctypes
+import mmap
+import os
+import random
+import shutil
+import sys
 
 FILES, STEPS, SIZE = 150, 12, 70000
 

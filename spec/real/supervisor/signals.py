@@ -2,7 +2,12 @@
 """signals.py DIR: makes calls under a rain of signals without SA_RESTART, and
 prints which of them fail.
 """
-import ctypes, errno, os, signal, socket, sys
+import ctypes
+import errno
+import os
+import signal
+import socket
+import sys
 
 os.chdir(sys.argv[1])
 libc = ctypes.CDLL(None, use_errno=True)

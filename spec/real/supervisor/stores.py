@@ -2,7 +2,12 @@
 """stores.py HOST PORT DIR STORE: serves "set KEY VALUE" and "get KEY" from an
 embedded database. STORE is lmdb, rocksdb, or sqlite-JOURNAL_MODE-SYNCHRONOUS.
 """
-import ctypes, ctypes.util, socketserver, sqlite3, sys, threading
+import ctypes
+import ctypes.util
+import socketserver
+import sqlite3
+import sys
+import threading
 
 host, port, folder, store = sys.argv[1:]
 SIZE = 3000  # of a stored value, so that a crash can cut its write

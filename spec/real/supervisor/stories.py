@@ -3,7 +3,11 @@
 
 power_spec.lua says what each file holds after a power loss.
 """
-import ctypes, mmap, os, sys, threading
+import ctypes
+import mmap
+import os
+import sys
+import threading
 
 os.chdir(sys.argv[1])
 libc = ctypes.CDLL(None, use_errno=True)

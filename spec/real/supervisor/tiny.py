@@ -3,7 +3,11 @@
 
 With "nofsync" the service acknowledges writes that it has not synced.
 """
-import asyncio, itertools, json, os, sys
+import asyncio
+import itertools
+import json
+import os
+import sys
 
 me, host, port, folder, mode = int(sys.argv[1]), *sys.argv[2:6]
 peers = [peer.split(":") for peer in sys.argv[6:]]

@@ -3,7 +3,13 @@
 its clock. A request is a line with a Python expression; the answer is a line
 with its value, or with the name of its errno.
 """
-import ctypes, errno, os, socketserver, sys, threading, time
+import ctypes
+import errno
+import os
+import socketserver
+import sys
+import threading
+import time
 
 os.chdir(sys.argv[3])
 log = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
@@ -24,7 +30,8 @@ def timeofday():
 
 
 def deadline(after):
-    return (ctypes.c_long * 2)(*divmod(time.time_ns() + int(after * 1e9), 10**9))
+    nanoseconds = time.time_ns() + int(after * 1e9)
+    return (ctypes.c_long * 2)(*divmod(nanoseconds, 10**9))
 
 
 def wait_on_semaphore(after):

@@ -4,7 +4,9 @@
 SECONDS is the round-trip time. A new connection is delayed by one round trip,
 to simulate the TCP handshake.
 """
-import asyncio, contextlib, sys
+import asyncio
+import contextlib
+import sys
 
 host, round_trip = sys.argv[1], float(sys.argv[2])
 

@@ -12,7 +12,11 @@ JSON is a list of attempts. Prints a list of what each of them received.
 
 With --hold, connections stay open until the standard input ends.
 """
-import json, resource, socket, ssl, sys
+import json
+import resource
+import socket
+import ssl
+import sys
 import msgpack
 
 host, port = sys.argv[1].split(":")
