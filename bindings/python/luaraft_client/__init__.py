@@ -229,6 +229,8 @@ def _items(der: bytes, tag: int | None = None) -> list[bytes]:
         if size > 0x80:
             start += size - 0x80
             size = int.from_bytes(der[at + 2:start], "big")
+        if start + size > len(der):
+            raise ValueError("a certificate or revocation list is cut short")
         if tag in (None, der[at]):
             items.append(der[start:start + size])
         at = start + size
@@ -374,6 +376,8 @@ def _read_tls(path: Path) -> _Tls:
     own, ca, crl = path.read_bytes(), path.with_name("ca.crt").read_bytes(), b""
     with contextlib.suppress(FileNotFoundError):
         crl = path.with_name("revoked.crl").read_bytes()
+        if b"BEGIN X509 CRL" not in crl:
+            raise ssl.SSLError(1, f"{path.parent}: revoked.crl has no list")
     with _tls_guard:
         return _cached_tls(path, own, ca, crl)
 

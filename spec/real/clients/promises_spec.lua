@@ -27,8 +27,8 @@ local function kill_leaders(cluster, client, rounds, writes)
   end
 end
 
--- Returns the broken promises by workload.
-local function judge(language, rounds, change)
+-- Returns the broken promises by workload. 'mode' is for the program.
+local function judge(language, rounds, change, mode)
   local cluster = rig.cluster {}
   local client = cluster:client()
   local relays, relay = rig.relay(cluster)
@@ -38,7 +38,7 @@ local function judge(language, rounds, change)
     relay:close()
   end)
   local pipe = rig.start(cluster, language, rig.program(language, "workload"),
-    { cluster.to, relays }, change)
+    { cluster.to, relays, mode }, change)
   -- A mistake may show only if the answer to a write is among those lost.
   kill_leaders(cluster, client, rounds, change and 70 or 15)
   assert(client:propose { "put", "stop", true })
@@ -75,6 +75,18 @@ for _, language in ipairs(rig.LANGUAGES) do
     it("keeps its promises in 20 rounds of SIGKILL #search", function ()
       assert.same({}, judge(language, 20))
     end)
+
+    if language.name == "Python" then
+      it("keeps them with workers that fork", function ()
+        assert.same({}, judge(language, 2, nil, "fork"))
+      end)
+
+      it("is found out if a child releases a lock #search", function ()
+        local change = { "if self._pid == os.getpid():", "if True:" }
+        assert.matches("two holders",
+          judge(language, 0, change, "fork").lock or "nothing")
+      end)
+    end
 
     for _, mistake in ipairs(MISTAKES) do
       it("is found out if it " .. mistake[1] .. " #search", function ()

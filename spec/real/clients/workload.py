@@ -1,18 +1,24 @@
 # SPDX-License-Identifier: MIT
-"""workload.py MEMBERS RELAYS: prints the operations of threads that share one
-client, as workload/promises.lua reads them. A job in "stop" ends it."""
+"""workload.py MEMBERS RELAYS [fork]: prints the operations of threads that
+share one client, as workload/promises.lua reads them. A job in "stop" ends it.
+With "fork", children write and work, and leave the block of each lock."""
 
 import itertools
 import json
+import os
 import sys
+import tempfile
 import time
+import traceback
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 from luaraft_client import Client, OutcomeUnknown, Refused
 
 direct, client = Client(sys.argv[1]), Client(sys.argv[2])
 history = {"lock": [], "jobs": [], "watch": []}
-is_over = False
+is_over, is_forking = False, "fork" in sys.argv
+warnings.filterwarnings("ignore", "luaraft: nothing refers|.*multi-threaded")
 
 
 def now():
@@ -24,6 +30,26 @@ def note(kind, process, f, key, began, input, output, outcome="ok"):
         process=process, f=f, key=key, input=input, output=output,
         outcome=outcome, call_time=began, end_time=now()))
     return history[kind][-1]
+
+
+def run(kind, step, *arguments):
+    """Runs a step, perhaps in a child, whose operations it then collects."""
+    if not is_forking:
+        step(*arguments)
+        return
+    with tempfile.TemporaryFile(buffering=0) as file:
+        child = os.fork()
+        if child == 0:
+            try:
+                history[kind] = []
+                step(*arguments)
+                file.write(json.dumps(history[kind]).encode())
+            except BaseException:
+                traceback.print_exc()
+            os._exit(0)
+        os.waitpid(child, 0)
+        file.seek(0)
+        history[kind].extend(json.load(file))
 
 
 def hold(through, process, name):
@@ -39,6 +65,8 @@ def hold(through, process, name):
 def locker(process):
     while not is_over:
         lock = hold(client, process, "door")
+        if is_forking:
+            run("lock", lock.__exit__, SystemExit, None, None)
         time.sleep(0.03)
         note("lock", process, "release", "door", now(), lock.token, None)
         lock.release()
@@ -51,13 +79,16 @@ def cut_off():
 
 
 def writer(kind, verb, f):
-    for value in itertools.count(1):
+    def write(value):
         began, result, outcome = now(), None, "ok"
         try:
             result = client.propose([verb, "mail", value])
         except OutcomeUnknown:
             outcome = "unknown"
         note(kind, f, f, "mail", began, value, result, outcome)
+
+    for value in itertools.count(1):
+        run(kind, write, value)
         time.sleep(0.03)
         if is_over:
             return
@@ -77,7 +108,7 @@ def work(process):
 
 def worker(process):
     while not is_over:
-        work(process)
+        run("jobs", work, process)
 
 
 def read(process, watch, last, count=None):

@@ -1,0 +1,278 @@
+# SPDX-License-Identifier: MIT
+"""hosts.py CASE: the cases of hosts_spec.lua. Each one prints nothing."""
+
+import asyncio
+import contextlib
+import os
+import signal
+import socket
+import sys
+import threading
+import time
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+
+import luaraft_client
+from luaraft_client import AsyncClient, Cancel, Client, Error
+
+warnings.filterwarnings("ignore", ".*multi-threaded")
+client = Client(timeout=60)
+start = ThreadPoolExecutor().submit
+NAME, LARGE = sys.argv[1], "x" * 30000
+post = luaraft_client._Link.post
+
+
+def after_responses(hook):
+    """Calls hook(call) between each response and its caller."""
+    def hooked(link, call, query):
+        response = post(link, call, query)
+        hook(call)
+        return response
+    luaraft_client._Link.post = hooked
+
+
+def error_of(call, *arguments, **options):
+    try:
+        call(*arguments, **options)
+    except (Error, KeyboardInterrupt) as error:
+        return error
+    raise AssertionError("it has returned")
+
+
+def rows():
+    return len(client.query(["locks", NAME])["rows"])
+
+
+def until(is_true):
+    while not is_true():
+        time.sleep(0.02)
+
+
+def join(child):
+    assert os.waitpid(child, 0)[1] == 0
+
+
+def in_child(work):
+    child = os.fork()
+    if child == 0:
+        signal.alarm(30)
+        os._exit(0 if work() else 1)
+    join(child)
+
+
+async def cancelled(task):
+    task.cancel()
+    await asyncio.wait([task])
+    assert task.cancelled()
+
+
+# ---- keys; the member has room for 64 KiB of them --------------------------
+
+def many_commands():
+    for number in range(600):
+        with Client() as brief:
+            brief.propose(["set", NAME, number])
+
+
+def large_results():
+    for _ in range(5):
+        client.propose(["put", NAME, LARGE])
+        in_child(lambda: Client().take(NAME, wait=0).release())
+
+
+def abandoned_series():
+    cancel = Cancel()
+
+    def lose(_):
+        if not cancel.is_set():
+            cancel.set()
+            raise OSError
+
+    after_responses(lose)
+    key = error_of(client.propose, ["put", NAME, 1], cancel=cancel).key
+    second = client.propose(["put", NAME, 2])
+    assert client.propose(["put", NAME, 1], key=key) < second
+
+
+def failed_forget():
+    def fail(call):
+        if call.path == "/forget" and failures:
+            raise failures.pop()
+
+    failures = [OSError, KeyboardInterrupt]
+    client.propose(["put", NAME, LARGE])
+    after_responses(fail)
+    assert isinstance(error_of(client.take, NAME, ttl=3600), KeyboardInterrupt)
+    with client.take(NAME, wait=20) as job:
+        assert (job.value, job.attempt, failures) == (LARGE, 2, [])
+
+
+# ---- fork ------------------------------------------------------------------
+
+def own_series():
+    client.propose(["put", NAME, 1])
+    in_child(lambda: client.propose(["put", NAME, 1]))
+    client.propose(["put", NAME, 1])
+    assert client.query(["counts", NAME])["free"] == 3
+
+
+def taken_mutex():
+    def occupy():
+        with luaraft_client._guard:
+            taken.set()
+            forking.wait()
+
+    taken, forking = threading.Event(), threading.Event()
+    sys.setswitchinterval(60)  # the thread goes on only if the fork waits
+    os.register_at_fork(before=forking.set)
+    start(occupy)
+    taken.wait()
+    in_child(lambda: client.propose(["put", NAME, 1]))
+
+
+def inherited_blocks():
+    client.propose(["put", NAME, 1])
+    with client, client.lock(NAME, ttl=3600), client.lease(ttl=3600) as lease:
+        with client.take(NAME, ttl=3600):
+            child = os.fork()
+            if child == 0:
+                return
+            join(child)
+            assert rows() == 1
+            assert client.query(["counts", NAME])["taken"] == 1
+            lease.set(NAME, 1)
+
+
+def own_block():
+    def finish():
+        with job:
+            return True
+
+    client.propose(["put", NAME, 1])
+    job = client.take(NAME, ttl=3600)
+    in_child(finish)
+    assert not job.done()
+
+
+def inherited_pool():
+    def put():
+        return asyncio.run(shared.propose(["put", NAME, 1]))
+
+    shared = AsyncClient(timeout=60)
+    for _ in range(3):
+        put()
+        in_child(put)
+
+
+def deadline():
+    lock = client.lock(NAME, ttl=2)
+    socket.getaddrinfo = lambda *_, **__: threading.Event().wait()
+    luaraft_client._Link.is_usable = lambda _: False
+    in_child(lambda: lock.ended.wait() and not lock.held)
+    assert lock.ended.wait(30) and lock.ended.is_set() and not lock.held
+
+
+# ---- cancelling ------------------------------------------------------------
+
+def cancel_wait():
+    cancel = Cancel()
+    with client.lock(NAME, ttl=3600, cancel=cancel):
+        waiting = start(client.lock, NAME, cancel=Cancel(Cancel(cancel)))
+        until(lambda: rows() == 2)
+        cancel.set()
+        assert error_of(waiting.result, 30).code == "cancelled"
+        assert rows() == 1
+
+
+def cancel_late():
+    cancel = Cancel()
+    after_responses(lambda _: cancel.set())
+    assert error_of(client.lock, NAME, cancel=cancel).code == "cancelled"
+    assert rows() == 0
+
+
+def unreferenced():
+    with warnings.catch_warnings(record=True) as said:
+        client.lock(NAME).release()
+        assert not said
+        ended = client.lock(NAME, ttl=3).ended
+    assert f"the Lock '{NAME}'" in str(said[0].message)
+    renewed = threading.Event()
+    after_responses(lambda call: b"renew" in call.body and renewed.set())
+    assert renewed.wait(30) and not ended.is_set()
+
+
+# ---- asyncio ---------------------------------------------------------------
+
+async def many_tasks(other):
+    def note(call):
+        if b"line.try" in call.body:
+            joined.add(call.key)
+
+    luaraft_client._WAITING_MAX, joined, tasks = 40, set(), []
+    async with await other.lock(NAME, ttl=3600):
+        after_responses(note)
+        for count in range(1, 101):
+            tasks.append(asyncio.create_task(other.lock(NAME)))
+            while len(joined) < count:
+                await asyncio.sleep(0.002)
+        until(lambda: len(os.listdir("/proc/self/fd")) < 80)
+        last = asyncio.create_task(other.take(NAME))
+        await asyncio.to_thread(until, lambda: len(joined) > 100)
+        await other.propose(["put", NAME, "a"])
+        assert await (await last).done()
+        await asyncio.gather(*map(cancelled, tasks))
+        until(lambda: rows() == 1)
+
+
+async def late_task(other):
+    task = asyncio.create_task(other.lock(NAME, ttl=3600))
+    await asyncio.sleep(0)
+    # The loop is blocked, so the task does not learn that it has the lock.
+    until(lambda: rows() == 1 and not other._client._members.in_line)
+    await cancelled(task)
+    assert rows() == 0
+
+
+async def cancelled_block(other):
+    async def work():
+        async with await other.take(NAME, ttl=3600) as job:
+            began.set()
+            await job.wait_ended()
+
+    began = asyncio.Event()
+    await other.propose(["put", NAME, 1])
+    task = asyncio.create_task(work())
+    await began.wait()
+    await cancelled(task)
+    async with await other.take(NAME, wait=20) as job:
+        assert job.attempt == 2
+    with contextlib.suppress(luaraft_client.Lost):
+        async with await other.lock(NAME, ttl=3600) as lock:
+            await asyncio.gather(lock.wait_ended(),
+                                 other.propose(["release", NAME, lock.token]))
+        raise AssertionError("it was not lost")
+
+
+async def cancelled_watch(other):
+    watch, fetched = await other.watch("changes"), threading.Event()
+    await other.propose(["set", NAME, 1])
+    after_responses(lambda _: fetched.set())
+    task = asyncio.create_task(watch.__anext__())
+    await asyncio.sleep(0)
+    fetched.wait()
+    await cancelled(task)
+    await other.propose(["set", NAME, 2])
+    values = []
+    async for event in watch:
+        values.append(event["value"]["value"])
+        if 2 in values:
+            watch.close()
+    assert values == [1, 2]
+
+
+case = globals()[NAME]
+if case.__code__.co_argcount:
+    asyncio.run(case(AsyncClient(timeout=60)))
+else:
+    case()
