@@ -10,7 +10,7 @@ local ssl = require "ssl"
 ---@class raft.plain.LuaSec
 ---@field files raft.plain.Files
 ---@field texts string? what the files held when 'trust' was made
----@field trust { context: any, thread: thread, authorities: string }
+---@field trust table the context, and what verify needs beside it
 ---@field cluster string
 local LuaSec = {}
 LuaSec.__index = LuaSec
@@ -22,10 +22,11 @@ local ALTERNATIVE_NAMES = "2.5.29.17"
 -- OpenSSL wants a current list of every authority, and luaraft does not
 -- (core/uv/tls/lists.c). LuaSec has only the texts of errors. If OpenSSL
 -- rewords one, the member is refused.
-local HARMLESS = { ["unable to get certificate CRL"] = true,
-  ["CRL has expired"] = true, ["CRL is not yet valid"] = true }
--- The chain has reached ca.crt, but no root. Without the former, the text has
--- "local issuer".
+local NO_LIST = "unable to get certificate CRL"
+local HARMLESS = { [NO_LIST] = true, ["CRL has expired"] = true,
+  ["CRL is not yet valid"] = true }
+-- The chain has reached ca.crt, but no root. For a chain that does not reach
+-- ca.crt, the text has "local issuer".
 local NO_ROOT = "unable to get issuer certificate"
 
 -- OpenSSL does not check the dates at the top of a chain without a root.
@@ -39,6 +40,13 @@ local function are_current(authorities)
   return true
 end
 
+-- If one authority is all there is, revoked.crl must have its list. Otherwise
+-- another cluster's list would silently undo all revocations.
+local function needs_list(trust, wrapped)
+  local _, count = trust.authorities:gsub("%-BEGIN ", "")
+  return trust.has_lists and count == 1 and #wrapped:getpeerchain() == 1
+end
+
 -- With "lsec_continue" a handshake succeeds with any chain, so this decides.
 local function verify(trust, wrapped)
   local ok, problems = wrapped:getpeerverification()
@@ -47,10 +55,12 @@ local function verify(trust, wrapped)
   elseif type(problems) ~= "table" or not next(problems) then
     return false, "certificate verify failed"
   end
-  for _, of_certificate in pairs(problems) do
+  for depth, of_certificate in pairs(problems) do
     for _, problem in ipairs(of_certificate) do
-      if not (HARMLESS[problem]
-              or problem == NO_ROOT and are_current(trust.authorities)) then
+      if problem == NO_LIST and depth == 1 and needs_list(trust, wrapped) then
+        return false, "revoked.crl lacks the list of the certificate's issuer"
+      elseif not (HARMLESS[problem]
+                  or problem == NO_ROOT and are_current(trust.authorities)) then
         return false, "certificate verify failed: " .. problem
       end
     end
@@ -101,7 +111,8 @@ local function load(self)
   elseif not cluster then
     return nil, files.certificate .. ": expected a name urn:luaraft:CLUSTER:…"
   end
-  self.trust = { context = context, thread = thread, authorities = texts[3] }
+  self.trust = { context = context, thread = thread, authorities = texts[3],
+    has_lists = texts[4] ~= nil }
   self.cluster, self.texts = cluster, table.concat(texts)
   return true
 end

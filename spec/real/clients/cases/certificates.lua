@@ -30,6 +30,7 @@ issue root '' "$authority"
 issue issuer root "$authority"
 issue issuer-member issuer $uri:member:1
 issue issuer-app issuer $uri:write:app
+issue root-member root $uri:member:1
 issue root-app root $uri:write:app
 cat issuer.crt | tee -a issuer-member.crt >> issuer-app.crt
 openssl req -config /dev/null -new -key issuer.key -subj /CN=issuer \

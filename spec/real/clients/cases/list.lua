@@ -138,6 +138,11 @@ return {
     client = { "root-app", ca = "root", lists = "issuer-member" }, DENIED },
   { "does so if it trusts only the intermediate", member = PKI_MEMBER,
     client = { "issuer-app", ca = "issuer", lists = "issuer-member" }, DENIED },
+  { "connects with only the list of an intermediate that is not involved",
+    member = { "root-member", ca = "root" },
+    client = { "root-app", ca = "root", lists = "issuer-none" },
+    add(1, { plain = { "denied",
+      "LuaSec cannot tell this list from that of an unknown authority" } }) },
 
   -- ---- folders that change while the client runs ----
   { "uses its renewed certificate", member = MEMBER, client = INTERN,
