@@ -302,9 +302,15 @@ function tlsOptions({ cert, key, ca, crl }) {
     if (name !== cluster || role !== "member" || !/^[1-9]\d*$/.test(id)) {
       return new Error(`expected the URI:urn:luaraft:${cluster}:member:ID`);
     }
-    if (lists.length === 0) return;
-    const chain = chainOf(peer, authorities);
-    if (!chain) return new Error("expected only its chain in a member's .crt");
+    // OpenSSL does not check the dates of an intermediate in ca.crt.
+    const valid = authorities
+      .filter((one) => Date.parse(one.validTo) >= Date.now());
+    if (lists.length === 0 && valid.length === authorities.length) return;
+    const chain = chainOf(peer, valid);
+    if (!chain) {
+      return new Error("expected only its chain in a member's .crt, up to an "
+        + "authority in ca.crt that has not expired");
+    }
     for (const { raw, issuer, subject } of chain) {
       const { serial } = parse(raw);
       const signers = [...chain, ...authorities]
@@ -385,7 +391,9 @@ class Pool extends http.Agent {
       if (this.secure) socket = tls.connect({ ...to, ...this.secure() });
       else socket = net.connect(to);
     } catch (error) {
-      return new net.Socket().destroy(/** @type {Error} */ (error));
+      socket = new net.Socket(); // the request does not listen to it yet
+      setImmediate(() => socket.destroy(error));
+      return Object.assign(socket, { connecting: true });
     }
     socket.once("connect", () => (socket.ip = socket.remoteAddress));
     return socket.setNoDelay();
