@@ -489,6 +489,7 @@ class _Members:
 
     def __init__(self, addresses: list[str], tls: Path | None) -> None:
         self.addresses, self.tls, self.first = addresses, tls, addresses[0]
+        self.loaded: _Tls | None = None
         self.closed = Cancel()
         self.failed_at: dict[Any, float] = {}  # by _Link.peer
         self.line_left = threading.Condition(_guard)
@@ -545,7 +546,13 @@ class _Members:
     def connect(self, address: str, timeout: float, stop: Cancel) -> _Link:
         """Tries the IP addresses of a name; last those that failed last."""
         url = urlsplit("//" + address)
-        tls = _read_tls(self.tls) if self.tls else None  # it may be renewed
+        if self.tls:
+            try:
+                self.loaded = _read_tls(self.tls)  # it may be renewed
+            except (OSError, ValueError):
+                if not self.loaded:  # new files count once they work
+                    raise
+        tls = self.loaded
         found = socket.getaddrinfo(url.hostname, url.port or 0,
                                    type=socket.SOCK_STREAM)
         found.sort(key=lambda one: self.failed_at.get(one[4], -math.inf))
