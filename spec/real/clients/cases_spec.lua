@@ -110,4 +110,11 @@ describe("each client #once", function ()
       assert(not next(wrong), Cluster.source(wrong))
     end)
   end
+
+  -- It is sent only once, and the clients over HTTP have no such call.
+  it("in C asks for a status past a name's closed address", function ()
+    begin { name = { "closed", "leader" } }
+    assert.equal(0, (Cluster.sh(drivers.environment .. Cluster.COMMAND
+      .. " status --to raft.test:7101 --timeout 60s")))
+  end)
 end)

@@ -44,7 +44,7 @@ function Drivers.new(dir)
 end
 
 --- Gives all clients an order at once. "$own" in it becomes a text that differs
--- for each client and each 'round'. A client that could not be made repeats why.
+-- for each client and 'round'. A client that could not be made repeats why.
 -- @return the answers, by the name of the client
 function Drivers:ask(order, round)
   local answers = {}

@@ -6,7 +6,7 @@
 --
 --   to       the servers whose addresses the client gets (servers.lua)
 --   name     in place of 'to': the servers to which one host name resolves
---   member   the TLS folder of the server "secure", which is the default of 'to'
+--   member   the TLS folder of the server "secure", the default of 'to'
 --   client   the client's TLS folder
 --   timeout  of each call, in seconds
 --
