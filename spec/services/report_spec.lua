@@ -11,7 +11,7 @@ local workshop = require "spec.support.workshop"
 
 local SECONDS = 'the duration 30 is in microseconds; for seconds, write "30s"'
 
-describe("a member of a service", function ()
+describe("a member of a service #slow", function ()
   local dir, node, client, warnings
 
   local function serve(given)

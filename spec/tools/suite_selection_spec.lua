@@ -71,6 +71,7 @@ describe("the specs of scripts/test #once", function ()
     assert.matches(" strides ", found["spec/sim/nth_spec.lua"])
     assert.matches(" SPEC_STRIDE=1 ", full["specs-strides"][1].command.text)
     assert.matches(" jit%-rest ", found["spec/sim/recorded_spec.lua"])
+    assert.matches(" jit%-rest ", found["spec/services/holders_spec.lua"])
     assert.equal("real asan-real real-full asan-long ",
       found["spec/real/upgrade/load_spec.lua"])
   end)
@@ -121,7 +122,8 @@ describe("the specs of scripts/test #once", function ()
       { "quick", "specs-5.4", "slow,long,once,all,full,search" },
       { "default", "specs-real", "all,full,search" },
       { "all", "specs-5.4", "full,search" },
-      { "all", "specs-jit", "once,full,search" },
+      { "all", "specs-jit", "long,once,full,search" },
+      { "full", "specs-jit-rest", "once,full,search" },
       { "all", "specs-asan", "long,once,full,search" },
       { "full", "specs-asan-long", "once,full,search" },
       { "full", "specs-full", "search" },

@@ -26,7 +26,7 @@ selection.RULES = {
   { "spec/tla", plain = "default", luas = "full", asan = "never" },
   { "spec/tools", plain = "default", luas = "full", asan = "never" },
   { "#slow", plain = "default" },
-  { "#long", plain = "default", asan = "full" },
+  { "#long", plain = "default", luas = "full", asan = "full" },
   { "#once", plain = "default", luas = "never", asan = "never" },
   { "#all", plain = "all" },
   { "#full", plain = "full", luas = "never", asan = "never" },

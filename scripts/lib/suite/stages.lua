@@ -246,11 +246,15 @@ end
 -- The directories of spec/real that depend most on the version of Lua.
 local ON_EVERY_LUA = { node = true, client = true, cli = true }
 
+local function is_begun_on_luas(path)
+  return selection.has_file(path, "all", "luas")
+end
+
 local function is_left_for_luas(path)
   if selection.is_real(path) then
     return ON_EVERY_LUA[path:match "^spec/real/([^/]+)"]
   end
-  return not selection.has_file(path, "all", "luas")
+  return not is_begun_on_luas(path)
 end
 
 local function add_full_real(add, context)
@@ -259,8 +263,11 @@ local function add_full_real(add, context)
   add("specs-bugs-full", specs(context, { only = switches_bugs_on, tag = "full",
     build = "build/bugs" }), { "build-bugs" })
   for _, lua in ipairs(OTHER_LUAS) do
-    add("specs-" .. lua .. "-rest", specs(context, { variant = "luas",
-      lua = lua, rock = true, only = is_left_for_luas }),
+    local files = specs(context, { variant = "luas", lua = lua, rock = true,
+      only = is_left_for_luas })
+    local long = specs(context, { variant = "luas", lua = lua, rock = true,
+      only = is_begun_on_luas, tag = "long" })
+    add("specs-" .. lua .. "-rest", joined(files, long),
       { "build-gcc", "rock-" .. lua })
   end
 end

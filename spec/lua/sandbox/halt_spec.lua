@@ -30,7 +30,7 @@ local CATCHERS = {
 
 local MEMORY = 24 * 2 ^ 20
 
-describe("sandbox: a machine that is out of #long", function()
+describe("sandbox: a machine that is out of #slow", function()
   local function halts(what, options, code, words)
     for _, catcher in ipairs(CATCHERS) do
       it(what[1] .. " halts in " .. catcher, function()
@@ -139,7 +139,7 @@ describe("sandbox: a machine that is out of #long", function()
   end)
 end)
 
-describe("sandbox: an error that only resembles exhaustion #long", function()
+describe("sandbox: an error that only resembles exhaustion #slow", function()
   -- An error that the machine raises itself is an ordinary result, even if its
   -- text imitates a fatal error.
   local OWN = {
@@ -212,7 +212,7 @@ describe("sandbox: an error that only resembles exhaustion #long", function()
   end)
 end)
 
-describe("machine: memory #long", function()
+describe("machine: memory #slow", function()
   it("is bounded at every limit: opens, or says no_memory", function()
     local opened, refused = 0, 0
     for limit = 2000, 450000, 3000 do

@@ -103,7 +103,7 @@ local function run(files, seed)
   member.machine:close()
 end
 
-describe("a restart cannot be seen from inside", function()
+describe("a restart cannot be seen from inside #slow", function()
   local values = assert(input.read "spec/fixture/inside/values.lua")
   local first = (tonumber(os.getenv "SPEC_SEED") or 1) * SEEDS
   for _, case in ipairs {
