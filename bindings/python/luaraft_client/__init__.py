@@ -20,6 +20,7 @@ import json
 import math
 import os
 import re
+import selectors
 import socket
 import ssl
 import sys
@@ -42,7 +43,8 @@ _TRUSTED = 0.99  # the part of a ttl to rely on: clocks differ in speed
 _LATE_MAX = 5  # how many leases may arrive nearly spent until a call gives up
 _SPARE_MAX = 16  # idle connections, and those that only watch a lock or lease
 _WAITING_MAX = 256  # waiters in lines that keep a connection
-_TURN_PAUSE = 0.5  # between the questions of further waiters; a turn lasts 1 s
+_TURN_PAUSE = 0.5  # the least between the questions of a further waiter
+_TURN_RATE = 50  # the most questions per second of all further waiters
 _POOL_MAX = 32  # calls of an AsyncClient that run at once, of those not waiting
 _KEPT_MAX = 2048  # the cluster is told to forget a response of more bytes
 _FORGET = 0.5  # the longest time for that
@@ -147,7 +149,7 @@ def _duration(seconds: float) -> str:
 # reentrant for handlers of signals. Servers that fork in C run no hooks, so
 # whatever belongs to one process also has that process's id.
 _guard = threading.RLock()  # for all shared state; no holder may block
-_tls_guard = threading.RLock()  # for loading certificates
+_tls_guard = threading.RLock()  # for work that takes OpenSSL's own mutexes
 _inherited: weakref.WeakSet[_Link | _Members] = weakref.WeakSet()
 
 
@@ -445,6 +447,27 @@ class _Link:
             raise OSError("cancelled")
         self.sock.settimeout(max(0.001, ends - monotonic()))
 
+    def secure(self, tls: _Tls, stop: Cancel, ends: float) -> None:
+        """Computes the handshake with the mutex, and waits without it."""
+        self.sock.setblocking(False)
+        with _tls_guard:
+            sock = self.sock = tls.context.wrap_socket(
+                self.sock, do_handshake_on_connect=False)
+        while not stop.is_set():
+            try:
+                with _tls_guard:
+                    sock.do_handshake()
+                    return tls.check(sock)
+            except ssl.SSLWantReadError:
+                event = selectors.EVENT_READ
+            except ssl.SSLWantWriteError:
+                event = selectors.EVENT_WRITE
+            with selectors.DefaultSelector() as selector:
+                selector.register(sock, event)
+                if not selector.select(ends - monotonic()):
+                    raise socket.timeout("the handshake timed out")
+        raise OSError("cancelled")
+
     def is_usable(self) -> bool:
         if self.pid == os.getpid():
             with contextlib.suppress(OSError):
@@ -499,8 +522,10 @@ class _Members:
     def after_fork(self) -> None:
         self.idle: list[_Link] = []
         self.in_line: list[int] = []  # threads, in order of arrival
+        self.naps: dict[int, Cancel] = {}  # by thread
         self.watchers = threading.Semaphore(_SPARE_MAX)
         self.pool = ThreadPoolExecutor(_POOL_MAX, "luaraft")  # for asyncio
+        self.starter = ThreadPoolExecutor(1, "luaraft")  # likewise
 
     @contextlib.contextmanager
     def waiter(self) -> Iterator[None]:
@@ -513,6 +538,23 @@ class _Members:
             with _guard:
                 in_line.remove(threading.get_ident())
                 self.line_left.notify_all()
+                for thread in in_line[_WAITING_MAX - 1:_WAITING_MAX]:
+                    if thread in self.naps:
+                        self.naps[thread].set()
+
+    def nap(self, stop: Cancel, most: float) -> bool:
+        """If too many waiters came before this one, pauses it without a
+        connection and returns True. The pause ends when it has moved up."""
+        thread = threading.get_ident()
+        with _guard:
+            if thread not in self.in_line[_WAITING_MAX:]:
+                return False
+            nap = self.naps[thread] = Cancel(stop)
+            further = len(self.in_line) - _WAITING_MAX
+        nap.wait(min(most, max(_TURN_PAUSE, further / _TURN_RATE)))
+        with _guard:
+            self.naps.pop(thread, None)
+        return True
 
     def reuse(self, address: str) -> _Link | None:
         while True:
@@ -554,13 +596,11 @@ class _Members:
             try:
                 sock = socket.socket(family)
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                if tls:
-                    sock = tls.context.wrap_socket(sock)
                 link = _Link(address, peer, len(found) > 1, sock)
                 link.begin(stop, monotonic() + timeout)
                 sock.connect(peer)
                 if tls:
-                    tls.check(sock)
+                    link.secure(tls, stop, monotonic() + timeout)
                 return link
             except BaseException as error:
                 if link:
@@ -1135,8 +1175,7 @@ class Client:
     def _await_turn(self, ticket: str, ends: float, stop: Cancel) -> None:
         while True:
             wait = ends - monotonic()
-            if threading.get_ident() in self._members.in_line[_WAITING_MAX:]:
-                stop.wait(min(_TURN_PAUSE, wait))
+            if self._members.nap(stop, wait):
                 wait = 0
             try:
                 if self.query(["line.turn", ticket], wait=wait, cancel=stop):
@@ -1175,43 +1214,57 @@ class Client:
 
 # ---- asyncio ---------------------------------------------------------------
 
-def _spawn(work: Callable[[], _T]) -> Future[_T]:
+def _spawn(work: Callable[[], _T],
+           starter: ThreadPoolExecutor | None = None) -> Future[_T]:
+    """Runs work on a thread of its own, so that it delays no other call. A
+    burst of starts would block the loop, so 'starter' may make them. Only then
+    can the future be cancelled."""
     def run() -> None:
         try:
             future.set_result(work())
         except BaseException as error:
             future.set_exception(error)
 
+    def start() -> None:
+        try:
+            if future.set_running_or_notify_cancel():
+                threading.Thread(None, run, "luaraft", daemon=True).start()
+        except RuntimeError as error:  # there are too many threads
+            future.set_exception(error)
+
     future: Future[_T] = Future()
-    future.set_running_or_notify_cancel()
-    threading.Thread(target=run, name="luaraft", daemon=True).start()
+    if starter:
+        starter.submit(start)
+    else:
+        start()
     return future
 
 
 async def _run(work: Callable[[Cancel], _T],
-               pool: ThreadPoolExecutor | None = None) -> _T:
-    """Awaits a blocking call. Without a pool it gets a thread of its own, so
-    that it delays no other call, however long it waits."""
+               submit: Callable[[Any], Future[Any]] = _spawn) -> _T:
+    """Awaits a blocking call, and passes a cancellation on to it."""
     import asyncio  # other programs need not load it
 
-    def give_back() -> None:
-        if future.exception() is None:
-            result = future.result()
-            if isinstance(result, Hold):
-                result.release()
+    def give_back(_: object) -> None:
+        result = None if future.exception() else future.result()
+        if isinstance(result, Hold):
+            _spawn(result.release).add_done_callback(settled.set_result)
+        else:
+            settled.set_result(None)
 
     cancel = Cancel()
-    future = pool.submit(work, cancel) if pool else _spawn(lambda: work(cancel))
+    future: Future[_T] = submit(lambda: work(cancel))
     try:
         return await asyncio.wrap_future(future)
     except asyncio.CancelledError:
         cancel.set()
         if not future.cancel():
             # The process may end next. A second cancellation ends only this
-            # wait, and not the thread.
-            with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(asyncio.wrap_future(_spawn(give_back)),
-                                       2 * _FAREWELL)
+            # wait, and not the giving back.
+            settled: Future[object] = Future()
+            future.add_done_callback(give_back)
+            await asyncio.wait([asyncio.wrap_future(settled)],
+                               timeout=2 * _FAREWELL)
         raise
 
 
@@ -1259,7 +1312,7 @@ class AsyncLease(AsyncHold):
     async def set(self, key: str, value: Any) -> int:
         return await _run(
             lambda cancel: self._hold.set(key, value, cancel=cancel),
-            self._hold._members.pool)
+            self._hold._members.pool.submit)
 
 
 class AsyncJob(AsyncHold):
@@ -1350,4 +1403,7 @@ class AsyncClient:
 
     async def _run(self, wait: float | None,
                    work: Callable[[Cancel], _T]) -> _T:
-        return await _run(work, None if wait else self._client._members.pool)
+        members = self._client._members
+        if wait:
+            return await _run(work, lambda call: _spawn(call, members.starter))
+        return await _run(work, members.pool.submit)

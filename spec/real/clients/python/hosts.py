@@ -2,10 +2,13 @@
 """hosts.py CASE: the cases of hosts_spec.lua. Each one prints nothing."""
 
 import asyncio
+import base64
 import contextlib
 import os
+import pathlib
 import signal
 import socket
+import ssl
 import sys
 import threading
 import time
@@ -172,6 +175,36 @@ def deadline():
     assert lock.ended.wait(30) and lock.ended.is_set() and not lock.held
 
 
+# ---- TLS -------------------------------------------------------------------
+
+def handshake():
+    def slowly(sock):
+        inside.set()
+        forking.wait()
+        inside.clear()
+        do_handshake(sock)
+
+    inside, forking = threading.Event(), threading.Event()
+    do_handshake = ssl.SSLSocket.do_handshake
+    ssl.SSLSocket.do_handshake = slowly
+    sys.setswitchinterval(60)
+    os.register_at_fork(before=forking.set)
+    start(rows)
+    inside.wait()
+    in_child(lambda: not inside.is_set() and rows() == 0)
+
+
+def forged_list():
+    path = pathlib.Path(os.environ["LUARAFT_TLS"], "revoked.crl")
+    rows()
+    first, *lines, last = path.read_bytes().splitlines(True)
+    der = bytearray(base64.b64decode(b"".join(lines)))
+    der[-3] ^= 1
+    path.write_bytes(first + base64.encodebytes(der) + last)
+    error = error_of(Client().query, ["get", NAME])
+    assert error.code == "denied" and "has signed" in error.message
+
+
 # ---- cancelling ------------------------------------------------------------
 
 def cancel_wait():
@@ -223,6 +256,16 @@ async def many_tasks(other):
         assert await (await last).done()
         await asyncio.gather(*map(cancelled, tasks))
         until(lambda: rows() == 1)
+
+
+async def moving_up(other):
+    luaraft_client._WAITING_MAX, luaraft_client._TURN_PAUSE = 1, 3600
+    tasks = [asyncio.create_task(other.take(NAME)) for _ in range(3)]
+    await asyncio.to_thread(
+        until, lambda: len(other._client._members.naps) == 2)
+    await other.propose(["put_many", NAME, [1, 2, 3]])
+    for task in tasks:
+        assert await (await task).done()
 
 
 async def late_task(other):

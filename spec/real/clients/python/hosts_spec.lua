@@ -4,6 +4,7 @@
 -- cases.
 
 local Cluster = require "spec.real.cluster"
+local raft = require "raft"
 local rig = require "spec.real.clients.rig"
 
 local PYTHON = rig.LANGUAGES[1]
@@ -23,10 +24,21 @@ local CASES = {
   { "cancel_late", "gives back a lock that comes with the cancellation" },
   { "unreferenced", "warns of a lock without references, and renews it" },
   { "many_tasks", "serves other calls while many tasks wait" },
+  { "moving_up", "wakes a waiter when a connection is free for it" },
   { "late_task", "gives back a lock that a cancelled task has not seen" },
   { "cancelled_block", "ends an asynchronous block like any other" },
   { "cancelled_watch", "loses no event if a watching task is cancelled" },
 }
+
+local TLS_CASES = {
+  { "handshake", "does not fork while OpenSSL works on a handshake" },
+  { "forged_list", "refuses a revocation list with a wrong signature" },
+}
+
+local function run(cluster, name)
+  assert.equal("", rig.finish(rig.start(cluster, PYTHON,
+    rig.program(PYTHON, "python/hosts"), { name })))
+end
 
 describe("the client for Python #once", function ()
   local cluster
@@ -45,8 +57,19 @@ describe("the client for Python #once", function ()
 
   for _, case in ipairs(CASES) do
     it(case[2], function ()
-      assert.equal("", rig.finish(rig.start(cluster, PYTHON,
-        rig.program(PYTHON, "python/hosts"), { case[1] })))
+      run(cluster, case[1])
+    end)
+  end
+
+  for _, case in ipairs(TLS_CASES) do
+    it(case[2], function ()
+      local secure = rig.cluster { count = 1, tls = true }
+      finally(function ()
+        secure:close()
+      end)
+      assert(raft.cert.member { tls = secure.member.tls, id = 9 })
+      assert(raft.cert.revoke { tls = secure.member.tls, name = 9 })
+      run(secure, case[1])
     end)
   end
 end)
