@@ -96,7 +96,7 @@ function special(value) {
 /** @param {any} value @returns {string} */
 function encode(value) {
   if (value === undefined || value === null) return "null";
-  if (["string", "boolean"].includes(typeof value)) {
+  if (typeof value === "string" || typeof value === "boolean") {
     return JSON.stringify(value);
   }
   if (typeof value === "bigint" || Number.isSafeInteger(value)) {
@@ -111,7 +111,7 @@ function encode(value) {
   if (value instanceof Uint8Array) {
     return `{"$bytes":"${Buffer.from(value).toString("hex")}"}`;
   }
-  if (Array.isArray(value)) return `[${Array.from(value, encode).join()}]`;
+  if (Array.isArray(value)) return `[${[...value].map(encode).join()}]`;
   if (typeof value.toJSON === "function") return encode(value.toJSON());
   if (Object.prototype.toString.call(value) !== "[object Object]"
       || special(value) !== value) {
@@ -429,7 +429,7 @@ class Stop {
    *  @param {number} ms
    *  @param {{isBackground?: boolean, place?: Place}} [options] */
   pause(ms, { isBackground, place } = {}) {
-    if (this.aborted || place?.isGiven) return;
+    if (this.aborted || place?.isGiven || ms <= 0) return;
     return new Promise((resume) => {
       const timer = ms < Infinity ? setTimeout(resume, ms) : undefined;
       if (isBackground) timer?.unref();
@@ -471,31 +471,33 @@ class Queue {
   order = this.waiting.values(); // a new iterator would pass all deleted places
   /** @type {Set<Place>} */
   opening = new Set();
+  given = 0;
   /** When a member last answered one of its calls. */
   answered = 0;
   /** @type {Failed | undefined} of a call that has begun and failed since */
   failure;
 
-  /** @param {number} free */
-  constructor(free, openingMax = OPENING_MAX) {
-    this.free = free;
+  /** @param {number} size */
+  constructor(size, openingMax = OPENING_MAX) {
+    this.size = size;
     this.openingMax = openingMax;
   }
 
-  join() {
-    const place = { isGiven: false, wake: ignore };
+  /** @param {Place} place a new one, or one that has been left */
+  join(place = { isGiven: false, wake: ignore }) {
+    place.isGiven = false;
     this.waiting.add(place);
     this.admit();
     return place;
   }
 
   admit() {
-    while (this.waiting.size > 0 && this.free > 0
+    while (this.waiting.size > 0 && this.given < this.size
         && this.opening.size < this.openingMax) {
       const place = this.order.next().value;
       this.waiting.delete(place);
       this.opening.add(place);
-      this.free--;
+      this.given++;
       place.isGiven = true;
       place.wake();
     }
@@ -512,7 +514,7 @@ class Queue {
     if (this.waiting.delete(place)) {
       this.order = this.waiting.values(); // an unused one keeps garbage alive
     } else {
-      this.free++;
+      this.given--;
       this.onConnected(place);
     }
   }
@@ -642,17 +644,19 @@ class Members {
    *  @param {string} address @param {Call} call @param {number} timeout
    *  @param {number} wait @param {Stop} stop @returns {Promise<Reply>} */
   ask(address, call, timeout, wait, stop) {
-    const pool = this.pool(address), body = Buffer.from(call.body);
+    const pool = this.pool(address);
+    let body = /** @type {string | Buffer} */ (call.body), key = call.key;
+    if (key && !call.isInSeries) { // it may not be ASCII
+      key = Buffer.from(key).toString("latin1");
+      body = Buffer.from(body); // or Node.js would encode the headers again
+    }
     let path = `${call.path}?timeout=${duration(timeout)}`;
     if (call.parameters) path += call.parameters;
     if (wait > 0) path += `&wait=${duration(wait)}`;
     /** @type {any} a list is quicker than a map */
     const headers = ["Host", address, "Content-Type", "application/json",
-      "Content-Length", String(body.length)];
-    if (call.key) {
-      headers.push("Idempotency-Key",
-        Buffer.from(`"${call.key}"`).toString("latin1"));
-    }
+      "Content-Length", String(Buffer.byteLength(body))];
+    if (key) headers.push("Idempotency-Key", `"${key}"`);
     const request = http.request({ host: pool.host, port: pool.port, path,
       method: "POST", agent: pool, headers });
     return new Promise((settle) => {
@@ -707,7 +711,7 @@ class Members {
             answer = {};
           }
           if ((statusCode === 200 ? "result" : "error") in answer) {
-            const { location } = response.headers;
+            const location = statusCode < 300 ? "" : response.headers.location;
             finish({ status: statusCode, answer, location });
             if (bytes.length > RESULT_MAX) call.largeAt = address;
             if (statusCode >= 500 && pool.ips.length > 1) pool.avoid(socket);
@@ -735,7 +739,8 @@ class Members {
         throw judged(call, new Failed(code, message, detail));
       }
       const ends = Math.max(due, now() + timeout / 3);
-      const askAll = () => this.askAll(call, timeout, stop, waitEnds, ends);
+      const askAll = () =>
+        this.askAll(call, place, stop, { timeout, waitEnds, ends });
       if (call.isInSeries && !call.key) {
         return await this.inSeries(call, askAll);
       }
@@ -772,9 +777,10 @@ class Members {
   }
 
   /** Asks one member after the other, and returns the result.
-   *  @param {Call} call @param {number} timeout @param {Stop} stop
-   *  @param {number} waitEnds @param {number} ends @returns {Promise<any>} */
-  async askAll(call, timeout, stop, waitEnds, ends) {
+   *  @param {Call} call @param {Place} place @param {Stop} stop
+   *  @param {{timeout: number, waitEnds: number, ends: number}} times
+   *  @returns {Promise<any>} */
+  async askAll(call, place, stop, { timeout, waitEnds, ends }) {
     const count = this.addresses.length;
     const queue = this.queue(call), { answered } = queue;
     let address = this.first, turn = this.addresses.indexOf(address);
@@ -807,12 +813,21 @@ class Members {
       const isRoundOver = attempt % (count + 1) === 0;
       address = location.split("/")[2];
       if (!address || isRoundOver) address = this.addresses[++turn % count];
+      // The more calls there are, the less often each may try.
+      const pause = PAUSE * Math.ceil(queue.given / CALLS_MAX);
       if (error.code === "overloaded" && now() < waitEnds) {
-        const pause = CROWDED * (1 + Math.random());
-        await stop.pause(Math.min(pause, waitEnds - now() + 1), call);
+        const longer = pause + CROWDED * (1 + Math.random());
+        await stop.pause(Math.min(longer, waitEnds - now()), call);
       } else {
         this.first = address;
-        if (isRoundOver) await stop.pause(PAUSE, call);
+        if (isRoundOver) await stop.pause(Math.min(pause, ends - now()), call);
+      }
+      if (call.queue === "wait") { // too many to connect again all at once
+        queue.leave(place);
+        if (!queue.join(place).isGiven) {
+          await stop.pause(ends - now(), { place });
+          address = this.first;
+        }
       }
       const denied = [...errors].filter(([at, { code }]) =>
         code === "denied" && tries[at] >= this.pool(at).ips.length);
@@ -1096,6 +1111,7 @@ export class Watch {
 /** The signal cancels the wait, and not what was got.
  *  @typedef {{ttl?: number, wait?: number, signal?: AbortSignal}} Terms */
 
+/** Calls a cluster. One client can serve a whole process. */
 export class Client {
   /**
    * @param {string | string[]} [addresses] HOST:PORT, in a list or with commas;
@@ -1271,7 +1287,7 @@ export class Client {
       queue: "wait" };
     try {
       do {
-        await stop.pause(Math.max(0, Math.min(POLL, ends - now())), { place });
+        await stop.pause(Math.min(POLL, ends - now()), { place });
         try {
           if (await this._poll(call, place.isGiven ? ends : 0, stop)) return;
         } catch (error) {

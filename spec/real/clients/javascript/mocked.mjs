@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: MIT
+//
+// mocked.mjs CASE: the cases of mocked_spec.lua. Their member is a server in
+// this process, so they decide when and whether each request is answered.
+
+import assert from "node:assert/strict";
+import dns from "node:dns/promises";
+import { getEventListeners, once } from "node:events";
+import http from "node:http";
+import net from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
+
+const HOUR = 3600000, LARGE = "x".repeat(3000);
+const seen = [];
+
+// Calls handle(request), which may answer at once, later or never.
+async function serve(handle, host = "127.0.0.1", port = 0) {
+  const server = http.createServer(async (incoming, response) => {
+    let text = "";
+    await once(incoming.on("data", (part) => (text += part)), "end");
+    const body = JSON.parse(text);
+    const send = (status, value) =>
+      response.writeHead(status).end(JSON.stringify(value));
+    const request = { body, verb: body?.[0] ?? "forget",
+      key: incoming.headers["idempotency-key"]?.slice(1, -1),
+      waits: incoming.url.includes("wait="),
+      answer: (result) => send(200, { result }),
+      fail: (status, error) => send(status, { error, message: error }),
+      drop: () => incoming.socket.destroy() };
+    seen.push(request);
+    handle(request);
+  });
+  await once(server.listen(port, host), "listening");
+  return server.address().port;
+}
+
+async function connect(handle, timeout = 300000) {
+  return new Client(`127.0.0.1:${await serve(handle)}`, { timeout });
+}
+
+async function until(isTrue) {
+  while (!isTrue()) await sleep(5);
+}
+
+const all = (verb) => seen.filter((request) => request.verb === verb);
+const stemOf = ({ key }) => key.split(".")[0];
+const errorOf = (promise) => promise.then(assert.fail, (error) => error);
+const times = (length, start) => Promise.all(Array.from({ length }, start));
+
+// Moves the client's clock, and not its timers.
+function skip(ms) {
+  const now = performance.now.bind(performance);
+  performance.now = () => now() + ms;
+}
+
+const cases = {
+  async series() {
+    const client = await connect(({ answer }) => answer(1));
+    await times(300, () => client.propose(["add"]));
+    const stems = new Set(seen.map(stemOf));
+    assert.ok(stems.size <= 64);
+    assert.equal(new Set(seen.map(({ key }) => key)).size, 300);
+    const other = await connect(({ fail }) => fail(422, "apply_failed"));
+    await times(100, () => errorOf(other.propose(["add"])));
+    assert.ok(new Set(seen.map(stemOf)).size <= 64);
+    assert.ok(stems.has(stemOf(seen[300])));
+  },
+
+  async abandon() {
+    const stop = new AbortController();
+    const client = await connect(({ verb, answer }) =>
+      verb === "lost" ? stop.abort() : answer(1));
+    const error = await errorOf(client.propose(["lost"], stop));
+    await client.propose(["add"]);
+    assert.equal(error.key, seen[0].key);
+    assert.notEqual(stemOf(seen[1]), stemOf(error));
+  },
+
+  async ticket() {
+    const stop = new AbortController();
+    const client = await connect(({ verb, body, answer }) => {
+      if (verb === "line.turn") answer(true);
+      else if (!body[2]) answer({ ticket: "007" });
+      else if (stop.signal.aborted) answer({ result: LARGE });
+      else stop.abort();
+    });
+    const { key } = await errorOf(
+      client.propose(["take"], { wait: HOUR, signal: stop.signal }));
+    assert.match(key, /^luaraft-series-[\da-f]{32}\.2\.007$/);
+    assert.equal(await client.propose(["take"], { wait: 0, key }), LARGE);
+    assert.equal(seen.at(-1).key, key);
+    assert.deepEqual(all("forget"), []);
+  },
+
+  async forget() {
+    const stop = new AbortController();
+    const client = await connect(({ verb, body, answer, drop }) => {
+      if (verb === "echo") answer(body[1]);
+      else if (verb !== "forget") answer({ result: { id: 1, value: LARGE } });
+      else if (all("line.try").length > 0) stop.abort();
+      else drop();
+    });
+    await client.propose(["echo", "small"]);
+    await client.propose(["echo", LARGE], { key: "mine" });
+    assert.equal(await client.propose(["echo", LARGE]), LARGE);
+    await until(() => seen.length > 3);
+    assert.deepEqual(all("forget").map(({ key }) => key), [seen[2].key]);
+    await assert.rejects(client.take("mail", stop), { name: "AbortError" });
+    assert.equal(seen.at(-1).verb, "extend");
+  },
+
+  async long_burst() {
+    // Each round takes 0.4 of the timeout, and each call needs two rounds.
+    const client = await connect(() => {
+      if (seen.length % 64 !== 0) return;
+      skip(120000);
+      for (const { answer, fail } of seen.slice(-64)) {
+        if (seen.length % 128 === 0) answer(1);
+        else fail(503, "not_leader");
+      }
+    });
+    await times(192, () => client.propose(["add"]));
+  },
+
+  async outage() {
+    let isDown = true;
+    const client = await connect(({ answer, drop }) => {
+      if (!isDown) return answer(1);
+      skip(HOUR);
+      drop();
+    });
+    const errors = await times(1000, () => errorOf(client.propose(["add"])));
+    const unknown = errors.filter(({ name }) => name !== "Failed");
+    assert.ok(unknown.length <= 64);
+    assert.deepEqual(new Set(unknown.map(({ key }) => key)),
+      new Set(seen.map(({ key }) => key)));
+    isDown = false;
+    await times(100, () => client.propose(["add"]));
+  },
+
+  async overtake() {
+    const client = await connect(({ verb, answer }) => {
+      if (verb === "line.try") answer({ result: { id: 1 } });
+      else if (verb !== "stuck") answer(verb !== "holder");
+    });
+    const job = await client.take("mail", { ttl: 200000 });
+    const lock = await client.lock("door", { ttl: 200000 });
+    times(200, () => client.propose(["stuck"]));
+    times(100, () => client.query(["stuck"], { wait: HOUR }));
+    await until(() => all("stuck").length === 164);
+    skip(70000);
+    await until(() => all("renew").length > 0);
+    assert.deepEqual(await Promise.all(
+      [job.done(), lock.release(), client.query(["get"])]), [true, true, true]);
+  },
+
+  async handshakes() {
+    const open = net.connect;
+    let opening = 0, most = 0;
+    net.connect = (to) => {
+      most = Math.max(most, ++opening);
+      return open(to).once("connect", () => opening--);
+    };
+    const client = await connect(() => {});
+    times(50, () => client.query(["get"], { wait: HOUR }));
+    await until(() => seen.length === 50);
+    seen.forEach(({ drop }) => drop());
+    await until(() => seen.length === 100);
+    assert.equal(most, 8);
+  },
+
+  async waiters() {
+    const client = await connect(({ verb, body, waits, answer }) => {
+      if (verb === "line.turn") return waits || answer(true);
+      answer(body[2] ? { result: "ran" } : { ticket: "1" });
+    });
+    times(512, () => client.propose(["permit"], { wait: HOUR }));
+    await until(() => all("line.turn").length === 512);
+    assert.equal(await client.propose(["permit"], { wait: 500 }), "ran");
+  },
+
+  async overloaded() {
+    const client = await connect(({ waits, answer, fail }) =>
+      waits ? fail(503, "overloaded") : answer(1));
+    assert.equal(await client.query(["get"], { wait: 900 }), 1);
+    assert.ok(seen.length <= 5, `${seen.length} requests`);
+  },
+
+  async signal() {
+    const client = await connect(() => {}), stop = new AbortController();
+    const errors = times(200, () => errorOf(client.query(["get"], stop)));
+    await until(() => seen.length === 64);
+    assert.equal(getEventListeners(stop.signal, "abort").length, 1);
+    stop.abort();
+    assert.deepEqual([...new Set(await errors)], [stop.signal.reason]);
+    assert.deepEqual(getEventListeners(stop.signal, "abort"), []);
+    times(200, () => client.query(["get"]));
+    await until(() => seen.length === 128);
+  },
+
+  async addresses() {
+    const port = await serve(({ drop }) => drop());
+    await serve(({ fail }) => fail(503, "not_leader"), "127.0.0.2", port);
+    await serve(({ answer }) => answer(1), "127.0.0.3", port);
+    dns.lookup = async () =>
+      [1, 2, 3].map((last) => ({ address: `127.0.0.${last}`, family: 4 }));
+    const client = new Client(`localhost:${port}`, { timeout: 300000 });
+    await client.query(["get"]);
+    await times(5, () => client.query(["get"]));
+    assert.equal(seen.length, 8);
+  },
+
+  async deadline() {
+    const port = await serve(({ verb, answer, drop }) =>
+      verb === "line.try" ? answer({ result: 1 }) : drop());
+    const client = new Client(`localhost:${port}`, { timeout: 300000 });
+    dns.lookup = async () => [{ address: "127.0.0.1", family: 4 }];
+    const stuck = await client.lock("a", { ttl: HOUR });
+    const busy = await client.lock("b", { ttl: HOUR });
+    let lookups = 0;
+    dns.lookup = () => new Promise(() => lookups++);
+    await until(() => lookups > 0);
+    await sleep(300);
+    const ended = once(stuck.signal, "abort");
+    skip(HOUR);
+    assert.ok(busy.signal.aborted);
+    await ended;
+    assert.equal(lookups, 1);
+  },
+};
+
+await cases[process.argv[2]]();
+process.exit();

@@ -1,0 +1,33 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Which requests the client for JavaScript sends, and when. mocked.mjs has the
+-- cases and their assertions. A case must print nothing, not even a warning.
+
+local Cluster = require "spec.real.cluster"
+
+local COMMAND = "timeout 60 " .. (os.getenv "SPEC_NODE" or "node")
+  .. " spec/real/clients/javascript/mocked.mjs "
+
+local CASES = {
+  { "series", "shares a few key series among the calls of a process" },
+  { "abandon", "abandons a series after an unknown outcome" },
+  { "ticket", "repeats a waiting command from the attempt in doubt" },
+  { "forget", "frees large results, and loses nothing if that fails" },
+  { "long_burst", "finishes a burst that takes longer than its timeout" },
+  { "outage", "fails a burst in an outage without sending it, and recovers" },
+  { "overtake", "renews, releases and reads while a burst is stuck" },
+  { "handshakes", "opens a few connections at a time, also after a failure" },
+  { "waiters", "serves further waiters without a connection for each" },
+  { "overloaded", "pauses if a member has no room for a wait" },
+  { "signal", "cancels many calls with one listener, and frees their places" },
+  { "addresses", "goes on to the next address of a host, and stays there" },
+  { "deadline", "ends a hold while the name server or the event loop hangs" },
+}
+
+describe("the client for JavaScript #once", function ()
+  for _, case in ipairs(CASES) do
+    it(case[2], function ()
+      assert.same({ 0, "" }, { Cluster.sh(COMMAND .. case[1]) })
+    end)
+  end
+end)
