@@ -252,6 +252,10 @@ function identity({ subjectAltName = "" }) {
   return parts.length === 3 ? parts : [];
 }
 
+/** @param {X509Certificate} certificate */
+const isCurrent = ({ validFrom, validTo }) =>
+  Date.parse(validFrom) <= Date.now() && Date.now() <= Date.parse(validTo);
+
 /** Returns a member's chain up to an authority, or nothing. Node.js links the
  *  certificates that the member has sent, which OpenSSL need not have used.
  *  @param {any} peer @param {X509Certificate[]} authorities */
@@ -259,8 +263,7 @@ function chainOf(peer, authorities) {
   const chain = [new X509Certificate(peer.raw)];
   /** @param {X509Certificate} issuer */
   const isNext = (issuer) => chain[chain.length - 1].checkIssued(issuer)
-    && chain[chain.length - 1].verify(issuer.publicKey)
-    && Date.parse(issuer.validTo) >= Date.now();
+    && chain[chain.length - 1].verify(issuer.publicKey) && isCurrent(issuer);
   for (let link = peer; ; link = link.issuerCertificate) {
     const authority = authorities.find((one) =>
       isNext(one) || one.raw.equals(link.raw));
@@ -303,13 +306,12 @@ function tlsOptions({ cert, key, ca, crl }) {
       return new Error(`expected the URI:urn:luaraft:${cluster}:member:ID`);
     }
     // OpenSSL does not check the dates of an intermediate in ca.crt.
-    const valid = authorities
-      .filter((one) => Date.parse(one.validTo) >= Date.now());
+    const valid = authorities.filter(isCurrent);
     if (lists.length === 0 && valid.length === authorities.length) return;
     const chain = chainOf(peer, valid);
     if (!chain) {
       return new Error("expected only its chain in a member's .crt, up to an "
-        + "authority in ca.crt that has not expired");
+        + "authority in ca.crt that is valid now");
     }
     for (const { raw, issuer, subject } of chain) {
       const { serial } = parse(raw);
@@ -469,7 +471,7 @@ function follow(signal, stop) {
   };
 }
 
-/** @typedef {{isGiven: boolean, wake: () => void}} Place */
+/** @typedef {{isGiven: boolean, isOpening: boolean, wake: () => void}} Place */
 
 /** Gives out places in the order of arrival. Only a few of their owners may be
  *  connecting, since handshakes that share the processor would all time out. */
@@ -477,8 +479,7 @@ class Queue {
   /** @type {Set<Place>} */
   waiting = new Set();
   order = this.waiting.values(); // a new iterator would pass all deleted places
-  /** @type {Set<Place>} */
-  opening = new Set();
+  opening = 0;
   given = 0;
   /** When a member last answered one of its calls. */
   answered = 0;
@@ -492,34 +493,40 @@ class Queue {
   }
 
   /** @param {Place} place a new one, or one that has been left */
-  join(place = { isGiven: false, wake: ignore }) {
+  join(place = { isGiven: false, isOpening: false, wake: ignore }) {
     place.isGiven = false;
-    this.waiting.add(place);
-    this.admit();
+    if (this.hasRoom()) this.give(place);
+    else this.waiting.add(place);
     return place;
   }
 
-  admit() {
-    while (this.waiting.size > 0 && this.given < this.size
-        && this.opening.size < this.openingMax) {
-      const place = this.order.next().value;
-      this.waiting.delete(place);
-      this.opening.add(place);
-      this.given++;
-      place.isGiven = true;
-      place.wake();
-    }
+  hasRoom() {
+    return this.given < this.size && this.opening < this.openingMax;
+  }
+
+  /** @param {Place} place */
+  give(place) {
+    this.given++;
+    this.opening++;
+    place.isGiven = place.isOpening = true;
+    place.wake();
   }
 
   /** @param {Place} place */
   onConnected(place) {
-    this.opening.delete(place);
-    this.admit();
+    if (place.isOpening) this.opening--;
+    place.isOpening = false;
+    while (this.waiting.size > 0 && this.hasRoom()) {
+      const next = this.order.next().value;
+      this.waiting.delete(next);
+      this.give(next);
+    }
   }
 
   /** @param {Place} place */
   leave(place) {
-    if (this.waiting.delete(place)) {
+    if (!place.isGiven) {
+      this.waiting.delete(place);
       this.order = this.waiting.values(); // an unused one keeps garbage alive
     } else {
       this.given--;
@@ -911,6 +918,7 @@ export class Hold {
   }
 
   _end() {
+    if (this._stop.signal.aborted) return;
     clearTimeout(this._timer);
     this._stop.abort(new Lost("lost", "it is no longer held"));
   }

@@ -67,6 +67,12 @@ const cases = {
     assert.ok(stems.has(stemOf(seen[300])));
   },
 
+  async text() {
+    const client = await connect(({ verb, answer }) => answer(verb));
+    assert.equal(await client.propose(["é😀"], { key: "ü€" }), "é😀");
+    assert.equal(Buffer.from(seen[0].key, "latin1").toString(), "ü€");
+  },
+
   async abandon() {
     const stop = new AbortController();
     const client = await connect(({ verb, answer }) =>

@@ -10,6 +10,7 @@ local COMMAND = "timeout 60 " .. (os.getenv "SPEC_NODE" or "node")
 
 local CASES = {
   { "series", "shares a few key series among the calls of a process" },
+  { "text", "sends a user's key in UTF-8" },
   { "abandon", "abandons a series after an unknown outcome" },
   { "ticket", "repeats a waiting command from the attempt in doubt" },
   { "forget", "frees large results, and loses nothing if that fails" },
