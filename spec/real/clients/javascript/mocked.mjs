@@ -31,6 +31,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
     seen.push(request);
     handle(request);
   });
+  server.keepAliveTimeout = 0;
   await once(server.listen(port, host), "listening");
   return server.address().port;
 }
@@ -51,7 +52,8 @@ const times = (length, start) => Promise.all(Array.from({ length }, start));
 // Moves the client's clock, and not its timers.
 function skip(ms) {
   const now = performance.now.bind(performance);
-  performance.now = () => now() + ms;
+  Object.defineProperty(performance, "now",
+    { value: () => now() + ms, configurable: true });
 }
 
 const cases = {
@@ -104,7 +106,6 @@ const cases = {
     const client = await connect(({ verb, body, answer, drop }) => {
       if (verb === "echo") answer(body[1]);
       else if (verb !== "forget") answer({ result: { id: 1, value: LARGE } });
-      else if (all("line.try").length > 0) stop.abort();
       else drop();
     });
     await client.propose(["echo", "small"]);
@@ -112,6 +113,11 @@ const cases = {
     assert.equal(await client.propose(["echo", LARGE]), LARGE);
     await until(() => seen.length > 3);
     assert.deepEqual(all("forget").map(({ key }) => key), [seen[2].key]);
+    const { request } = http;
+    http.request = (options) => {
+      if (options.path.startsWith("/forget")) stop.abort();
+      return request(options);
+    };
     await assert.rejects(client.take("mail", stop), { name: "AbortError" });
     assert.equal(seen.at(-1).verb, "extend");
   },
