@@ -21,9 +21,9 @@ const TIMEOUT_MAX = 300000; // no command may be repeated after its key expires
 const TRUSTED = 0.99; // the part of a ttl to rely on: clocks differ in speed
 const LATE_MAX = 5; // how many leases may arrive nearly spent in one call
 const WATCHERS_MAX = 16; // connections that only watch a hold
-const CALLS_MAX = 64; // under way from one queue; also the idle connections
+const CALLS_MAX = 64; // under way from one queue
 const OPENING_MAX = 8; // of those, how many may be connecting
-const WAITERS_MAX = 512; // connections that wait for a turn; a member has 1024
+const WAITERS_MAX = 64; // equal commands that stand in a line
 const CROWDED = 1000; // the least pause after a member had no room for a wait
 const RESULT_MAX = 2048; // bytes; the cluster is asked to forget larger results
 const FORGET = 500; // the longest time for that
@@ -367,7 +367,7 @@ function lookUp(host) {
 class Pool extends http.Agent {
   /** @param {string} address @param {() => tls.ConnectionOptions} [secure] */
   constructor(address, secure) {
-    super({ keepAlive: true, maxFreeSockets: CALLS_MAX });
+    super({ keepAlive: true });
     const colon = address.lastIndexOf(":");
     this.host = address.slice(0, colon).replace(/[[\]]/g, "");
     this.port = Number(address.slice(colon + 1));
@@ -441,7 +441,8 @@ class Stop {
   pause(ms, { isBackground, place } = {}) {
     if (this.aborted || place?.isGiven || ms <= 0) return;
     return new Promise((resume) => {
-      const timer = ms < Infinity ? setTimeout(resume, ms) : undefined;
+      const timer = ms === Infinity ? undefined
+        : setTimeout(resume, Math.min(ms, 2 ** 31 - 1));
       if (isBackground) timer?.unref();
       this.wake = () => resume(clearTimeout(timer));
       if (place) place.wake = this.wake;
@@ -598,7 +599,8 @@ class Members {
   queues = new Map([["wait", new Queue(Infinity)],
     ["holder", new Queue(Infinity, Infinity)],
     ["renewal", new Queue(CALLS_MAX, Infinity)]]);
-  waiters = new Queue(WAITERS_MAX, Infinity);
+  /** @type {Map<string, Queue>} by the command that waits */
+  lines = new Map();
   /** @type {{text: string, options: tls.ConnectionOptions} | undefined} */
   credentials;
 
@@ -990,6 +992,9 @@ export class Hold {
 
   /** @param {Stop} stop */
   async _keep(stop) {
+    // To stop watching closes a connection, so a brief hold is not watched.
+    await stop.pause(Math.min(PAUSE, this.left - this._ttl * 2 / 3),
+      { isBackground: true });
     while (this.held) {
       const idle = this.left - this._ttl * 2 / 3;
       try {
@@ -1295,27 +1300,6 @@ export class Client {
     }
   }
 
-  /** Only the oldest waiters keep a connection. The others ask now and then.
-   *  @param {string} ticket @param {number} ends @param {Stop} stop */
-  async _awaitTurn(ticket, ends, stop) {
-    const { waiters } = this._members, place = waiters.join();
-    const call = { path: "/query", body: encode(["line.turn", ticket]),
-      queue: "wait" };
-    try {
-      do {
-        await stop.pause(Math.min(POLL, ends - now()), { place });
-        try {
-          if (await this._poll(call, place.isGiven ? ends : 0, stop)) return;
-        } catch (error) {
-          if (stop.aborted || now() >= ends || !isPassing(error)) throw error;
-        }
-      } while (now() < ends);
-      throw new Refused("not_ready", "the wait has ended");
-    } finally {
-      waiters.leave(place);
-    }
-  }
-
   /** Returns the result and its attempt; for the steps see docs/services.md. A
    *  call that is repeated with its key makes the same attempts, and gets their
    *  first answers. A series forgets earlier attempts, so its key has the
@@ -1326,7 +1310,15 @@ export class Client {
     const stem = key && createHash("sha256").update(key).digest("hex");
     let ticket = key?.match(/^luaraft-series-[\da-f]{32}\.\d+\.(.+)$/)?.[1];
     let call;
+    // Equal commands get their turns in order, so most can wait here. Hundreds
+    // in the line would take the connections, and answer roll calls too late.
+    const { lines } = this._members;
+    const line = lines.get(text) ?? new Queue(WAITERS_MAX, Infinity);
+    const place = line.join();
+    lines.set(text, line);
     try {
+      // A repeated key must not expire meanwhile.
+      if (!key) await stop.pause(ends - now(), { place });
       for (let attempt = 2; ; attempt++) {
         call = /** @type {Call} */ ({ path: "/propose", key, isInSeries: !key,
           ticket, queue: ticket ? "urgent" : "command",
@@ -1336,11 +1328,20 @@ export class Client {
         if (!answer.ticket) return { result, call };
         [ticket, call] = [answer.ticket, undefined];
         if (stem) key = `${stem}-${attempt}`;
-        await this._awaitTurn(answer.ticket, ends, stop);
+        const turn = { path: "/query", body: encode(["line.turn", ticket]),
+          queue: "wait" };
+        while (!await this._poll(turn, ends, stop)) {
+          if (now() >= ends) {
+            throw new Refused("not_ready", "the wait has ended");
+          }
+        }
       }
     } catch (error) {
       await this._leave(call, ticket, make);
       throw make && stop.aborted ? stop.reason : error;
+    } finally {
+      line.leave(place);
+      if (line.given === 0) lines.delete(text);
     }
   }
 

@@ -183,13 +183,31 @@ const cases = {
   },
 
   async waiters() {
-    const client = await connect(({ verb, body, waits, answer }) => {
-      if (verb === "line.turn") return waits || answer(true);
-      answer(body[2] ? { result: "ran" } : { ticket: "1" });
+    let isFree = false;
+    const client = await connect(({ verb, waits, answer }) => {
+      if (verb === "line.try") answer(isFree ? { result: 1 } : { ticket: "1" });
+      else if (!waits) answer(false);
     });
-    times(512, () => client.propose(["permit"], { wait: HOUR }));
-    await until(() => all("line.turn").length === 512);
-    assert.equal(await client.propose(["permit"], { wait: 500 }), "ran");
+    const crowd = times(200, () => client.propose(["permit"], { wait: HOUR }));
+    await until(() => all("line.turn").length >= 64);
+    await assert.rejects(client.propose(["permit"], { wait: 0 }),
+      { code: "not_ready" });
+    assert.equal(all("line.try").length, 65);
+    isFree = true;
+    await client.propose(["other"], { wait: HOUR });
+    await client.propose(["permit"], { wait: HOUR, key: "mine" });
+    for (const { answer } of all("line.turn").slice(0, 64)) answer(true);
+    await crowd;
+  },
+
+  async brief() {
+    const client = await connect(({ answer }) => answer({ result: 1 }));
+    await client.query(["get"]);
+    const open = net.connect;
+    let opened = 0;
+    net.connect = (to) => open(to).once("connect", () => opened++);
+    await client.lock("door", { ttl: HOUR }, () => {});
+    assert.equal(opened, 0);
   },
 
   async overloaded() {
