@@ -21,8 +21,8 @@ describe("each client #once", function ()
   local round = 0
 
   lazy_setup(function ()
-    dir, servers = Cluster.folder(), Servers.new()
-    drivers = Drivers.new(dir)
+    dir = Cluster.folder()
+    servers, drivers = Servers.new(dir), Drivers.new(dir)
     certificates.make(dir)
   end)
 
@@ -48,6 +48,9 @@ describe("each client #once", function ()
     round = round + 1
     servers:reset()
     install(case.client, case.member ~= member_folder and case.member)
+    if case.front then
+      certificates.install(dir, case.front, dir .. "/front")
+    end
     local to = {}
     for i, name in ipairs(case.to or case.name or { "secure" }) do
       to[i] = servers:address(name)

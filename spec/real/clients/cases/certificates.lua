@@ -37,7 +37,32 @@ openssl req -config /dev/null -new -key issuer.key -subj /CN=issuer \
   -addext $authority > expired.csr
 ca root -batch -notext -preserveDN -outdir . -in expired.csr \
   -startdate 200101000000Z -enddate 200108000000Z > expired.crt
-rm root.db
+# These certificates have the key of issuer-member. A "false" authority has the
+# name and the key identifier of the true one.
+leaf() { # FILE ISSUER ARGUMENTS
+  file=$1 signer=$2; shift 2
+  openssl req -config /dev/null -x509 -key issuer-member.key -subj /CN=leaf \
+    ${signer:+-CA $signer.crt -CAkey $signer.key} -out $file.crt \
+    -addext $uri:member:1 "$@"
+}
+key_id() {
+  echo subjectKeyIdentifier=$(openssl x509 -in $1.crt -noout \
+    -ext subjectKeyIdentifier | tail -1 | tr -d ' ')
+}
+issue false-root '' "$authority -subj /CN=root -addext $(key_id root)"
+issue false-issuer false-root \
+  "$authority -subj /CN=issuer -addext $(key_id issuer)"
+issue sibling root "$authority"
+for signer in issuer false-root false-issuer sibling new/ca issuer-app; do
+  leaf $signer-leaf $signer
+done
+leaf self-signed ''
+leaf for-clients issuer -addext extendedKeyUsage=clientAuth
+openssl req -config /dev/null -new -key issuer-member.key -subj /CN=leaf \
+  -addext $uri:member:1 > leaf.csr
+ca issuer -batch -notext -preserveDN -outdir . -in leaf.csr \
+  -startdate 200101000000Z -enddate 200108000000Z > expired-leaf.crt
+rm root.db issuer.db
 ca root -gencrl -crldays 7 > root-none.crl
 ca issuer -gencrl -crldays 7 > issuer-none.crl
 ca root -revoke issuer.crt

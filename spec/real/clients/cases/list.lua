@@ -7,6 +7,7 @@
 --   to       the servers whose addresses the client gets (servers.lua)
 --   name     in place of 'to': the servers to which one host name resolves
 --   member   the TLS folder of the server "secure", the default of 'to'
+--   front    the TLS folder of the server "front"
 --   client   the client's TLS folder
 --   timeout  of each call, in seconds
 --
@@ -46,7 +47,7 @@ local DENIED = add "denied"
 -- Over HTTP, a silent member costs a third of the timeout.
 local SHORT = 4
 
-return {
+local list = {
   -- ---- addresses ----
   { "passes a closed and a silent address", timeout = SHORT,
     to = { "closed", "silent", "leader" }, add(1), get(1) },
@@ -163,3 +164,44 @@ return {
     { member = { "new/member-1", ca = "new/ca" },
       client = { "new/client-app", ca = "new/ca" } }, add(5) },
 }
+
+-- ---- chains with which no member would start ----
+
+local CHAINS = {
+  { "accepts a true chain", "issuer-leaf issuer", gives = 1 },
+  { "accepts a true chain and its root", "issuer-leaf issuer root", gives = 1 },
+  { "refuses a self-signed member", "self-signed" },
+  { "refuses one before a true chain", "self-signed issuer root" },
+  { "refuses a foreign root", "new/ca-leaf new/ca" },
+  { "refuses a root of the same name", "false-root-leaf false-root" },
+  { "refuses an intermediate of the same name",
+    "false-issuer-leaf false-issuer" },
+  { "refuses both", "false-issuer-leaf false-issuer false-root" },
+  { "refuses a false signature", "false-issuer-leaf issuer root" },
+  { "refuses a member that a client has signed", "issuer-app-leaf issuer-app" },
+  { "refuses a client as a member", "issuer-app", key = "issuer-app" },
+  { "refuses a certificate that is not for servers", "for-clients issuer" },
+  { "refuses an expired member", "expired-leaf issuer" },
+  { "refuses an expired intermediate", "issuer-leaf expired", ca = "root" },
+  { "refuses another intermediate of the root", "sibling-leaf sibling root",
+    ca = "issuer" },
+}
+
+for _, client in ipairs {
+  { "issuer-app", ca = "root" },
+  { "issuer-app", ca = "root", lists = "root-none issuer-none", tag = "#full" },
+  { "issuer-app", ca = "issuer", tag = "#full" },
+  { "issuer-app", ca = "issuer", lists = "issuer-none" },
+} do
+  for _, chain in ipairs(CHAINS) do
+    if not chain.ca or chain.ca == client.ca then
+      local title = ("%s (trusts %s; lists: %s) %s"):format(chain[1], client.ca,
+        client.lists or "none", client.tag or "")
+      list[#list + 1] = { title, to = { "front" }, client = client,
+        front = { chain[2], key = chain.key or "issuer-member" },
+        add(chain.gives or "denied") }
+    end
+  end
+end
+
+return list

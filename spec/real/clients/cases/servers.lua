@@ -19,8 +19,9 @@ local CLUSTERS = {
   secure = {}, -- see Servers:restart_secure
 }
 
-function Servers.new()
-  return setmetatable({ clusters = {}, listeners = {} }, Servers)
+--- The server "front" shows the certificate in DIR/front.
+function Servers.new(dir)
+  return setmetatable({ dir = dir, clusters = {}, listeners = {} }, Servers)
 end
 
 local function cluster_of(self, name)
@@ -40,10 +41,23 @@ local function cluster_of(self, name)
   return self.clusters[name]
 end
 
+local function front_of(self)
+  if not self.front then
+    local host = Cluster.host()
+    local command = ("%s spec/real/clients/cases/front.mjs %s/front %s %s")
+      :format(rig.LANGUAGES[2].command, self.dir, host,
+        self:address("single"):match "[^:]+")
+    self.front = { host = host, pipe = assert(io.popen(command, "w")) }
+  end
+  return self.front
+end
+
 --- Returns HOST:PORT. All servers but the follower have the port 7101.
 function Servers:address(name)
   if name == "follower" then
     return cluster_of(self, "leader").addresses[2]
+  elseif name == "front" then
+    return front_of(self).host .. ":7101"
   elseif CLUSTERS[name] then
     return cluster_of(self, name).addresses[1]
   end
@@ -117,6 +131,9 @@ function Servers:close()
   end
   for _, cluster in pairs(self.clusters) do
     cluster:close()
+  end
+  if self.front then
+    self.front.pipe:close()
   end
 end
 
