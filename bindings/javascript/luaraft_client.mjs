@@ -27,6 +27,7 @@ const WAITERS_MAX = 64; // equal commands that stand in a line
 const CROWDED = 1000; // the least pause after a member had no room for a wait
 const RESULT_MAX = 2048; // bytes; the cluster is asked to forget larger results
 const FORGET = 500; // the longest time for that
+const SERIES_IDLE = 6e6; // a minute, in the units of a series
 
 // After these errors a later request may succeed.
 const PASSING = ["busy", "closed", "disk_full", "diverged", "machine",
@@ -771,9 +772,16 @@ class Members {
    *  series, since a later key would replace the one that the caller repeats.
    *  @param {Call} call @param {() => Promise<any>} askAll */
   async inSeries(call, askAll) {
-    const series = idleSeries.pop() ?? { number: 0,
-      stem: `luaraft-series-${crypto.randomBytes(16).toString("hex")}` };
-    let key = `${series.stem}.${++series.number}`, isCertain = true;
+    // Clones of a process image share its idle series. So numbers follow the
+    // clock, which keeps their keys apart, and an old series is dropped.
+    const clock = Math.floor((Date.now() + now() % 1) * 100) % 9e14;
+    let series = idleSeries.pop();
+    if (!series || Math.abs(clock - series.number) > SERIES_IDLE) {
+      series = { number: 0,
+        stem: `luaraft-series-${crypto.randomBytes(16).toString("hex")}` };
+    }
+    series.number = Math.max(series.number + 1, clock); // at most 15 digits
+    let key = `${series.stem}.${series.number}`, isCertain = true;
     if (call.ticket) key += `.${call.ticket}`;
     call.key = key;
     try {
@@ -885,6 +893,9 @@ export class Hold {
     this._isReleased = false;
     this._isInUse = false;
     this._stop = new AbortController();
+    // A copy such as { ...job } has only own properties.
+    const signal = Object.getOwnPropertyDescriptor(Hold.prototype, "signal");
+    Object.defineProperty(this, "signal", { ...signal, enumerable: true });
   }
 
   /** Is aborted when it is lost or given back.

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import base64
 import collections
+import concurrent.futures
 import contextlib
 import copy
 import encodings.idna  # noqa: F401 (a fork during its lazy import would hang)
@@ -25,9 +26,10 @@ import socket
 import ssl
 import sys
 import threading
+import time
 import warnings
 import weakref
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Executor, Future
 from pathlib import Path
 from time import monotonic
 from typing import Any, Callable, Iterable, Iterator, TypeVar
@@ -48,6 +50,7 @@ _TURN_RATE = 50  # the most questions per second of all further waiters
 _POOL_MAX = 32  # calls of an AsyncClient that run at once, of those not waiting
 _KEPT_MAX = 2048  # the cluster is told to forget a response of more bytes
 _FORGET = 0.5  # the longest time for that
+_SERIES_IDLE = 6 * 10**6  # a minute, in the units of a series
 
 # After these errors a later request may succeed.
 _PASSING = {"busy", "closed", "disk_full", "diverged", "machine", "no_memory",
@@ -150,10 +153,11 @@ def _duration(seconds: float) -> str:
 # whatever belongs to one process also has that process's id.
 _guard = threading.RLock()  # for all shared state; no holder may block
 _tls_guard = threading.RLock()  # for work that takes OpenSSL's own mutexes
-_inherited: weakref.WeakSet[_Link | _Members] = weakref.WeakSet()
+_inherited: weakref.WeakSet[_Link | _Members | _Threads] = weakref.WeakSet()
 
 
 def _after_fork() -> None:
+    _Series.idle.clear()  # a descendant may get a dead ancestor's id
     for one in _inherited:
         one.after_fork()
 
@@ -525,8 +529,9 @@ class _Members:
         self.in_line: list[int] = []  # threads, in order of arrival
         self.naps: dict[int, Cancel] = {}  # by thread
         self.watchers = threading.Semaphore(_SPARE_MAX)
-        self.pool = ThreadPoolExecutor(_POOL_MAX, "luaraft")  # for asyncio
-        self.starter = ThreadPoolExecutor(1, "luaraft")  # likewise
+
+    def stop(self, cancel: Cancel | None) -> Cancel:
+        return self.closed if cancel is None else Cancel(self.closed, cancel)
 
     @contextlib.contextmanager
     def waiter(self) -> Iterator[None]:
@@ -690,6 +695,22 @@ class _Members:
         text = "; ".join(f"{at}: {one.message}" for at, one in errors.items())
         raise call.error(best.code, text, best.detail)
 
+    def poll(self, call: _Call, timeout: float, stop: Cancel,
+             wait: float) -> Any:
+        """Sends a question, and splits a long wait."""
+        ends = monotonic() + wait
+        while True:
+            began = monotonic()
+            try:
+                answer = self.send(call, timeout, stop,
+                                   max(0, min(ends - began, _POLL)))
+                # An answer at the end of a poll may be that nothing happened.
+                if monotonic() >= ends or monotonic() - began < 0.9 * _POLL:
+                    return answer
+            except Failed as error:
+                if monotonic() >= ends or error.code not in _PASSING:
+                    raise
+
     def tell(self, command: list[Any]) -> bool:
         """Sends a last command, even after close. Returns whether it ran."""
         with contextlib.suppress(Error):
@@ -707,7 +728,10 @@ class _Members:
 class _Series:
     """Makes the attempts of one command, in a with block. At the cluster, each
     key of a series replaces the one before. So a series goes on to another
-    command only if nobody can need its latest key."""
+    command only if nobody can need its latest key.
+
+    Clones of a process image share its idle series. So numbers follow the
+    clock, which keeps their keys apart, and an old series is dropped."""
 
     idle: list[tuple[int, str, int]] = []  # process, stem, latest number
     first_ticket: str | None = None
@@ -717,12 +741,16 @@ class _Series:
         self.latest: _Call | None = None
         with contextlib.suppress(IndexError):
             self.pid, self.stem, self.number = self.idle.pop()
-        if self.pid != os.getpid():
+        if (self.pid != os.getpid()
+                or abs(self.clock() - self.number) > _SERIES_IDLE):
             self.pid, self.number = os.getpid(), 0
             self.stem = "luaraft-series-" + os.urandom(16).hex()
 
+    def clock(self) -> int:
+        return int(time.time() * 1e5 % 9e14)  # a number has at most 15 digits
+
     def attempt(self, body: bytes, ticket: str | None = None) -> _Call:
-        self.number += 1
+        self.number = max(self.number + 1, self.clock())
         key = f"{self.stem}.{self.number}"
         if ticket:
             key += f".{ticket}"
@@ -904,9 +932,11 @@ class Lease(Hold):
 
     def set(self, key: str, value: Any, *, cancel: Cancel | None = None) -> int:
         """Sets a key of this lease, and returns the new revision."""
+        # The propose of a subclass may not know the option.
+        options: Any = {} if cancel is None else {"cancel": cancel}
         try:
             return int(self._client.propose(
-                ["set", key, value, {"lease": self.id}], cancel=cancel))
+                ["set", key, value, {"lease": self.id}], **options))
         except Refused as refusal:
             if refusal.code == "lease_ended":
                 self.ended.set()
@@ -1056,12 +1086,12 @@ class Client:
         """Applies a command once, and returns its result. With 'wait', a
         service's command waits until it is ready. 'key' is the idempotency
         key, by default a new one."""
-        stop = self._stop(cancel)
+        stop = self._members.stop(cancel)
         if key is None:
             with _Series(self._members) as series:
-                return self._propose(command, wait, series, stop)
+                return self._make_attempts(command, wait, series, stop)
         try:
-            return self._propose(command, wait, _GivenKey(key), stop)
+            return self._make_attempts(command, wait, _GivenKey(key), stop)
         except OutcomeUnknown as error:
             error.key = key
             raise
@@ -1078,19 +1108,8 @@ class Client:
         call = _Call("/query", _encode(question), read=read)
         if max_age is not None:
             call.parameters["max_age"] = _duration(max_age)
-        ends, stop = monotonic() + wait, self._stop(cancel)
-        while True:
-            began = monotonic()
-            try:
-                answer = self._members.send(
-                    call, self.timeout, stop,
-                    min(ends - began, _POLL) if ends > began else 0)
-                # An answer at the end of a poll may be that nothing happened.
-                if monotonic() >= ends or monotonic() - began < 0.9 * _POLL:
-                    return answer
-            except Failed as error:
-                if monotonic() >= ends or error.code not in _PASSING:
-                    raise
+        return self._members.poll(call, self.timeout,
+                                  self._members.stop(cancel), wait)
 
     def lock(self, name: str, *, ttl: float = 10, wait: float = math.inf,
              owner: str | None = None, count: int = 1,
@@ -1124,13 +1143,8 @@ class Client:
             after = self.query(["events", topic])["position"]
         return Watch(self, topic, after, prefix, on_contact)
 
-    def _stop(self, cancel: Cancel | None) -> Cancel:
-        if cancel is None:
-            return self._members.closed
-        return Cancel(self._members.closed, cancel)
-
-    def _propose(self, command: Any, wait: float | None,
-                 keys: _Series | _GivenKey, stop: Cancel) -> Any:
+    def _make_attempts(self, command: Any, wait: float | None,
+                       keys: _Series | _GivenKey, stop: Cancel) -> Any:
         if wait is not None:
             with self._members.waiter():
                 return self._wait_in_line(command, wait, keys, stop)[0]
@@ -1139,7 +1153,7 @@ class Client:
 
     def _obtain(self, command: list[Any], wait: float, cancel: Cancel | None,
                 make: Callable[[Any], _H]) -> _H:
-        ends, stop = monotonic() + wait, self._stop(cancel)
+        ends, stop = monotonic() + wait, self._members.stop(cancel)
         for _ in range(_LATE_MAX):
             with self._members.waiter():
                 hold = None
@@ -1180,12 +1194,13 @@ class Client:
             raise
 
     def _await_turn(self, ticket: str, ends: float, stop: Cancel) -> None:
+        turn = _Call("/query", _encode(["line.turn", ticket]))
         while True:
             wait = ends - monotonic()
             if self._members.nap(stop, wait):
                 wait = 0
             try:
-                if self.query(["line.turn", ticket], wait=wait, cancel=stop):
+                if self._members.poll(turn, self.timeout, stop, wait):
                     return
             except Failed as error:
                 if monotonic() >= ends or error.code not in _PASSING:
@@ -1222,7 +1237,7 @@ class Client:
 # ---- asyncio ---------------------------------------------------------------
 
 def _spawn(work: Callable[[], _T],
-           starter: ThreadPoolExecutor | None = None) -> Future[_T]:
+           starter: Executor | None = None) -> Future[_T]:
     """Runs work on a thread of its own, so that it delays no other call. A
     burst of starts would block the loop, so 'starter' may make them. Only then
     can the future be cancelled."""
@@ -1275,6 +1290,47 @@ async def _run(work: Callable[[Cancel], _T],
         raise
 
 
+class _Threads:
+    """Runs the calls of an AsyncClient."""
+
+    def __init__(self, timeout: float) -> None:
+        self.timeout = timeout
+        # By kind of call: the time of the latest outcome, and its failure.
+        self.latest: dict[str, tuple[float, Error | None]] = {}
+        self.after_fork()
+        with _guard:
+            _inherited.add(self)
+
+    def after_fork(self) -> None:
+        # Importing this class at the top would fail while Python exits.
+        self.pool = concurrent.futures.ThreadPoolExecutor(_POOL_MAX, "luaraft")
+        self.starter = concurrent.futures.ThreadPoolExecutor(1, "luaraft")
+
+    async def run(self, wait: float | None, work: Callable[[Cancel], _T],
+                  kind: str = "command", key: str | None = None) -> _T:
+        """If a call fails, and none of its kind has succeeded meanwhile, the
+        overdue calls behind it fail too. So an outage ends a whole burst."""
+        def in_pool(cancel: Cancel) -> _T:
+            at, failure = before = self.latest.setdefault(kind, (0, None))
+            if failure and queued < min(at, monotonic() - self.timeout):
+                if key:
+                    raise OutcomeUnknown(*failure.args)._with_key(key)
+                raise Failed(*failure.args)
+            try:
+                result = work(cancel)
+            except (Failed, OutcomeUnknown) as error:
+                if error.code in _PASSING and self.latest[kind] is before:
+                    self.latest[kind] = monotonic(), Error(*error.args)
+                raise
+            self.latest[kind] = monotonic(), None
+            return result
+
+        if wait:
+            return await _run(work, lambda call: _spawn(call, self.starter))
+        queued = monotonic()
+        return await _run(in_pool, self.pool.submit)
+
+
 class AsyncHold:
     """A Hold for asyncio. It is renewed even while the loop is blocked."""
 
@@ -1313,13 +1369,12 @@ class AsyncLock(AsyncHold):
 class AsyncLease(AsyncHold):
     _hold: Lease
 
-    def __init__(self, lease: Lease) -> None:
-        self._hold, self.id = lease, lease.id
+    def __init__(self, lease: Lease, threads: _Threads) -> None:
+        self._hold, self.id, self._threads = lease, lease.id, threads
 
     async def set(self, key: str, value: Any) -> int:
-        return await _run(
-            lambda cancel: self._hold.set(key, value, cancel=cancel),
-            self._hold._members.pool.submit)
+        return await self._threads.run(
+            0, lambda cancel: self._hold.set(key, value, cancel=cancel))
 
 
 class AsyncJob(AsyncHold):
@@ -1366,6 +1421,8 @@ class AsyncClient:
                  tls: str | os.PathLike[str] | None = None,
                  timeout: float = 10) -> None:
         self._client = Client(addresses, tls=tls, timeout=timeout)
+        self._threads = _Threads(timeout)
+        self._run = self._threads.run
 
     async def close(self) -> None:
         await _run(lambda _: self._client.close())
@@ -1379,12 +1436,13 @@ class AsyncClient:
     async def propose(self, command: Any, *, wait: float | None = None,
                       key: str | None = None) -> Any:
         return await self._run(wait, lambda cancel: self._client.propose(
-            command, wait=wait, key=key, cancel=cancel))
+            command, wait=wait, key=key, cancel=cancel), key=key)
 
     async def query(self, question: Any, *, wait: float = 0,
                     read: str = "linear", max_age: float | None = None) -> Any:
         return await self._run(wait, lambda cancel: self._client.query(
-            question, wait=wait, read=read, max_age=max_age, cancel=cancel))
+            question, wait=wait, read=read, max_age=max_age, cancel=cancel),
+            kind=read)
 
     async def lock(self, name: str, *, ttl: float = 10, wait: float = math.inf,
                    owner: str | None = None, count: int = 1) -> AsyncLock:
@@ -1393,7 +1451,7 @@ class AsyncClient:
 
     async def lease(self, *, ttl: float = 10) -> AsyncLease:
         return AsyncLease(await self._run(0, lambda cancel: self._client.lease(
-            ttl=ttl, cancel=cancel)))
+            ttl=ttl, cancel=cancel)), self._threads)
 
     async def take(self, queue: str, *, ttl: float = 30,
                    wait: float = math.inf) -> AsyncJob:
@@ -1407,10 +1465,3 @@ class AsyncClient:
         if after is None:
             after = (await self.query(["events", topic]))["position"]
         return AsyncWatch(Watch(self._client, topic, after, prefix, on_contact))
-
-    async def _run(self, wait: float | None,
-                   work: Callable[[Cancel], _T]) -> _T:
-        members = self._client._members
-        if wait:
-            return await _run(work, lambda call: _spawn(call, members.starter))
-        return await _run(work, members.pool.submit)

@@ -69,6 +69,19 @@ const cases = {
     assert.ok(stems.has(stemOf(seen[300])));
   },
 
+  async clock() {
+    const client = await connect(({ answer }) => answer(1));
+    Object.defineProperty(performance, "now", { value: () => 0.25 });
+    for (const ms of [2e12, 2e12, 2e12 + 5, 2e12 + HOUR, 2e12, 1e14]) {
+      Date.now = () => ms;
+      await client.propose(["add"]);
+    }
+    assert.deepEqual(seen.slice(0, 3).map(({ key }) => key),
+      [25, 26, 525].map((step) => `${stemOf(seen[0])}.${2e14 + step}`));
+    assert.equal(new Set(seen.map(stemOf)).size, 4);
+    assert.match(seen[5].key, /\.\d{1,15}$/);
+  },
+
   async text() {
     const client = await connect(({ verb, answer }) => answer(verb));
     assert.equal(await client.propose(["é😀"], { key: "ü€" }), "é😀");
@@ -95,7 +108,7 @@ const cases = {
     });
     const { key } = await errorOf(
       client.propose(["take"], { wait: HOUR, signal: stop.signal }));
-    assert.match(key, /^luaraft-series-[\da-f]{32}\.2\.007$/);
+    assert.match(key, /^luaraft-series-[\da-f]{32}\.\d+\.007$/);
     assert.equal(await client.propose(["take"], { wait: 0, key }), LARGE);
     assert.equal(seen.at(-1).key, key);
     assert.deepEqual(all("forget"), []);
@@ -208,6 +221,12 @@ const cases = {
     net.connect = (to) => open(to).once("connect", () => opened++);
     await client.lock("door", { ttl: HOUR }, () => {});
     assert.equal(opened, 0);
+  },
+
+  async copy() {
+    const client = await connect(({ answer }) => answer({ result: { id: 1 } }));
+    const job = await client.take("mail", { ttl: HOUR });
+    assert.equal({ ...job }.signal, job.signal);
   },
 
   async overloaded() {

@@ -10,6 +10,7 @@ local COMMAND = "timeout 60 " .. (os.getenv "SPEC_NODE" or "node")
 
 local CASES = {
   { "series", "shares a few key series among the calls of a process" },
+  { "clock", "numbers keys by the clock, which tells its clones apart" },
   { "text", "sends a user's key in UTF-8" },
   { "abandon", "abandons a series after an unknown outcome" },
   { "ticket", "repeats a waiting command from the attempt in doubt" },
@@ -20,6 +21,7 @@ local CASES = {
   { "handshakes", "opens a few connections at a time, also after a failure" },
   { "waiters", "puts only 64 equal commands into a line, and lets others by" },
   { "brief", "needs no new connection for a brief lock" },
+  { "copy", "keeps the signal in a copy of a job" },
   { "overloaded", "pauses if a member has no room for a wait" },
   { "signal", "cancels many calls with one listener, and frees their places" },
   { "addresses", "goes on to the next address of a host, and stays there" },

@@ -9,6 +9,7 @@ import pathlib
 import signal
 import socket
 import ssl
+import subprocess
 import sys
 import threading
 import time
@@ -110,13 +111,62 @@ def failed_forget():
         assert (job.value, job.attempt, failures) == (LARGE, 2, [])
 
 
+def cloned_series():
+    def put(seconds):
+        """Acts as a clone that wakes at that time, and returns its stem."""
+        idle[:], time.time = image, lambda: seconds
+        client.propose(["put", NAME, 1])
+        assert idle[-1][2] < 10**15
+        return idle[-1][1]
+
+    idle, image = luaraft_client._Series.idle, []
+    stem, image = put(2e9), idle[:]
+    assert put(2e9) == put(2e9 + 0.0001) == put(2e9 + 0.0002) == stem
+    assert stem not in (put(2e9 + 100), put(2e9 - 100), put(1e11))
+    assert client.query(["counts", NAME])["free"] == 7
+
+
+# ---- programs for the client of 1.0.0 --------------------------------------
+
+def subclass():
+    class Own(Client):
+        _stop = _propose = None
+
+        def propose(self, command, *, wait=None, key=None):
+            verbs.append(command[0])
+            return super().propose(command, wait=wait, key=key)
+
+        def query(self, question, *, wait=0, read="linear", max_age=None):
+            return super().query(question, wait=wait)
+
+    own, verbs = Own(timeout=60), []
+    assert error_of(own.take, NAME, wait=0).code == "not_ready"
+    with own.lease(ttl=3600) as lease:
+        lease.set(NAME, 1)
+    assert verbs == ["set"]
+
+
+def late_import():
+    last = f"__import__('luaraft_client').Client().propose({['put', NAME, 1]})"
+    program = f"import atexit, threading; atexit.register(lambda: {last})"
+    subprocess.run([sys.executable, "-c", program], cwd=sys.path[0])
+    assert client.query(["counts", NAME])["free"] == 1
+
+
 # ---- fork ------------------------------------------------------------------
 
 def own_series():
-    client.propose(["put", NAME, 1])
-    in_child(lambda: client.propose(["put", NAME, 1]))
-    client.propose(["put", NAME, 1])
-    assert client.query(["counts", NAME])["free"] == 3
+    def put(pid):
+        os.getpid = lambda: pid
+        client.propose(["put", NAME, 1])
+        return stems[-1]
+
+    stems = []
+    after_responses(lambda call: stems.append(call.key.split(".")[0]))
+    first = put(1)
+    in_child(lambda: put(1) != first)  # it has got a dead ancestor's id
+    assert put(1) == first
+    assert put(2) != first  # a fork in C runs no hooks
 
 
 def taken_mutex():
@@ -266,6 +316,60 @@ async def moving_up(other):
     await other.propose(["put_many", NAME, [1, 2, 3]])
     for task in tasks:
         assert await (await task).done()
+
+
+async def outage(_):
+    def ask(_members, _address, call, *_):
+        queued.wait()
+        asked.append(call)
+        if b"fine" in call.body:
+            return 200, {"result": "fine"}
+        now[0] += 100
+        return 503, {"error": "not_leader"}
+
+    async def burst(*calls):
+        queued.clear()
+        tasks = asyncio.gather(*calls, return_exceptions=True)
+        await asyncio.sleep(0)
+        queued.set()
+        return [type(outcome).__name__ for outcome in await tasks]
+
+    now, asked, queued = [0], [], threading.Event()
+    luaraft_client.monotonic = lambda: now[0]
+    luaraft_client._Members.ask, luaraft_client._POOL_MAX = ask, 1
+    other = AsyncClient()
+    assert await burst(
+        other.propose(1), other.query("fine", read="stale"), other.propose(2),
+        other.propose(3, key="own"), other.lease(),
+    ) == ["Failed", "str", "Failed", "OutcomeUnknown", "Failed"]
+    assert len(asked) == 2
+    # That outage says nothing about a later command, however long it is queued.
+    assert (await burst(other.query(1), other.propose("fine")))[1] == "str"
+
+
+async def lone_failure(_):
+    def ask(_members, _address, call, *_):
+        if call.body == b"1":
+            first.set()
+            third.wait()
+            luaraft_client.monotonic = lambda: time.monotonic() + 100
+            return 503, {"error": "overloaded"}
+        first.wait()
+        if call.body == b"3":
+            queued.wait()
+            third.set()
+            over.wait(30)
+        return 200, {"result": True}
+
+    first, third, queued, over = (threading.Event() for _ in range(4))
+    luaraft_client._Members.ask, luaraft_client._POOL_MAX = ask, 2
+    other = AsyncClient()
+    tasks = [asyncio.create_task(other.propose(n)) for n in (1, 2, 3, 4)]
+    await asyncio.sleep(0)
+    queued.set()
+    await asyncio.wait([tasks[0], tasks[3]])
+    over.set()
+    assert tasks[0].exception() and tasks[3].result()
 
 
 async def late_task(other):
