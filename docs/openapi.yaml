@@ -283,7 +283,7 @@ components:
           schema: {$ref: "#/components/schemas/error"}
     refused: {description: Nothing was done; the request is wrong or not allowed., content: *error}
     conflict: {description: Nothing was done; the key belongs to another command., content: *error}
-    lost: {description: The command was applied once; its result is gone., content: *error}
+    lost: {description: The command was applied once (at most once if its series has passed the key); its result is gone., content: *error}
     raised:
       description: The machine raised an error.
       headers:

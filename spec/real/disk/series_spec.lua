@@ -16,13 +16,13 @@ local LOST = "result_lost"
 describe("stored series of keys", function ()
   local dir, node
 
-  local function serve(name)
+  local function serve(name, key_expire)
     if node then
       node:close()
     end
     node = assert(raft.node { dir = dir .. name,
       listen = Cluster.host() .. ":7101",
-      limits = { segment_bytes = 32768 } })
+      limits = { segment_bytes = 32768, key_expire = key_expire } })
   end
 
   local function outcomes(keys)
@@ -62,10 +62,25 @@ describe("stored series of keys", function ()
   end)
 
   it("give the same state in a replay without a member", function ()
+    serve "/data"
+    assert.same({ 7, LOST }, outcomes "e.5 e.3")
+    node:close()
+    node = nil
     local code, out = Cluster.sh(("%s state --dir %s/data"):format(
       Cluster.COMMAND, dir))
     assert.equal(0, code, out)
-    assert.matches("n%W+6", out)
+    assert.matches("n%W+7", out)
+  end)
+
+  it("all reach a snapshot, in whichever order they expire", function ()
+    for _, step in ipairs { { "3h", "e.1" }, { "1h", "f.1 e.2" },
+                            { "5h", "g.1 g.2" } } do
+      serve("/data", step[1])
+      outcomes(step[2])
+    end
+    assert(raft.backup.save { to = node:address(), file = dir .. "/backup" })
+    serve "/data"
+    assert.same({ 2, 8, 9, 11 }, outcomes "a.2 f.1 e.2 g.2")
   end)
 
   it("keep their time when key_expire is lowered", function ()

@@ -69,6 +69,9 @@ describe("replica: a key of a series", function ()
       end
       restart(made, true)
     end
+    outcome(ann, A .. ("9"):rep(15))
+    assert.matches("at most once",
+      ann:ask("propose", { "x", { key = A .. 6 } }).message)
   end)
 
   it("is accepted while new keys are refused", function ()
@@ -92,6 +95,9 @@ describe("replica: a key of a series", function ()
     made:run(6e6)
     ann:ask("propose", { "x" })
     assert.same({ 0, 0 }, { status(made).keys, status(made).key_bytes })
+    assert.equal(5, outcome(ann, B .. 1))
+    restart(made, true)
+    assert.equal(5, outcome(ann, B .. 1))
   end)
 
   it("is an ordinary key until all members know series", function ()
@@ -187,6 +193,19 @@ describe("replica: forget", function ()
       assert.equal(1, #made:applied(1))
     end)
   end
+
+  it("frees a result once, and gives its memory back", function ()
+    local made, ann = new()
+    outcome(ann, A .. 2, "big")
+    local _, before = made:memory(1)
+    ann:ask("forget", { A .. 2 })
+    assert.is_true(select(2, made:memory(1)) < before - 2000)
+    local last = status(made).last
+    ann:ask("forget", { A .. 2 })
+    assert.equal(last, status(made).last)
+    outcome(ann, A .. 3)
+    assert.equal(160 + #"ann" + #(A .. 3) + 1, status(made).key_bytes)
+  end)
 
   it("logs nothing for another client's key, or another number", function ()
     local made, ann = new()
