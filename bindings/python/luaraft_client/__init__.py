@@ -1229,7 +1229,6 @@ class Client:
                 ticket = answer.get("ticket")
                 if make and "result" in answer:
                     make(answer["result"]).release()
-                    self._members.forget(call)
         if ticket:
             self._members.tell(["line.leave", ticket])
 

@@ -98,6 +98,17 @@ const cases = {
     assert.notEqual(stemOf(seen[1]), stemOf(error));
   },
 
+  async again() {
+    const client = await connect(({ fail }) => {
+      skip(HOUR);
+      if (seen.length === 1) fail(503, "not_leader");
+      else fail(504, LARGE);
+    });
+    const { key } = await errorOf(client.propose(["take"], { wait: Infinity }));
+    assert.notEqual(key, seen[0].key); // its series was put back
+    assert.deepEqual(all("forget"), []);
+  },
+
   async ticket() {
     const stop = new AbortController();
     const client = await connect(({ verb, body, answer }) => {

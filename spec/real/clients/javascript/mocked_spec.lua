@@ -13,6 +13,7 @@ local CASES = {
   { "clock", "numbers keys by the clock, which tells its clones apart" },
   { "text", "sends a user's key in UTF-8" },
   { "abandon", "abandons a series after an unknown outcome" },
+  { "again", "takes a new key after a failure, and frees no result in doubt" },
   { "ticket", "repeats a waiting command from the attempt in doubt" },
   { "forget", "frees large results, and loses nothing if that fails" },
   { "long_burst", "finishes a burst that takes longer than its timeout" },

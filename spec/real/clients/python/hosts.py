@@ -76,6 +76,8 @@ def many_commands():
     for number in range(600):
         with Client() as brief:
             brief.propose(["set", NAME, number])
+    error_of(client.take, NAME, wait=0)
+    assert len(luaraft_client._Series.idle) == 1
 
 
 def large_results():
@@ -96,6 +98,21 @@ def abandoned_series():
     key = error_of(client.propose, ["put", NAME, 1], cancel=cancel).key
     second = client.propose(["put", NAME, 2])
     assert client.propose(["put", NAME, 1], key=key) < second
+
+
+def later_attempt():
+    def lose(call):
+        if call.body.endswith(b",null]"):
+            client.propose(["put_many", NAME, [1, 2]])
+        elif b"line.try" in call.body and not cancel.is_set():
+            cancel.set()
+            raise OSError
+
+    cancel, take = Cancel(), ["take", NAME, "1h"]
+    after_responses(lose)
+    key = error_of(client.propose, take, wait=60, cancel=cancel).key
+    assert client.propose(take, wait=60, key=key)["value"] == 1
+    assert client.query(["counts", NAME])["taken"] == 1
 
 
 def failed_forget():

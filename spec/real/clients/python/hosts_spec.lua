@@ -13,6 +13,7 @@ local CASES = {
   { "many_commands", "needs one key for many commands and clients" },
   { "large_results", "frees a large result, although its series ends" },
   { "abandoned_series", "keeps the key of an unknown outcome" },
+  { "later_attempt", "repeats a waiting command from the attempt in doubt" },
   { "failed_forget", "loses no job while it frees the result" },
   { "cloned_series", "gives clones of a process different keys" },
   { "subclass", "serves a subclass that was written for 1.0.0" },
