@@ -28,8 +28,6 @@ void machine_snapshot_status (struct lua_machine *self,
   if (status == RAFT_EAPPLY_FAILED) {
     machine_report_error (self, request);
     request->status = RAFT_EAPPLY_FAILED;
-  } else if (status == RAFT_EBUSY) {
-    request->status = status; /* the machine has declined a snapshot */
   } else if (status != RAFT_OK) {
     machine_report_halt (self, request);
   }
