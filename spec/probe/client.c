@@ -366,6 +366,12 @@ static int client_l_disconnected (lua_State *L) {
   return 0;
 }
 
+static int client_l_denied (lua_State *L) {
+  client_on_denied (client_at (L)->client, (unsigned)luaL_checknumber (L, 2),
+                    "bad certificate");
+  return 0;
+}
+
 static int client_l_message (lua_State *L) {
   struct wire_view bytes = view_at (L, 3);
   client_on_message (client_at (L)->client,
@@ -522,6 +528,7 @@ static const luaL_Reg client_methods[] = {
   { "connected", client_l_connected },
   { "progressed", client_l_progressed },
   { "disconnected", client_l_disconnected },
+  { "denied", client_l_denied },
   { "message", client_l_message },
   { "advance", client_l_advance },
   { "pass", client_l_pass },
