@@ -75,8 +75,13 @@ static void net_send (struct port_net *net, raft_id member,
 static void net_reply (struct port_net *net, uint64_t connection,
                        struct raft_slice message) {
   struct cluster_member *from = of_net (net);
-  struct cluster_message *queued
-    = queue_add (&from->cluster->answers, &message);
+  struct cluster_message *queued;
+  if (from->delays_reply) {
+    from->delays_reply = false;
+    from->unsent = message;
+    return;
+  }
+  queued = queue_add (&from->cluster->answers, &message);
   queued->from = from->id;
   queued->connection = connection;
 }

@@ -59,6 +59,11 @@ struct cluster_member {
   struct sim_disk *disk;
   struct replica *replica;
   raft_time wall_ahead_us; /* of its wall clock */
+  bool delays_reply;      /* the next reply stays in 'unsent' */
+  struct raft_slice unsent;
+  /* What the machine's own files hold. 0: it has none. */
+  raft_index held_index;
+  uint64_t held_version;
   bool disk_held;
   bool holds_features;    /* starts as with --hold-features */
   bool replaces_state;    /* starts as with --replace-state */
@@ -180,6 +185,9 @@ int cluster_request (struct cluster *cluster, raft_id id, uint64_t connection,
 int cluster_snapshot (struct cluster *cluster, raft_id id);
 void cluster_hang_up (struct cluster *cluster, raft_id id, uint64_t connection);
 
+/* Performs one pending request of a member's disk, even if the spec has paused
+** the disk. Returns false if no request is pending. */
+bool cluster_step_disk (struct cluster *cluster, raft_id id);
 /* Performs the pending requests of a disk that the spec has paused. */
 void cluster_finish_disk (struct cluster *cluster, raft_id id);
 /* Performs one pending request of a member's state machine, even if the spec

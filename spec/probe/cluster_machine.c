@@ -327,7 +327,8 @@ void cluster_machine_perform (struct cluster_member *member,
   switch (request->operation) {
     case MACHINE_OPEN:
       member->is_restoring = false;
-      request->held_index = 0;
+      request->held_index = member->held_index;
+      request->held_version = member->held_version;
       if (member->machine_keeps && member->applied_count > 0) {
         request->held_index
           = member->applied[member->applied_count - 1].index;
@@ -409,6 +410,14 @@ static int cluster_l_fail_pull (lua_State *L) {
 
 static int cluster_l_keep_machine (lua_State *L) {
   cluster_member_at (L, 2)->machine_keeps = lua_toboolean (L, 3);
+  return 0;
+}
+
+/* cluster:set_held (id, index, version): what opened () reports from now on. */
+static int cluster_l_set_held (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  member->held_index = (raft_index)luaL_checknumber (L, 3);
+  member->held_version = (uint64_t)luaL_checknumber (L, 4);
   return 0;
 }
 
@@ -524,6 +533,7 @@ void cluster_machine_add_methods (lua_State *L) {
     { "bare_machine", cluster_l_bare_machine },
     { "fail_pull", cluster_l_fail_pull },
     { "keep_machine", cluster_l_keep_machine },
+    { "set_held", cluster_l_set_held },
     { "set_ticks", cluster_l_set_ticks },
     { "lose_file", cluster_l_lose_file },
     { "performed", cluster_l_performed },

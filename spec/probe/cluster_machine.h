@@ -27,6 +27,8 @@ int cluster_status_push (lua_State *L, const struct cluster_member *member);
 /* Adds the cluster's methods that configure a member's machine to the table on
 ** top of the stack. */
 void cluster_machine_add_methods (lua_State *L);
+/* Likewise for the methods of cluster_damage.c. */
+void cluster_damage_add_methods (lua_State *L);
 /* Returns the member whose id is the Lua argument 'index', in the cluster that
 ** is argument 1. Raises an error if there is none. Defined in replica.c. */
 struct cluster_member *cluster_member_at (lua_State *L, int index);

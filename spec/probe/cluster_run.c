@@ -183,9 +183,10 @@ bool cluster_step_machine (struct cluster *cluster, raft_id id) {
   return true;
 }
 
-static bool step_disk (struct cluster *cluster, struct cluster_member *member) {
+bool cluster_step_disk (struct cluster *cluster, raft_id id) {
+  struct cluster_member *member = &cluster->members[id];
   struct raft_guard guard;
-  if (member->disk_held || sim_disk_pending (member->disk) == 0) {
+  if (sim_disk_pending (member->disk) == 0) {
     return false;
   }
   CLUSTER_CALL (cluster, guard, (void)sim_disk_step (member->disk));
@@ -208,7 +209,9 @@ static bool settle_once (struct cluster *cluster) {
   for (id = 1; id <= cluster->count; id++) {
     struct cluster_member *member = &cluster->members[id];
     flush (cluster, member);
-    moved = step_disk (cluster, member) || moved;
+    if (!member->disk_held) {
+      moved = cluster_step_disk (cluster, id) || moved;
+    }
     if (!member->machine_held) {
       moved = cluster_step_machine (cluster, id) || moved;
     }

@@ -168,20 +168,6 @@ static int cluster_l_free (lua_State *L) {
   return 0;
 }
 
-/* cluster:files (id) returns the member's file names in one string, each
-** followed by a zero byte. */
-static int cluster_l_files (lua_State *L) {
-  struct cluster_member *member = cluster_member_at (L, 2);
-  struct raft_buffer names;
-  int status;
-  raft_buffer_init (&names, &raft_memory_plain);
-  status = sim_disk_names (member->disk, false, &names);
-  lua_pushlstring (L, names.size > 0 ? (const char *)names.data : "",
-                   status == RAFT_OK ? names.size : 0);
-  raft_buffer_free (&names);
-  return 1;
-}
-
 /* cluster:flip (id, name, offset): flips a bit of a file. */
 static int cluster_l_flip (lua_State *L) {
   struct cluster_member *member = cluster_member_at (L, 2);
@@ -204,17 +190,6 @@ static int cluster_l_bring (lua_State *L) {
   }
   raft_buffer_free (&bytes);
   return push_request (L, status);
-}
-
-/* cluster:rot (id, index): changes the last byte of a cached entry. */
-static int cluster_l_rot (lua_State *L) {
-  struct cluster_member *member = cluster_member_at (L, 2);
-  struct raft_slice entry
-    = replica_entry (member->replica, (raft_index)luaL_checknumber (L, 3));
-  luaL_argcheck (L, entry.block != NULL, 3, "not in the cache");
-  entry.block->bytes[entry.data - entry.block->bytes + (ptrdiff_t)entry.size
-                     - 1] ^= 1;
-  return 0;
 }
 
 static int cluster_l_close (lua_State *L) {
@@ -342,6 +317,21 @@ static int cluster_l_answers (lua_State *L) {
 
 /* ---- faults ------------------------------------------------------------ */
 
+/* cluster:delay_reply (id): the network keeps the next reply without copying
+** it, until cluster:send_reply (id, connection). */
+static int cluster_l_delay_reply (lua_State *L) {
+  cluster_member_at (L, 2)->delays_reply = true;
+  return 0;
+}
+
+static int cluster_l_send_reply (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  member->net.reply (&member->net, (uint64_t)luaL_checknumber (L, 3),
+                     member->unsent);
+  member->unsent = raft_slice_borrowed (NULL, 0);
+  return 0;
+}
+
 static int cluster_l_hold_machine (lua_State *L) {
   cluster_member_at (L, 2)->machine_held = lua_toboolean (L, 3);
   return 0;
@@ -356,6 +346,12 @@ static int cluster_l_step_machine (lua_State *L) {
 static int cluster_l_hold_disk (lua_State *L) {
   cluster_member_at (L, 2)->disk_held = lua_toboolean (L, 3);
   return 0;
+}
+
+static int cluster_l_step_disk (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  lua_pushboolean (L, cluster_step_disk (member->cluster, member->id));
+  return 1 + check_panic (L);
 }
 
 static int cluster_l_finish_disk (lua_State *L) {
@@ -393,6 +389,12 @@ static int cluster_l_hold_features (lua_State *L) {
 ** starts. */
 static int cluster_l_replace_state (lua_State *L) {
   cluster_member_at (L, 2)->replaces_state = lua_toboolean (L, 3);
+  return 0;
+}
+
+/* cluster:set_seed (seed): the members' random numbers begin anew. */
+static int cluster_l_set_seed (lua_State *L) {
+  cluster_at (L)->random = (uint64_t)luaL_checknumber (L, 2);
   return 0;
 }
 
@@ -434,15 +436,20 @@ static int cluster_l_cut (lua_State *L) {
   return 0;
 }
 
-/* cluster:fail_disk (id, "write" | "sync", after): lets 'after' requests of
-** this kind succeed, and fails the next one. */
+/* cluster:fail_disk (id, "write" | "sync" | "any", after): lets 'after'
+** requests of this kind succeed, and fails the next one. Without 'after', none
+** fails. Returns how many requests have failed so far. */
 static int cluster_l_fail_disk (lua_State *L) {
+  static const char *const words[] = { "write", "sync", "any", NULL };
   struct cluster_member *member = cluster_member_at (L, 2);
-  const char *kind = luaL_checkstring (L, 3);
-  sim_disk_fail (member->disk,
-                 strcmp (kind, "sync") == 0 ? SIM_DISK_SYNC : SIM_DISK_WRITE,
-                 (uint64_t)luaL_checknumber (L, 4), RAFT_EIO);
-  return 0;
+  int kind = SIM_DISK_WRITE + luaL_checkoption (L, 3, NULL, words);
+  struct sim_disk_counts counts;
+  sim_disk_fail (member->disk, (enum sim_disk_fault)kind,
+                 (uint64_t)luaL_optnumber (L, 4, 0),
+                 lua_isnoneornil (L, 4) ? RAFT_OK : RAFT_EIO);
+  sim_disk_get_counts (member->disk, &counts);
+  lua_pushinteger (L, (lua_Integer)counts.failed);
+  return 1;
 }
 
 /* cluster:fail_memory (id, nth, count): makes 'count' allocations fail,
@@ -527,10 +534,8 @@ static const luaL_Reg cluster_methods[] = {
   { "crash", cluster_l_crash },
   { "close", cluster_l_close },
   { "free", cluster_l_free },
-  { "files", cluster_l_files },
   { "flip", cluster_l_flip },
   { "bring", cluster_l_bring },
-  { "rot", cluster_l_rot },
   { "run", cluster_l_run },
   { "settle", cluster_l_settle },
   { "state", cluster_l_state },
@@ -540,14 +545,18 @@ static const luaL_Reg cluster_methods[] = {
   { "propose", cluster_l_propose },
   { "hang_up", cluster_l_hang_up },
   { "answers", cluster_l_answers },
+  { "delay_reply", cluster_l_delay_reply },
+  { "send_reply", cluster_l_send_reply },
   { "hold_machine", cluster_l_hold_machine },
   { "step_machine", cluster_l_step_machine },
   { "hold_disk", cluster_l_hold_disk },
+  { "step_disk", cluster_l_step_disk },
   { "finish_disk", cluster_l_finish_disk },
   { "snapshot", cluster_l_snapshot },
   { "set_version", cluster_l_set_version },
   { "hold_features", cluster_l_hold_features },
   { "replace_state", cluster_l_replace_state },
+  { "set_seed", cluster_l_set_seed },
   { "set_wall_ahead", cluster_l_set_wall_ahead },
   { "round_trip", cluster_l_round_trip },
   { "link_down", cluster_l_link_down },
@@ -567,6 +576,7 @@ void raft_probe_replica (lua_State *L) {
   if (luaL_newmetatable (L, CLUSTER_NAME)) {
     luaL_newlib (L, cluster_methods);
     cluster_machine_add_methods (L);
+    cluster_damage_add_methods (L);
     lua_setfield (L, -2, "__index");
     lua_pushcfunction (L, cluster_collect);
     lua_setfield (L, -2, "__gc");
