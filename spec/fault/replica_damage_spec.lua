@@ -91,8 +91,9 @@ describe("replica: a committed entry", function ()
 
   it("that rots in memory does not accept a rejected upgrade", function ()
     open()
-    made:hold_machine(leader, true)
     made:hold_machine(follower, true)
+    trio:fill(1)
+    made:hold_machine(leader, true)
     trio:upgrade { timeout_us = 0.3 * SECOND }
     made:run(SECOND)
     made:rot(follower, made:status(follower).last) -- false becomes true
@@ -128,12 +129,12 @@ describe("replica: a rebuild stops the member if", function ()
     trio:assert_stopped(follower, "no_memory", "cannot be rebuilt")
   end)
 
-  for _, offset in ipairs { 40, HEAD + 40 } do
-    it("its snapshot has rotted at offset " .. offset, function ()
+  for _, offset in ipairs { 0, HEAD } do
+    it("its snapshot has rotted after offset " .. offset, function ()
       open()
-      assert(made:flip(follower, trio:snapshot(follower), offset))
+      assert(made:flip(follower, trio:snapshot(follower), offset + 40))
       trio:spoil(follower)
-      trio:assert_stopped(follower, "corrupt", "snapshot%-.*offset")
+      trio:assert_stopped(follower, "corrupt", "snapshot%-.*offset " .. offset)
       trio:restart(follower)
       trio:assert_whole()
     end)

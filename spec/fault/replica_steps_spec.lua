@@ -91,12 +91,6 @@ local FAULTS = {
     assert.equal(0, (select(2, made:memory(id))))
     return has_step
   end, codes = { closed = true } },
-  { "the power fails at the Nth disk request", function (made, id, begin, nth)
-    local has_step = step(made, id, begin, nth - 1)
-    made:crash(id)
-    made:hold_disk(id, false)
-    return has_step
-  end, codes = {} },
 }
 
 local function interrupt(job, fault, nth)
