@@ -12,7 +12,7 @@ M.__index = M
 function M.new() return setmetatable({ list = {} }, M) end
 function M:apply(item) table.insert(self.list, item) end
 function M:query(runs_away)
-  while runs_away do table.insert(self.list, ("x"):rep(1e5)) end
+  while runs_away do table.insert(self.list, ("x"):rep(1e5) .. #self.list) end
   return self.list
 end
 function M:snapshot() return self.list end
