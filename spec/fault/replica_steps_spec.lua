@@ -110,7 +110,7 @@ local function interrupt(job, fault, nth)
 end
 
 for _, job in ipairs(JOBS) do
-  describe("#slow a member that " .. job[1] .. " loses nothing if", function ()
+  describe("#long a member that " .. job[1] .. " loses nothing if", function ()
     for _, fault in ipairs(FAULTS) do
       it(fault[1], function ()
         local nth = 1
