@@ -81,11 +81,8 @@ static int connection_reserve (struct replica_calls *calls) {
 
 struct replica_connection *replica_connection_make (
   struct replica_calls *calls, uint64_t number) {
-  struct replica_connection *slot = replica_connection_find (calls, number);
+  struct replica_connection *slot;
   raft_assert (number != 0);
-  if (slot != NULL) {
-    return slot;
-  }
   if (connection_reserve (calls) != RAFT_OK) {
     return NULL;
   }

@@ -65,8 +65,7 @@ void replica_calls_free (struct replica_calls *calls);
 ** added or removed. */
 struct replica_connection *replica_connection_find (
   const struct replica_calls *calls, uint64_t number);
-/* Finds a connection, or adds it if it is new. Returns NULL if memory runs
-** out. */
+/* Adds a connection, which must be new. Returns NULL if memory runs out. */
 struct replica_connection *replica_connection_make (
   struct replica_calls *calls, uint64_t number);
 void replica_connection_remove (struct replica_calls *calls,
