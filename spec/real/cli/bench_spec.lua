@@ -59,3 +59,12 @@ describe("scripts/bench services #once #full", function ()
     assert.matches("\n  set +[%d.]+ +[%d.]+\n  put ", large)
   end)
 end)
+
+describe("scripts/bench clients #once #full", function ()
+  it("passes commands and jobs through both clients", function ()
+    local code, out = Cluster.sh "scripts/bench clients 200 5"
+    assert.equal(0, code, out)
+    local rows = "200 commands.-5 jobs of 100 kB.-bare requests: [%d.]+"
+    assert.matches("Python.-" .. rows .. ".-JavaScript.-" .. rows, out)
+  end)
+end)
