@@ -47,6 +47,7 @@ _SPARE_MAX = 16  # idle connections, and those that only watch a lock or lease
 _WAITING_MAX = 256  # waiters in lines that keep a connection
 _TURN_PAUSE = 0.5  # the least between the questions of a further waiter
 _TURN_RATE = 50  # the most questions per second of all further waiters
+_CROWDED = 1.0  # the least pause after a member had no room for a wait
 _POOL_MAX = 32  # calls of an AsyncClient that run at once, of those not waiting
 _KEPT_MAX = 2048  # the cluster is told to forget a response of more bytes
 _FORGET = 0.5  # the longest time for that
@@ -683,9 +684,13 @@ class _Members:
             if not address or attempt % (count + 1) == 0:
                 turn += 1
                 address = self.addresses[turn % count]
-            self.first = address
-            if attempt % (count + 1) == 0:
-                stop.wait(_PAUSE)
+            if error.code == "overloaded" and monotonic() < wait_ends:
+                pause = _CROWDED * (1 + os.urandom(1)[0] / 256)
+                stop.wait(min(pause, wait_ends - monotonic()))
+            else:
+                self.first = address
+                if attempt % (count + 1) == 0:
+                    stop.wait(_PAUSE)
             denied = sum(one.code == "denied" for one in errors.values())
             if monotonic() >= ends or denied > count / 2:
                 break

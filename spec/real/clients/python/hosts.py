@@ -128,6 +128,18 @@ def failed_forget():
         assert (job.value, job.attempt, failures) == (LARGE, 2, [])
 
 
+def crowded():
+    def refuse(_link, _call, query):
+        if "wait=" not in query:
+            return 200, {"result": None}
+        waits.append(query)
+        return 503, {"error": "overloaded"}
+
+    waits, luaraft_client._Link.post = [], refuse
+    client.query(["get", NAME], wait=1)
+    assert len(waits) <= 2, waits
+
+
 def cloned_series():
     def put(seconds):
         """Acts as a clone that wakes at that time, and returns its stem."""
