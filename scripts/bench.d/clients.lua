@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- clients.lua [COMMANDS [JOBS]] - the clients for Python and JavaScript.
+-- clients.lua [COMMANDS [JOBS [LANGUAGE]]] - the Python and JavaScript clients.
 --
 -- Each language gets three new members of raft.services, with default limits.
 -- Its client sends the commands in rounds, in turn with bare keep-alive
@@ -63,7 +63,8 @@ local function print_row(cluster, name, rate)
   io.flush()
 end
 
-for _, language in ipairs(LANGUAGES) do
+---@param language table one of LANGUAGES
+local function measure(language)
   local cluster = load.cluster { dir = arg[1] .. "/" .. language.name,
     machine = "raft.services" }
   local each, ratios = math.ceil(commands / ROUNDS), {}
@@ -85,3 +86,12 @@ for _, language in ipairs(LANGUAGES) do
     load.percentile(ratios, 1)))
   cluster:stop()
 end
+
+local is_measured = false
+for _, language in ipairs(LANGUAGES) do
+  if not arg[4] or arg[4]:lower() == language.name:lower() then
+    measure(language)
+    is_measured = true
+  end
+end
+assert(is_measured, "expected the language python or javascript")
