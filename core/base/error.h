@@ -37,8 +37,7 @@
   X(WRONG_CLUSTER, 18, "wrong_cluster", "belongs to a different cluster")    \
   X(UNSUPPORTED, 19, "unsupported", "unsupported version or kind")           \
   X(SESSION_EXPIRED, 20, "session_expired", "the session has expired")       \
-  X(RESULT_LOST, 21, "result_lost", "applied once, its result is gone "      \
-    "(at most once, if its key series has gone on)")                         \
+  X(RESULT_LOST, 21, "result_lost", "applied once, its result is gone")      \
   X(DIVERGED, 22, "diverged", "members computed different results")          \
   X(APPLY_FAILED, 23, "apply_failed", "the machine raised an error")         \
   X(MACHINE, 24, "machine", "the machine cannot continue")                   \

@@ -398,6 +398,9 @@ static void answer_calls (struct replica *replica, raft_index index,
   if (replica_take_call (replica, index, plan->term, &caller)) {
     if (plan->kind == PLAN_NUMBER) {
       replica_answer_number (replica, &caller, plan->opened);
+    } else if (plan->status == RAFT_ERESULT_LOST && plan->session == 0) {
+      replica_answer_error (replica, &caller, plan->status, "applied at most "
+                            "once: the series of its key has gone on");
     } else {
       answer_one (replica, &caller, outcome);
     }
