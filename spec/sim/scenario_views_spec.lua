@@ -41,11 +41,14 @@ end }
 describe("luaraft sim: progress", function()
   local path = os.tmpname()
 
-  -- Runs luaraft sim. Passing a 'progress' function simulates a terminal.
-  local function run(progress, ...)
+  setup(function()
     local file = assert(io.open(path, "wb"))
     file:write(HOLDS)
     file:close()
+  end)
+
+  -- Runs luaraft sim. Passing a 'progress' function simulates a terminal.
+  local function run(progress, ...)
     return command_line.run({ "sim", path, ... }, nil, progress)
   end
 
