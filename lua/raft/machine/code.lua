@@ -54,12 +54,15 @@ local function find_required(name, beside)
     .. " loads nothing else; looked for " .. (tried or "")
 end
 
---- Returns whether a module is raft.service or raft.services, or one of their
---- parts. A version stores their text, like that of raft.kv.
+local LIBRARIES = { arguments = true, records = true, service = true,
+  services = true }
+
+--- Returns whether a module is one of the libraries for services, or a part of
+--- one. A version stores their text, like that of raft.kv.
 ---@param name string
 ---@return boolean
 function code.is_library(name)
-  return string_match(name .. ".", "^raft%.services?%.") ~= nil
+  return LIBRARIES[string_match(name, "^raft%.([^.]*)")] ~= nil
     and files.is_module(name)
 end
 
