@@ -36,7 +36,7 @@
 
 #include <string.h>
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/common/slots.h"
 #include "bindings/value/value.h"
 #include "uv/client.h"
 #include "uv/clock.h"

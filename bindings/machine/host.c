@@ -27,34 +27,23 @@
 ** On Lua 5.4, a machine that calls error ("not enough memory", 0) halts,
 ** because that Lua treats the call like a real lack of memory. */
 
+#include "bindings/machine/host.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "base/checksum.h"
-#include "bindings/machine/methods.h"
-#include "bindings/machine/state.h"
+#include "bindings/machine/call/interrupt.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/output.h"
+#include "bindings/machine/sandbox/sandbox.h"
 #include "bindings/machine/watch/watcher.h"
 #include "bindings/system/file.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 
-#define STACK_IS_FULL "the machine's stack is full: a recursion without end?"
 #define RANDOM_STEP 0x9e3779b97f4a7c15u /* increment of splitmix64 */
-
-void machine_halt (struct lua_machine *self, int status, const char *why) {
-  if (self->halted == RAFT_OK) {
-    self->halted = status;
-    (void)snprintf (self->why, sizeof self->why, "%s", why);
-  }
-}
-
-void machine_halt_memory (struct lua_machine *self) {
-  char why[100];
-  (void)snprintf (why, sizeof why,
-                  "the machine needs more than its limit of %llu bytes",
-                  (unsigned long long)self->options.memory_bytes);
-  machine_halt (self, RAFT_ENOMEM, why);
-}
 
 static struct lua_machine *self_of (lua_State *L) {
   return lua_touserdata (L, lua_upvalueindex (1));
@@ -122,30 +111,12 @@ static int host_random (lua_State *L) {
 
 /* ---- errors ------------------------------------------------------------ */
 
-/* Whether the value at 'index' is a string that ends with 'words'. */
-static bool ends_with (lua_State *L, int index, const char *words) {
-  size_t size, length = strlen (words);
-  const char *message;
-  if (lua_type (L, index) != LUA_TSTRING) {
-    return false;
-  }
-  message = lua_tolstring (L, index, &size);
-  return size >= length && strcmp (message + size - length, words) == 0;
-}
-
 /* Returns whether the error message at 'index' ends with "stack overflow". A
 ** message such as "stack overflow (string slice too long)" deliberately does
 ** not match. A function's arguments cause that error, so all members get it,
 ** and it can be an ordinary result of the command; but see is_stack_refused. */
 static bool is_overflow (lua_State *L, int index) {
-  return ends_with (L, index, "stack overflow");
-}
-
-/* Recognises an out-of-memory error by its message, because Lua 5.3 reports a
-** failed buffer allocation as an ordinary error. */
-static bool is_lack_of_memory (lua_State *L, int index) {
-  return ends_with (L, index, "not enough memory")
-         || ends_with (L, index, "not enough memory for buffer allocation");
+  return machine_ends_with (L, index, "stack overflow");
 }
 
 /* If lua_checkstack lacks memory, Lua's functions raise the same errors as for
@@ -185,8 +156,9 @@ static void check_error (lua_State *L, struct lua_machine *self, int index,
                          lua_State *of, int level) {
   if (is_overflow (L, index) && !raised_by_machine (L, of, level)) {
     machine_note_place (self, of);
-    machine_halt (self, RAFT_EMACHINE, STACK_IS_FULL);
-  } else if ((is_lack_of_memory (L, index) || is_stack_refused (L, self, index))
+    machine_halt (self, RAFT_EMACHINE, MACHINE_STACK_FULL);
+  } else if ((machine_lacks_memory (L, index)
+              || is_stack_refused (L, self, index))
              && !raised_by_machine (L, of, level)) {
     machine_halt_memory (self);
   }
@@ -200,15 +172,6 @@ static int host_handler (lua_State *L) {
   machine_note_error (L, self);
   machine_watch_error (L, self, lua_upvalueindex (2));
   return 1;
-}
-
-void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
-                             int index) {
-  if (is_lack_of_memory (L, index)) {
-    machine_halt_memory (self);
-  } else {
-    machine_halt (self, RAFT_EMACHINE, STACK_IS_FULL);
-  }
 }
 
 static int raise_halted (lua_State *L, struct lua_machine *self) {
@@ -252,7 +215,7 @@ static int host_died (lua_State *L) {
 static int host_exhausted (lua_State *L) {
   struct lua_machine *self = self_of (L);
   if (is_overflow (L, 1)) {
-    machine_halt (self, RAFT_EMACHINE, STACK_IS_FULL);
+    machine_halt (self, RAFT_EMACHINE, MACHINE_STACK_FULL);
   }
   machine_halt_memory (self);
   return raise_halted (L, self);

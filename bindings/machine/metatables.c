@@ -8,7 +8,10 @@
 ** commands. If it finds a field, host.late in lua/raft/machine/guard.lua
 ** removes the field and builds the error message. */
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/metatables.h"
+
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/common/slots.h"
 
 /* Limits the cost of searching for forbidden fields. If a machine has this many
 ** metatables or more, the search is skipped after some commands, so that on

@@ -3,11 +3,18 @@
 ** open.c - loads the code of a machine into a new Lua state, with
 ** lua/raft/machine.lua. */
 
+#include "bindings/machine/open.h"
+
 #include <stdio.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/call/methods.h"
 #include "bindings/machine/chunks.h"
-#include "bindings/machine/state.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/host.h"
+#include "bindings/machine/links/links.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 
@@ -140,15 +147,6 @@ static void keep_version (lua_State *L, struct machine_job *job) {
     append (self, &self->code, request->version.code,
             request->version.code_size);
   }
-}
-
-struct machine_version machine_state_version (const struct lua_machine *self) {
-  return (struct machine_version){
-    .number = self->number,
-    .hash = raft_checksum (self->code.data, self->code.size, 0),
-    .code = self->code.data,
-    .code_size = self->code.size,
-  };
 }
 
 static void keep_slot (lua_State *L, int table, const char *name, int slot) {

@@ -51,7 +51,7 @@ local function check(path, class, tostring)
   end
 end
 
----@param reserved string[] names of methods, from bindings/machine/methods.h
+---@param reserved string[] method names, from bindings/machine/call/methods.h
 local function check_instance(path, instance, tostring, reserved)
   if type(instance) ~= "table" then
     refuse("machine: ", path, ": expected new() to return a table, got ",

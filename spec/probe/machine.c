@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
 ** machine.c - lets specs open and call a Lua state machine, through the
-** userdata of bindings/machine/handle.c. */
+** userdata of bindings/machine/handle/handle.c. */
 
-#include "bindings/machine/freeze/child.h"
 #include "bindings/machine/machine.h"
+#include "bindings/machine/memory/spare.h"
 
 void raft_probe_machine (lua_State *L);
 

@@ -42,8 +42,6 @@ RAFT_HIDDEN_BEGIN
 /* Registers the C functions through which the Lua module raft.ordered offers
 ** compact maps. Must be called before that module is loaded. */
 void machine_compact_open (lua_State *L, struct lua_machine *self);
-/* Returns NULL if the value at 'index' is not a compact map. */
-struct compact_map *machine_compact_test (lua_State *L, int index);
 /* Pushes a new compact map with the contents of 'table', which is an array or
 ** map in canonical MessagePack. */
 void machine_compact_push (lua_State *L, struct machine_compact *shared,
@@ -59,7 +57,7 @@ void machine_compact_set (lua_State *L, struct compact_map *map,
 int machine_compact_answer (const struct tree_record *record,
                             struct raft_buffer *answer);
 
-/* ---- image.c ----------------------------------------------------------- */
+/* ---- exact.c ----------------------------------------------------------- */
 
 /* Returns whether decoding and re-encoding the bytes in this Lua version would
 ** reproduce them exactly. If so, the bytes can be stored in a compact map
@@ -67,20 +65,6 @@ int machine_compact_answer (const struct tree_record *record,
 bool machine_compact_is_exact (struct wire_view bytes);
 /* Returns whether this Lua can decode the bytes, canonical or not. */
 bool machine_compact_can_decode (struct wire_view bytes);
-/* Pushes a compact map for a table that machine_compact_can_decode accepts. */
-void machine_compact_decode (lua_State *L, struct machine_compact *shared,
-                             struct wire_view table);
-/* Decodes the snapshot in self->image and pushes it as the argument of
-** restore(). The encoding does not say which tables were compact maps. So this
-** function calls snapshot() on the machine's new, empty instance, and uses the
-** result as a pattern. Where the pattern has a compact map, the table at the
-** same path is decoded as one. */
-void machine_compact_push_image (lua_State *L, struct lua_machine *self);
-/* Checks the snapshot on top of the stack, which was taken after migrate().
-** Raises an error if it has a plain table where new() creates a compact map. A
-** restore would turn that table into a compact map, which behaves differently,
-** so members that restart would diverge from those that ran migrate(). */
-void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
 
 /* ---- kv.c -------------------------------------------------------------- */
 

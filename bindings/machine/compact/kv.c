@@ -8,7 +8,9 @@
 ** kv.lua may replace the methods of kv.lua or access the stored data directly,
 ** so the fast path is used only if the machine's source is exactly kv.lua. */
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/compact/value.h"
 
 /* The source hashes (lua_machine.source_hash) by which an unmodified
 ** lua/raft/kv.lua and its predecessor machine/kv_2.lua are recognised. They

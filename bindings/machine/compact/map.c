@@ -6,7 +6,7 @@
 #include "bindings/machine/compact/map.h"
 
 #include "base/panic.h"
-#include "bindings/machine/freeze/hash.h"
+#include "bindings/machine/common/hash.h"
 
 #define INTEGER_BYTES 8
 #define SIGN_BIT ((uint64_t)1 << 63)

@@ -3,7 +3,7 @@
 ** map.h - a compact map from integer or string keys to encoded values. It
 ** stores its pairs in C structures instead of a Lua table.
 **
-** A map has the same encoding (wire/value.h) and hash (freeze/hash.h) as a Lua
+** A map has the same encoding (wire/value.h) and hash (common/hash.h) as a Lua
 ** table with the same contents. The keys are kept in the order that the
 ** encoding needs, and each change updates the hash. Starting a snapshot
 ** therefore needs no sorting or hashing, and takes constant time. */

@@ -6,17 +6,17 @@
 **   is_compact (value), new (table), count (map, type), keys (map)
 **   next (map, key) */
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/encode/copy.h"
+#include "bindings/machine/memory/collector.h"
+#include "bindings/machine/memory/heap.h"
 #include "bindings/value/value.h"
 
 /* A garbage collection step runs whenever the maps have grown by this much. */
 #define REPORT_BYTES ((size_t)64 * 1024)
 #define TWO_TO_63 9223372036854775808.0
-
-struct map_userdata {
-  struct binding_compact head; /* must be the first field */
-  struct compact_map map;
-};
 
 /* The garbage collector is told that each new map is this much larger than it
 ** really is, so that the collector runs sooner. Lua 5.3 and 5.4 count garbage
@@ -186,11 +186,6 @@ static int encode_map (const struct binding_compact *head, unsigned depth,
   const struct compact_map *map = &((const struct map_userdata *)head)->map;
   return depth + compact_map_depth (map) > WIRE_VALUE_DEPTH
            ? RAFT_EINVALID : compact_map_encode (map, out);
-}
-
-struct compact_map *machine_compact_test (lua_State *L, int index) {
-  struct binding_compact *head = binding_value_compact (L, index);
-  return head != NULL ? &((struct map_userdata *)head)->map : NULL;
 }
 
 void machine_compact_push (lua_State *L, struct machine_compact *shared,

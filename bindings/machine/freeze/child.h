@@ -49,11 +49,6 @@ int machine_child_read (struct machine_child *child, struct raft_buffer *out,
 /* Kills the child process if it still runs, and frees 'child'. Accepts NULL. */
 void machine_child_free (struct machine_child *child);
 
-/* Returns how many more bytes this process may use according to the kernel and
-** its cgroup limits, or UINT64_MAX if unknown (memory.c). 'root' is the
-** directory that contains proc/ and sys/; pass "" for the real ones. */
-uint64_t machine_spare_memory (const char *root);
-
 RAFT_HIDDEN_END
 
 #endif

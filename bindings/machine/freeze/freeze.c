@@ -19,9 +19,23 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/encode/copy.h"
+#include "bindings/machine/encode/format.h"
 #include "bindings/machine/freeze/child.h"
-#include "bindings/machine/freeze/copy.h"
+#include "bindings/machine/links/image.h"
+#include "bindings/machine/links/links.h"
+#include "bindings/machine/memory/collector.h"
+#include "bindings/machine/memory/heap.h"
+#include "bindings/machine/memory/spare.h"
 #include "bindings/value/value.h"
+
+/* This value of machine_job.position reports that the machine lacks
+** snapshot() or restore(). */
+#define MACHINE_NO_METHOD SIZE_MAX
 
 /* Below this size, copying the Lua state takes no longer than forking. */
 #define FORK_BYTES ((uint64_t)1024 * 1024)
@@ -468,6 +482,36 @@ void machine_frozen_pull (struct lua_machine *self,
     request->hash = self->frozen->hash;
     request->state.restored_hash = self->frozen->restored_hash;
     request->state.evidence = self->frozen->evidence;
+    machine_snapshot_drop (self);
+  }
+}
+
+/* ---- ending a snapshot ------------------------------------------------- */
+
+void machine_snapshot_free (struct lua_machine *self) {
+  machine_frozen_free (self);
+  machine_copy_free (&self->links.copy);
+  raft_buffer_free (&self->image);
+  self->image_at = 0;
+}
+
+void machine_snapshot_drop (struct lua_machine *self) {
+  machine_snapshot_free (self);
+  if (self->L != NULL) {
+    lua_pushnil (self->L);
+    lua_replace (self->L, MACHINE_SLOT_IMAGE);
+  }
+}
+
+void machine_snapshot_status (struct lua_machine *self,
+                              struct machine_request *request, int status) {
+  if (status == RAFT_EAPPLY_FAILED) {
+    machine_report_error (self, request);
+    request->status = RAFT_EAPPLY_FAILED;
+  } else if (status != RAFT_OK) {
+    machine_report_halt (self, request);
+  }
+  if (status != RAFT_OK) {
     machine_snapshot_drop (self);
   }
 }

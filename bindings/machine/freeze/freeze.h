@@ -15,7 +15,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/inside.h"
 
 RAFT_HIDDEN_BEGIN
 
@@ -30,23 +30,15 @@ void machine_frozen_free (struct lua_machine *self);
 /* Performs the request MACHINE_DIGEST, which stores a hash of the machine's
 ** state in request->hash (view.c). */
 void machine_view (struct lua_machine *self, struct machine_request *request);
-/* Like machine_protected_call, but a failure never halts the machine. Use it
-** only for nonessential calls that do not change the state. On failure, returns
-** false and stores a message in the request. */
-bool machine_optional_call (struct machine_job *job,
-                            void (*body) (lua_State *, struct machine_job *));
 
-/* The following functions are defined in ../snapshot.c. */
+/* Frees the snapshot that is being taken or restored. Does not use Lua. */
+void machine_snapshot_free (struct lua_machine *self);
 /* Releases the snapshot that is being taken or restored. */
 void machine_snapshot_drop (struct lua_machine *self);
 /* Sets the request's status and message from 'status', the result of a
 ** protected call, and drops the snapshot after an error. */
 void machine_snapshot_status (struct lua_machine *self,
                               struct machine_request *request, int status);
-/* Moves the value that machine_set_slot stored in the Lua registry to the stack
-** index 'slot'. Later calls through machine_protected_call receive the value
-** that is at this index. */
-void machine_fetch_slot (struct lua_machine *self, int slot);
 
 RAFT_HIDDEN_END
 

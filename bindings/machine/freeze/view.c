@@ -7,8 +7,13 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "bindings/machine/freeze/copy.h"
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/encode/answer.h"
+#include "bindings/machine/encode/copy.h"
 #include "bindings/machine/freeze/freeze.h"
+#include "bindings/machine/links/links.h"
 #include "bindings/value/field.h"
 
 /* A view has a copy of a shared table at each of its places. So that it takes
@@ -16,39 +21,6 @@
 #define REPEATS_MAX (64.0 * 1024 * 1024)
 /* The simulator and lint ask for the view MACHINE_VIEW_STATE very often. */
 #define STATE_REPEATS_MAX (256.0 * 1024)
-
-static void body_collect (lua_State *L, struct machine_job *job) {
-  machine_collect (L, job->self);
-}
-
-/* Lets a halted machine continue. If it ran out of memory, a full garbage
-** collection runs first. Lua 5.1 and LuaJIT do not collect when an allocation
-** fails, so the garbage of the failed call could make the next command fail
-** too. */
-void machine_resume (struct lua_machine *self) {
-  struct machine_job job = { .self = self };
-  uint64_t limit = self->limit;
-  if (self->halted == RAFT_ENOMEM) {
-    self->limit = UINT64_MAX;
-    (void)machine_protected_call (&job, body_collect);
-    self->limit = limit;
-  }
-  self->halted = RAFT_OK;
-}
-
-bool machine_optional_call (struct machine_job *job,
-                            void (*body) (lua_State *, struct machine_job *)) {
-  struct lua_machine *self = job->self;
-  int status = machine_protected_call (job, body);
-  if (status == RAFT_EAPPLY_FAILED) {
-    machine_report_error (self, job->request);
-  } else if (status != RAFT_OK) {
-    (void)snprintf (job->request->message, sizeof job->request->message, "%s",
-                    self->why);
-    machine_resume (self);
-  }
-  return status == RAFT_OK;
-}
 
 /* Stores the source location of a method, such as "shop.lua:12", in
 ** request->message. A method of the service library is no place to look. */

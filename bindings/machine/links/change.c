@@ -6,8 +6,12 @@
 ** Any other restore() may rebuild an index or set metatables. It is tried in a
 ** second Lua state, because it may change variables of the machine's files. */
 
-#include "bindings/machine/freeze/child.h"
-#include "bindings/machine/freeze/freeze.h"
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/life.h"
+#include "bindings/machine/links/links.h"
+#include "bindings/machine/memory/spare.h"
 #include "bindings/value/value.h"
 
 struct change_job {

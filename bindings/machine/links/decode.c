@@ -2,8 +2,11 @@
 **
 ** decode.c - decodes an image with links (format.h). */
 
-#include "bindings/machine/links/format.h"
-#include "bindings/machine/state.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/encode/format.h"
+#include "bindings/machine/links/links.h"
 #include "bindings/value/value.h"
 
 struct decoder {
@@ -62,6 +65,22 @@ void machine_links_push_plain (lua_State *L, const struct lua_machine *self,
   if (status != RAFT_OK) {
     refuse (L, detail.text);
   }
+}
+
+/* Before an upgrade the table may have been a plain one, with whole floats. */
+void machine_compact_decode (lua_State *L, struct machine_compact *shared,
+                             struct wire_view table) {
+  if (wire_value_check_canonical (table.data, table.size, NULL) == RAFT_OK) {
+    machine_compact_push (L, shared, table);
+    return;
+  }
+  lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
+  lua_getfield (L, -1, BINDING_COMPACT);
+  lua_getfield (L, -1, "new");
+  machine_links_push_plain (L, shared->machine, table);
+  lua_call (L, 1, 1);
+  lua_replace (L, -3);
+  lua_pop (L, 1);
 }
 
 static void push_plain (struct decoder *decoder, struct wire_view bytes) {

@@ -3,7 +3,11 @@
 ** links.c - copies, surveys and encodes the state of a machine, with links if
 ** the machine has them. */
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/links/links.h"
+
+#include "bindings/machine/encode/format.h"
+#include "bindings/machine/inside.h"
+#include "bindings/machine/memory/collector.h"
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 

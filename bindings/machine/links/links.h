@@ -4,17 +4,18 @@
 ** one, which have a named class, and which are constants of its files.
 **
 ** Only a service under revision 4 or later writes and restores links
-** (format.h). No hash includes them. The part in Lua is raft/machine/links.lua.
-** Functions with an argument L run in a protected call and may raise errors. */
+** (encode/format.h). No hash includes them. The part in Lua is
+** raft/machine/links.lua. Functions with an argument L run in a protected call
+** and may raise errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_LINKS_LINKS_H
 #define RAFT_BINDINGS_MACHINE_LINKS_LINKS_H
 
-#include "bindings/machine/freeze/copy.h"
+#include "bindings/machine/encode/copy.h"
 #include "port/report.h"
 
 struct lua_machine;
-struct machine_job;
+struct machine_compact;
 
 struct machine_links {
   bool is_on;
@@ -56,7 +57,7 @@ int machine_links_survey (lua_State *L, struct lua_machine *self,
                           struct copy_survey *survey,
                           struct raft_detail *detail);
 /* Appends the value as a snapshot has it, with the first byte. With links or
-** floats, sets *hash to the hash of the value (freeze/hash.h). */
+** floats, sets *hash to the hash of the value (common/hash.h). */
 int machine_links_encode (lua_State *L, struct lua_machine *self,
                           struct raft_buffer *out, uint64_t *hash,
                           struct raft_detail *detail);
@@ -66,10 +67,13 @@ int machine_links_encode (lua_State *L, struct lua_machine *self,
 /* Pushes a part of self->image that has no marks. */
 void machine_links_push_plain (lua_State *L, const struct lua_machine *self,
                                struct wire_view bytes);
+/* Pushes a compact map for a table that machine_compact_can_decode accepts. */
+void machine_compact_decode (lua_State *L, struct machine_compact *shared,
+                             struct wire_view table);
 /* If self->image has links and the machine takes none, gives each place in the
 ** image its own copy of a table. */
 void machine_links_unfold_image (lua_State *L, struct lua_machine *self);
-/* Replaces the pattern on top of the stack (compact/image.c), which may be nil,
+/* Replaces the pattern on top of the stack (links/image.c), which may be nil,
 ** by the value of self->image, an image with links. */
 void machine_links_decode (lua_State *L, struct lua_machine *self);
 

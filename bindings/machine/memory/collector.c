@@ -4,7 +4,8 @@
 
 #include "bindings/machine/memory/collector.h"
 
-#include "bindings/machine/state.h"
+#include "bindings/machine/inside.h"
+#include "bindings/machine/memory/heap.h"
 
 /* After a fork, garbage collection is postponed because it would cause a page
 ** fault on nearly every page. A Lua state below this size has too few pages for

@@ -4,8 +4,8 @@
 ** table without metamethods. lua/raft/machine/guard.lua says what they guard
 ** against. */
 
+#include "bindings/machine/metatables.h"
 #include "bindings/machine/sandbox/sandbox.h"
-#include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
 /* ---- protected calls --------------------------------------------------- */

@@ -3,9 +3,10 @@
 ** order.c - pairs, next and keys in the order of keys.h, and is_empty. */
 
 #include "base/buffer.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/compact/value.h"
 #include "bindings/machine/sandbox/keys.h"
 #include "bindings/machine/sandbox/sandbox.h"
-#include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
 /* The iterator of a table with so few keys has them as its upvalues. */

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bindings/machine/common/halt.h"
 #include "bindings/machine/sandbox/sandbox.h"
-#include "bindings/machine/state.h"
 
 #define EXACT 9007199254740992.0       /* 2^53 */
 #define TEXT_MAX (64.0 * 1024 * 1024)  /* the longest result of rep, in bytes */

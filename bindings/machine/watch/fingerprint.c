@@ -5,7 +5,7 @@
 #include "bindings/machine/watch/fingerprint.h"
 
 #include "base/checksum.h"
-#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/compact/value.h"
 #include "wire/value.h"
 
 #define STEP_BYTES 64

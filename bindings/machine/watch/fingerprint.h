@@ -2,7 +2,7 @@
 **
 ** fingerprint.h - tells whether a Lua value has changed.
 **
-** Unlike the hash of a state (freeze/hash.h), a fingerprint accepts any value,
+** Unlike the hash of a state (common/hash.h), a fingerprint accepts any value,
 ** has a limit on its cost, and has a meaning only within one Lua state. */
 
 #ifndef RAFT_BINDINGS_MACHINE_WATCH_FINGERPRINT_H

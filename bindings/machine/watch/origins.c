@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
-#include "bindings/machine/output.h"
+#include "bindings/machine/common/output.h"
 #include "bindings/system/time_limit.h"
 #include "bindings/value/field.h"
 

@@ -19,7 +19,13 @@
 #include <stdio.h>
 
 #include "base/checksum.h"
-#include "bindings/machine/freeze/freeze.h"
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/holes.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/host.h"
+#include "bindings/machine/life.h"
+#include "bindings/machine/links/links.h"
+#include "bindings/machine/memory/collector.h"
 #include "bindings/machine/watch/fingerprint.h"
 #include "bindings/machine/watch/notes.h"
 #include "bindings/machine/watch/origins.h"

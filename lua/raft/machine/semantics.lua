@@ -17,7 +17,7 @@ local CHANGES = {
     local ordered, shown = require "raft.ordered", made.content[made.ordered]
     shown.compact, shown.count = ordered.compact, ordered.count
   end,
-  -- The globals stay the same. bindings/machine/services.c has the additions.
+  -- No new globals. bindings/machine/requests/services.c has the additions.
   [3] = function() end,
   [4] = function(made, host)
     require("raft.machine.revision_4").apply(made, host)

@@ -2,7 +2,7 @@
 --
 -- look.lua - finds a path in a machine's state, and encodes only that part.
 --
--- This module runs in the machine's own Lua state (bindings/machine/look.c),
+-- This runs in the machine's own Lua state (bindings/machine/requests/look.c),
 -- outside the sandbox, and changes nothing there.
 
 local path = require "raft.state.path"

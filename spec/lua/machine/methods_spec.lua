@@ -12,7 +12,8 @@ end
 describe("the methods of a machine", function()
   it("are the same in the manual and in the list of the bindings", function()
     local listed, documented = { new = true }, {}
-    for name in read "bindings/machine/methods.h":gmatch 'X%([%u_]+, "(.-)"' do
+    local header = read "bindings/machine/call/methods.h"
+    for name in header:gmatch 'X%([%u_]+, "(.-)"' do
       listed[name] = true
     end
     local rows = read "docs/machines.md":match "\n| method |(.-)\n\n"

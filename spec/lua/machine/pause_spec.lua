@@ -359,7 +359,7 @@ describe("the hash that is computed in parts", function()
 
   it("equals the hash of one pass, also if a table is prefetched", function()
     -- Deleting most keys keeps the snapshot small, while the table stays large
-    -- enough for prefetching (bindings/machine/freeze/prefetch.c).
+    -- enough for prefetching (bindings/machine/encode/prefetch.c).
     local map = [[(function()
       local map = {}
       for n = 1, 33000 do map["key " .. n] = n end

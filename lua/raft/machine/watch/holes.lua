@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- holes.lua - warns of a list with a hole (bindings/machine/watch/holes.h).
+-- holes.lua - warns of a list with a hole (bindings/machine/call/holes.h).
 -- ipairs loses what follows the hole. The length of such a list depends on how
 -- it was built, so it may be another one on a member that has restarted.
 

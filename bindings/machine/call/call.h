@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT
+**
+** call.h - runs C functions in protected calls of a machine. */
+
+#ifndef RAFT_BINDINGS_MACHINE_CALL_CALL_H
+#define RAFT_BINDINGS_MACHINE_CALL_CALL_H
+
+#include "bindings/machine/inside.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Prepares a new Lua state for the functions below. May raise an error. */
+void machine_call_open (lua_State *L, struct lua_machine *self);
+/* Returns the machine to which a Lua state or coroutine belongs. */
+struct lua_machine *machine_of (lua_State *L);
+
+/* Runs 'body' in a protected call. Returns RAFT_OK, RAFT_EAPPLY_FAILED when the
+** machine has raised an error (left at stack index MACHINE_SLOT_ERROR), or the
+** error code that halted the machine. */
+int machine_protected_call (struct machine_job *job,
+                            void (*body) (lua_State *,
+                                          struct machine_job *));
+/* Like machine_protected_call, but a failure never halts the machine. Use it
+** only for nonessential calls that do not change the state. On failure, returns
+** false and stores a message in the request. */
+bool machine_optional_call (struct machine_job *job,
+                            void (*body) (lua_State *, struct machine_job *));
+/* Copies the last Lua error to request->message, as one line. Allocates no
+** memory. */
+void machine_report_error (struct lua_machine *self,
+                           struct machine_request *request);
+/* Lets a halted machine continue. This is safe only if the Lua call that halted
+** the machine did not change the replicated state. */
+void machine_resume (struct lua_machine *self);
+
+/* Resets the instruction count, so that the next Lua call may use the whole
+** instruction limit. */
+void machine_begin_call (struct lua_machine *self);
+/* Gives 'L' the hook that the machine's calls need, or none. */
+void machine_reset_hook (lua_State *L, const struct lua_machine *self);
+/* Makes later calls abort as soon as *cancelled is true. Passing NULL switches
+** this off. */
+void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+**
+** exact.c - which encoded values a compact map can take. */
+
+#include "bindings/machine/compact/compact.h"
+#include "wire/value.h"
+
+static bool fits_lua (const struct wire_value *value) {
+#if LUA_VERSION_NUM < 503
+  if (value->type == WIRE_INTEGER) {
+    return value->integer > -WIRE_INTEGER_LIMIT
+           && value->integer < WIRE_INTEGER_LIMIT;
+  }
+#endif
+  return value->type != WIRE_UNSIGNED;
+}
+
+static bool has_fitting_numbers (struct wire_view bytes) {
+  struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
+  struct wire_value value;
+  while (cursor.at < cursor.size) {
+    if (wire_cursor_next (&cursor, &value) != RAFT_OK || !fits_lua (&value)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+bool machine_compact_is_exact (struct wire_view bytes) {
+  return has_fitting_numbers (bytes)
+         && wire_value_check_canonical (bytes.data, bytes.size, NULL)
+              == RAFT_OK;
+}
+
+bool machine_compact_can_decode (struct wire_view bytes) {
+  return has_fitting_numbers (bytes)
+         && wire_value_check_valid (bytes.data, bytes.size, NULL) == RAFT_OK;
+}

@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT
+**
+** life.h - makes, uses and frees one Lua state of a machine (machine.c). */
+
+#ifndef RAFT_BINDINGS_MACHINE_LIFE_H
+#define RAFT_BINDINGS_MACHINE_LIFE_H
+
+#include "bindings/machine/inside.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Creates a struct lua_machine that is not open yet, or returns NULL if out of
+** memory. The struct keeps both pointers, which must stay valid. */
+struct lua_machine *machine_state_new (
+  const struct binding_machine_options *options, lua_State **active);
+void machine_state_free (struct lua_machine *self); /* accepts NULL */
+/* Performs any request that is not part of an upgrade. */
+void machine_state_perform (struct lua_machine *self,
+                            struct machine_request *request);
+
+RAFT_HIDDEN_END
+
+#endif

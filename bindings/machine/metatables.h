@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+**
+** metatables.h - finds metatable fields that the sandbox forbids. */
+
+#ifndef RAFT_BINDINGS_MACHINE_METATABLES_H
+#define RAFT_BINDINGS_MACHINE_METATABLES_H
+
+#include "bindings/machine/inside.h"
+
+/* The number of fields that the sandbox forbids in a metatable. */
+#define MACHINE_REFUSED_COUNT 3
+
+RAFT_HIDDEN_BEGIN
+
+/* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields. */
+void machine_push_refused (lua_State *L);
+/* Raises an error if a metatable has a field that the sandbox forbids (__gc,
+** __mode or __close), and removes the field. If the machine has very many
+** metatables, some calls skip the search to save time. 'names' is the stack
+** index of the first name pushed by machine_push_refused. */
+void machine_check_metatables (lua_State *L, struct lua_machine *self,
+                               int names);
+/* Calls machine_push_refused and machine_check_metatables. To be run through
+** machine_protected_call. */
+void machine_body_check_metatables (lua_State *L, struct machine_job *job);
+
+RAFT_HIDDEN_END
+
+#endif

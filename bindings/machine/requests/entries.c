@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: MIT
+**
+** entries.c - applies the commands, or answers the queries, of one request.
+**
+** A single lua_pcall processes the entries until one of them raises an error.
+** The error becomes the result of that entry, and a new lua_pcall continues
+** with the next entry. */
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/output.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/encode/answer.h"
+#include "bindings/machine/metatables.h"
+#include "bindings/machine/requests/requests.h"
+#include "bindings/machine/requests/services.h"
+#include "bindings/value/value.h"
+#include "wire/value.h"
+
+/* Lua stack indexes of the values that run_entries pushes. The lower indexes
+** are taken by enum machine_slot. */
+enum entries_stack {
+  /* The names of the refused metatable fields start at this index. */
+  STACK_REFUSED = MACHINE_SLOT_COUNT + 1,
+  STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
+  /* The apply() for which entries_job.takes_entry was last computed. */
+  STACK_APPLY,
+  STACK_SIGNAL, /* with semantics 3, entry.wake or view.wait */
+  STACK_TOP = STACK_SIGNAL
+};
+
+struct entries_job {
+  struct machine_job job;
+  bool is_guarded;  /* the machine runs in the sandbox */
+  bool takes_entry; /* apply() may use its argument 'entry' */
+  /* Set while metatables are searched for fields that the sandbox forbids. */
+  bool is_checking;
+  uint64_t began_ns; /* when the current entry began */
+};
+
+/* ---- arguments and results --------------------------------------------- */
+
+/* Pushes the decoded command or query. */
+static void push_payload (lua_State *L, const struct machine_entry *entry) {
+  struct raft_detail detail;
+  int status;
+  detail.text[0] = '\0';
+  status = binding_value_decode (L, entry->payload, entry->payload_size,
+                                 &detail);
+  if (status != RAFT_OK) {
+    (void)luaL_error (L, "the command cannot be decoded: %s",
+                      detail.text[0] == '\0' ? raft_error_text (status)
+                                             : detail.text);
+  }
+}
+
+/* Appends the value on top of the stack as the answer to a client. Raises an
+** error if its encoding is larger than MACHINE_RESULT_MAX. */
+static void encode_answer (lua_State *L, struct machine_job *job) {
+  struct raft_buffer *bytes = &job->request->bytes;
+  size_t size;
+  machine_encode_top (L, job);
+  size = bytes->size - job->offset;
+  if (size > MACHINE_RESULT_MAX) {
+    bytes->size = job->offset;
+    (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
+                      (int)size, (int)MACHINE_RESULT_MAX);
+  }
+}
+
+/* Stores the result of the current entry, and moves to the next entry. */
+static void finish_entry (struct machine_job *job, int status) {
+  struct machine_result *result = &job->request->results[job->position++];
+  result->status = status;
+  result->offset = job->offset;
+  result->size = job->request->bytes.size - job->offset;
+  if (job->request->now_ns != NULL) {
+    struct entries_job *entries = (struct entries_job *)job;
+    result->took_ns = job->request->now_ns () - entries->began_ns;
+    entries->began_ns += result->took_ns;
+  }
+}
+
+/* Returns whether the function on top of the stack may use a third argument.
+** Always true on Lua 5.1, whose C API does not report the number of
+** parameters. */
+static bool takes_third_argument (lua_State *L) {
+#if LUA_VERSION_NUM >= 502
+  if (lua_isfunction (L, -1)) {
+    lua_Debug debug;
+    lua_pushvalue (L, -1);
+    (void)lua_getinfo (L, ">u", &debug);
+    return debug.isvararg || debug.nparams >= 3;
+  }
+#else
+  (void)L;
+#endif
+  return true;
+}
+
+/* ---- in the protected call --------------------------------------------- */
+
+/* Calls the apply method on top of the stack and replaces it with its result.
+** Building the table for the method's third parameter, 'entry', takes as long
+** as a short command. So the table is not built if the method has no such
+** parameter. */
+static void call_apply (lua_State *L, struct entries_job *entries,
+                        const struct machine_entry *entry) {
+  struct lua_machine *self = entries->job.self;
+  if (!lua_rawequal (L, -1, STACK_APPLY)) {
+    entries->takes_entry = takes_third_argument (L);
+    lua_pushvalue (L, -1);
+    lua_replace (L, STACK_APPLY);
+  }
+  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  push_payload (L, entry);
+  if (entries->takes_entry) {
+    machine_push_entry (L, self, entry);
+    if (entry->client_size > 0) {
+      lua_pushlstring (L, (const char *)entry->client, entry->client_size);
+      lua_setfield (L, -2, "client");
+    }
+    if (self->has_signals) {
+      lua_pushvalue (L, STACK_SIGNAL);
+      lua_setfield (L, -2, "wake");
+    }
+  } else {
+    machine_seed_random (self, entry);
+  }
+  self->in_apply = true;
+  lua_call (L, entries->takes_entry ? 3 : 2, 2);
+  self->in_apply = false;
+  self->has_second_result |= !lua_isnil (L, -1);
+  lua_pop (L, 1);
+}
+
+/* Calls the query method on top of the stack and replaces it with its
+** result. */
+static void call_query (lua_State *L, const struct lua_machine *self,
+                        const struct machine_entry *entry) {
+  if (lua_isnil (L, -1)) {
+    (void)luaL_error (L, "the machine answers no questions: it has no method "
+                         "'query'");
+  }
+  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  push_payload (L, entry);
+  if (self->has_signals) {
+    machine_push_view (L, entry, STACK_SIGNAL);
+  }
+  lua_call (L, self->has_signals ? 3 : 2, 1);
+}
+
+/* Runs the machine's code for one entry, and appends the answer. */
+static void run_entry (lua_State *L, struct entries_job *entries,
+                       const struct machine_entry *entry) {
+  struct machine_job *job = &entries->job;
+  machine_begin_call (job->self);
+  if (entries->is_guarded) {
+    /* The sandbox's replacement for next() remembers table traversals between
+    ** calls. This call clears those traversals, so that an earlier command or
+    ** query cannot affect this one. */
+    lua_pushvalue (L, MACHINE_SLOT_BEGIN);
+    lua_call (L, 0, 0);
+  }
+  lua_pushvalue (L, STACK_NAME);
+  lua_gettable (L, MACHINE_SLOT_INSTANCE);
+  if (job->request->operation == MACHINE_QUERY) {
+    call_query (L, job->self, entry);
+  } else if (entry->is_tick) {
+    machine_call_tick (L, job->self, entry, STACK_SIGNAL);
+  } else {
+    call_apply (L, entries, entry);
+  }
+  encode_answer (L, job);
+  lua_settop (L, STACK_TOP);
+  if (entries->is_guarded) {
+    entries->is_checking = true;
+    machine_check_metatables (L, job->self, STACK_REFUSED);
+    entries->is_checking = false;
+  }
+}
+
+static void count_begun (const struct machine_job *job) {
+  atomic_store_explicit (&job->request->begun, job->position + 1,
+                         memory_order_relaxed);
+}
+
+static void run_entries (lua_State *L, struct machine_job *job) {
+  struct entries_job *entries = (struct entries_job *)job;
+  struct machine_request *request = job->request;
+  struct compact_map *kv = machine_kv_map (L, job->self);
+  machine_push_refused (L);
+  lua_pushstring (L, machine_method_name (request->operation == MACHINE_APPLY
+                                            ? METHOD_APPLY : METHOD_QUERY));
+  lua_pushnil (L);
+  if (job->self->has_signals) {
+    machine_push_signal (L, job);
+  } else {
+    lua_pushnil (L);
+  }
+  /* Check after each entry whether the machine has halted. The Lua error that
+  ** halts it normally unwinds this loop, but a machine without the sandbox can
+  ** catch that error with pcall. */
+  while (job->position < request->entry_count
+         && job->self->halted == RAFT_OK) {
+    const struct machine_entry *entry = &request->entries[job->position];
+    job->offset = request->bytes.size;
+    count_begun (job);
+    if (kv == NULL || entry->is_tick
+        || !machine_kv_perform (L, kv, request->operation == MACHINE_QUERY,
+                                entry, &request->bytes)) {
+      run_entry (L, entries, entry);
+    }
+    finish_entry (job, RAFT_OK);
+  }
+}
+
+/* ---- errors ------------------------------------------------------------ */
+
+/* Makes the last error the result of the current entry. */
+static void fail_entry (struct entries_job *entries) {
+  static const char plain[] = "an error without a text";
+  struct machine_job *job = &entries->job;
+  struct raft_buffer *bytes = &job->request->bytes;
+  int status;
+  machine_write_error (job->self->L, job->self, MACHINE_SLOT_ERROR);
+  status = machine_protected_call (job, machine_body_message);
+  /* If converting the error to a string raised another error, use 'plain'. */
+  if (status == RAFT_EAPPLY_FAILED) {
+    job->offset = bytes->size;
+    status = wire_value_string (bytes, plain, sizeof plain - 1);
+    if (status != RAFT_OK) {
+      machine_halt (job->self, status, raft_error_text (status));
+    }
+  }
+  /* The failed command may have set a metatable field that the sandbox forbids,
+  ** such as __gc, so remove such fields now. The client still gets the
+  ** command's own error. */
+  if (status == RAFT_OK && entries->is_guarded && !entries->is_checking) {
+    (void)machine_protected_call (job, machine_body_check_metatables);
+  }
+  entries->is_checking = false;
+  finish_entry (job, RAFT_EAPPLY_FAILED);
+}
+
+void machine_perform_entries (struct lua_machine *self,
+                              struct machine_request *request) {
+  struct entries_job entries = {
+    .job = { .self = self, .request = request },
+    .is_guarded = self->options.sandbox,
+    .began_ns = request->now_ns != NULL ? request->now_ns () : 0,
+  };
+  /* In the simulator and in lint, any halt is a finding that ends the run. */
+  bool is_served = self->options.sandbox && request->state.in_background;
+  self->interrupt.thread = is_served ? self->L : NULL;
+  while (entries.job.position < request->entry_count
+         && self->halted == RAFT_OK) {
+    if (machine_protected_call (&entries.job, run_entries)
+        == RAFT_EAPPLY_FAILED) {
+      fail_entry (&entries);
+    }
+  }
+  if (self->has_signals && request->operation == MACHINE_APPLY
+      && self->halted == RAFT_OK) {
+    count_begun (&entries.job);
+    machine_ask_next_tick (&entries.job);
+  }
+  self->interrupt.thread = NULL;
+  if (self->halted == RAFT_OK) {
+    return;
+  }
+  self->is_spoiled = is_served && request->operation == MACHINE_QUERY;
+  machine_report_halt (self, request);
+  if (is_served && self->interrupt.place[0] != '\0') {
+    (void)snprintf (request->message, sizeof request->message, "%.160s (at %s)",
+                    self->why, self->interrupt.place);
+  }
+}

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT
+**
+** requests.h - performs the requests of a machine that is open. */
+
+#ifndef RAFT_BINDINGS_MACHINE_REQUESTS_REQUESTS_H
+#define RAFT_BINDINGS_MACHINE_REQUESTS_REQUESTS_H
+
+#include "bindings/machine/inside.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Performs APPLY and QUERY (entries.c). */
+void machine_perform_entries (struct lua_machine *self,
+                              struct machine_request *request);
+/* Performs the requests for snapshots and state hashes (snapshot.c). */
+void machine_perform_snapshot (struct lua_machine *self,
+                               struct machine_request *request);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: MIT
+**
+** services.c - what semantics 3 adds to the calls of a machine: entry.wake, the
+** argument 'view' of query(), and the methods on_tick() and next_tick().
+**
+** The texts of the errors here can become results of commands, so they are part
+** of semantics 3 (spec/fixture/semantics). */
+
+#include "bindings/machine/requests/services.h"
+
+#include "base/checksum.h"
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/requests/report.h"
+#include "bindings/value/field.h"
+
+/* ---- topics ------------------------------------------------------------ */
+
+static struct lua_machine *self_of (lua_State *L) {
+  return lua_touserdata (L, lua_upvalueindex (1));
+}
+
+/* The errors of this file have no position, which luaL_error would add. */
+static int refuse (lua_State *L, const char *text, const char *got) {
+  lua_pushfstring (L, "%s%s", text, got);
+  return lua_error (L);
+}
+
+static uint64_t check_topic (lua_State *L) {
+  size_t size;
+  const char *text;
+  uint64_t hash;
+  if (lua_type (L, 1) != LUA_TSTRING) {
+    (void)refuse (L, "expected a string as the topic, got ",
+                  lua_isnone (L, 1) ? "nil" : luaL_typename (L, 1));
+  }
+  text = lua_tolstring (L, 1, &size);
+  hash = raft_checksum (text, size, 0);
+  return hash > MACHINE_TOPIC_ANY ? hash : hash + MACHINE_TOPIC_ANY + 1;
+}
+
+static int wake (lua_State *L) {
+  struct lua_machine *self = self_of (L);
+  struct machine_signals *signals = &self->job->request->signals;
+  uint64_t topic = check_topic (L);
+  if (!self->in_apply) {
+    return refuse (L, "wake can be called in apply and on_tick only", "");
+  }
+  if (signals->woken.size >= MACHINE_WOKEN_MAX * sizeof topic
+      || self->job->request->operation != MACHINE_APPLY
+      || raft_buffer_append (&signals->woken, &topic, sizeof topic)
+           != RAFT_OK) {
+    signals->wakes_all = true;
+  }
+  return 0;
+}
+
+static int wait_for (lua_State *L) {
+  struct lua_machine *self = self_of (L);
+  struct machine_request *request = self->job->request;
+  uint64_t topic = check_topic (L), *waited;
+  if (request->operation != MACHINE_QUERY) {
+    return refuse (L, "wait can be called in query only", "");
+  }
+  waited = &request->signals.topic;
+  *waited = *waited == 0 || *waited == topic ? topic : MACHINE_TOPIC_ANY;
+  return 0;
+}
+
+void machine_push_signal (lua_State *L, const struct machine_job *job) {
+  lua_pushlightuserdata (L, job->self);
+  lua_pushcclosure (
+    L, job->request->operation == MACHINE_APPLY ? wake : wait_for, 1);
+}
+
+/* ---- arguments --------------------------------------------------------- */
+
+void machine_push_view (lua_State *L, const struct machine_entry *entry,
+                        int wait) {
+  lua_createtable (L, 0, 4);
+  field_set_number (L, "index", entry->index);
+  field_set_number (L, "time", entry->time);
+  if (entry->client_size > 0) {
+    lua_pushlstring (L, (const char *)entry->client, entry->client_size);
+    lua_setfield (L, -2, "client");
+  }
+  lua_pushvalue (L, wait);
+  lua_setfield (L, -2, "wait");
+}
+
+/* ---- ticks ------------------------------------------------------------- */
+
+void machine_call_tick (lua_State *L, struct lua_machine *self,
+                        const struct machine_entry *entry, int wake_index) {
+  self->job->request->signals.is_service_tick
+    = machine_push_library_function (L, machine_method_name (METHOD_ON_TICK));
+  lua_pop (L, 1);
+  /* The leader may append a tick just before it learns of a new version. */
+  if (self->has_ticks && machine_push_method (L, METHOD_ON_TICK)) {
+    machine_push_entry (L, self, entry);
+    field_set_number (L, "elapsed", entry->elapsed_us);
+    lua_pushvalue (L, wake_index);
+    lua_setfield (L, -2, "wake");
+    self->in_apply = true;
+    lua_call (L, 2, 0);
+    self->in_apply = false;
+  }
+  lua_pushnil (L);
+}
+
+static void call_next_tick (lua_State *L, struct machine_job *job) {
+  raft_time *wanted = &job->request->signals.next_tick_us;
+  lua_Number us;
+  if (job->self->options.sandbox) {
+    lua_pushvalue (L, MACHINE_SLOT_BEGIN);
+    lua_call (L, 0, 0);
+  }
+  if (!machine_push_method (L, METHOD_NEXT_TICK)) {
+    return;
+  }
+  lua_call (L, 1, 1);
+  if (!lua_toboolean (L, -1)) {
+    return;
+  }
+  us = lua_tonumber (L, -1);
+  if (lua_type (L, -1) != LUA_TNUMBER || us != us) {
+    (void)refuse (L, "expected microseconds or nil from next_tick(), got ",
+                  us != us ? "NaN" : luaL_typename (L, -1));
+  }
+  if (us < (lua_Number)MACHINE_NO_TICK) {
+    *wanted = us > 0 ? (raft_time)us : 0;
+    *wanted += (lua_Number)*wanted < us;
+  }
+}
+
+void machine_ask_next_tick (struct machine_job *job) {
+  struct machine_signals *signals = &job->request->signals;
+  signals->next_tick_us = MACHINE_NO_TICK;
+  signals->has_next_tick_failed = false;
+  if (job->self->has_ticks
+      && machine_protected_call (job, call_next_tick) == RAFT_EAPPLY_FAILED) {
+    machine_report_error (job->self, job->request);
+    signals->has_next_tick_failed = true;
+    signals->next_tick_us = 0;
+  }
+}

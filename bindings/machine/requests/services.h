@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT
+**
+** services.h - what semantics 3 adds to the calls of a machine. */
+
+#ifndef RAFT_BINDINGS_MACHINE_REQUESTS_SERVICES_H
+#define RAFT_BINDINGS_MACHINE_REQUESTS_SERVICES_H
+
+#include "bindings/machine/inside.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Pushes entry.wake for APPLY, and view.wait for QUERY. The arguments 'wake'
+** and 'wait' below are the stack index of that function. */
+void machine_push_signal (lua_State *L, const struct machine_job *job);
+/* Pushes the table that query() receives as its argument 'view'. */
+void machine_push_view (lua_State *L, const struct machine_entry *entry,
+                        int wait);
+/* Calls on_tick(), and pushes the result of the tick, which is nil. */
+void machine_call_tick (lua_State *L, struct lua_machine *self,
+                        const struct machine_entry *entry, int wake);
+/* Calls next_tick() in a protected call, and sets the request's signals. */
+void machine_ask_next_tick (struct machine_job *job);
+
+RAFT_HIDDEN_END
+
+#endif

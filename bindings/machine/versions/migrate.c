@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: MIT
+**
+** migrate.c - the calls into Lua that carry a state from one version of the
+** code to the next. versions.c decides the order of these calls. */
+
+#include "bindings/machine/versions/migrate.h"
+
+#include "base/checksum.h"
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/call/methods.h"
+#include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/slots.h"
+#include "bindings/machine/encode/copy.h"
+#include "bindings/machine/encode/format.h"
+#include "bindings/machine/freeze/freeze.h"
+#include "bindings/machine/links/image.h"
+#include "bindings/machine/links/links.h"
+#include "bindings/machine/metatables.h"
+#include "bindings/machine/open.h"
+#include "bindings/machine/requests/report.h"
+#include "bindings/value/field.h"
+#include "bindings/value/value.h"
+#include "wire/machine_version.h"
+
+struct upgrade_job {
+  struct machine_job job; /* must be the first field */
+  struct machine_upgrade *upgrade;
+};
+
+static struct machine_upgrade *upgrade_of (struct machine_job *job) {
+  return ((struct upgrade_job *)job)->upgrade;
+}
+
+/* Runs 'body' as a protected call in 'state'. On failure, stores the error in
+** the request and returns false. */
+static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
+                  void (*body) (lua_State *, struct machine_job *)) {
+  struct machine_request *request = upgrade->request;
+  struct upgrade_job job = { { .self = state, .request = request }, upgrade };
+  locale_t outer = uselocale (state->locale);
+  request->status = machine_protected_call (&job.job, body);
+  if (request->status == RAFT_EAPPLY_FAILED) {
+    machine_report_error (state, request);
+  } else if (request->status != RAFT_OK) {
+    machine_report_halt (state, request);
+  }
+  (void)uselocale (outer);
+  return request->status == RAFT_OK;
+}
+
+/* ---- reading the state before the upgrade ------------------------------ */
+
+/* Runs 'body' in the old version's Lua state. 'body' only reads the machine's
+** state, so the old version can keep running even if the call ran out of memory
+** or was cancelled. */
+static bool read_old (struct machine_upgrade *upgrade,
+                      void (*body) (lua_State *, struct machine_job *)) {
+  bool ok = call (upgrade, upgrade->from, body);
+  machine_resume (upgrade->from);
+  return ok;
+}
+
+static void check_memory (lua_State *L, struct machine_job *job, int status) {
+  if (status == RAFT_ENOMEM) {
+    machine_halt (job->self, status, "no memory for a copy of the state");
+    (void)luaL_error (L, "%s", job->self->why);
+  }
+}
+
+/* Calls the function on top of the stack until it returns nil, and appends each
+** string that it returns to the upgrade's buffer 'image'. */
+static void export_pieces (lua_State *L, struct machine_job *job) {
+  int at = lua_gettop (L);
+  const char *piece;
+  size_t size;
+  while ((piece = machine_push_piece (L, job->self, at, &size)) != NULL) {
+    check_memory (L, job,
+                  raft_buffer_append (&upgrade_of (job)->image, piece, size));
+    lua_pop (L, 1);
+  }
+}
+
+/* Replaces the value on top of the stack by a copy in which no table has two
+** places. Classes stay. The machine's memory limit bounds the copy. */
+static void copy_apart (lua_State *L, unsigned depth) {
+  int value = lua_gettop (L), copy = value + 1;
+  if (!lua_istable (L, value) || depth > WIRE_VALUE_DEPTH) {
+    return;
+  }
+  luaL_checkstack (L, 8, "value");
+  lua_newtable (L);
+  lua_pushnil (L);
+  while (lua_next (L, value)) {
+    copy_apart (L, depth + 1);
+    lua_pushvalue (L, -2);
+    lua_insert (L, -2);
+    lua_rawset (L, copy);
+  }
+  if (lua_getmetatable (L, value)) {
+    lua_setmetatable (L, copy);
+  }
+  lua_replace (L, value);
+}
+
+static void body_export (lua_State *L, struct machine_job *job) {
+  struct machine_upgrade *upgrade = upgrade_of (job);
+  struct raft_detail detail = { "" };
+  const uint8_t head = MACHINE_IMAGE_PIECES;
+  int status;
+  upgrade->has_snapshot = machine_push_method (L, METHOD_SNAPSHOT);
+  if (upgrade->has_snapshot) {
+    lua_call (L, 1, 1);
+  } else {
+    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  }
+  if (job->request->is_unshared) {
+    copy_apart (L, 0);
+  }
+  if (lua_isfunction (L, -1)) {
+    check_memory (L, job, raft_buffer_append (&upgrade->image, &head, 1));
+    export_pieces (L, job);
+    return;
+  }
+  status = machine_links_encode (L, job->self, &upgrade->image,
+                                 &upgrade->value_hash, &detail);
+  check_memory (L, job, status);
+  if (status != RAFT_OK) {
+    (void)luaL_error (L, "the %s state cannot be encoded: %s",
+                      job->self == upgrade->from ? "old" : "new", detail.text);
+  }
+}
+
+static void body_export_old (lua_State *L, struct machine_job *job) {
+  body_export (L, job);
+  if (job->self->links.is_on) {
+    check_memory (L, job,
+                  machine_links_export (L, &upgrade_of (job)->constants));
+  }
+}
+
+bool machine_upgrade_export (struct machine_upgrade *upgrade) {
+  return read_old (upgrade, body_export_old);
+}
+
+static void body_digest (lua_State *L, struct machine_job *job) {
+  struct raft_detail detail = { "" };
+  struct raft_buffer *bytes = binding_buffer_push (L);
+  if (job->self->has_files) {
+    upgrade_of (job)->held_index = machine_read_held (L).index;
+  }
+  if (machine_push_method (L, METHOD_DIGEST)) {
+    lua_call (L, 1, 1);
+    check_memory (L, job,
+                  machine_encode_value (L, &job->self->heap, -1, bytes,
+                                        &detail));
+    job->request->hash = raft_checksum (bytes->data, bytes->size, 0);
+    raft_buffer_free (bytes);
+  }
+}
+
+bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
+  const struct raft_buffer *image = &upgrade->image;
+  bool is_value = image->size > 0 && image->data[0] == MACHINE_IMAGE_VALUE;
+  if (upgrade->from->links.is_on) {
+    upgrade->request->hash = upgrade->value_hash; /* the image has the links */
+    return true;
+  }
+  upgrade->request->hash = 0;
+  if (is_value && upgrade->from->links.keeps_floats) {
+    /* The bits of a NaN differ between processors. */
+    upgrade->request->hash = upgrade->value_hash;
+  } else if (is_value) {
+    upgrade->request->hash = raft_checksum (image->data, image->size, 0);
+  }
+  /* An error raised by digest() is ignored. Otherwise a digest() that always
+  ** fails, for example on a large state, would make every upgrade
+  ** impossible. */
+  return (is_value && upgrade->from->options.sandbox)
+         || read_old (upgrade, body_digest)
+         || upgrade->request->status == RAFT_EAPPLY_FAILED;
+}
+
+/* ---- building the upgraded state --------------------------------------- */
+
+/* Pushes the argument of migrate() that describes the old version. This table
+** holds the version's number, the hash of the old code, and the value that the
+** old code declares in its field 'version'. */
+static void push_from (lua_State *L, const struct lua_machine *from) {
+  struct machine_version version = machine_state_version (from);
+  struct raft_detail detail = { "" };
+  lua_createtable (L, 0, 3);
+  field_set_number (L, "number", version.number);
+  field_push_hex (L, version.hash);
+  lua_setfield (L, -2, "hash");
+  if (binding_value_decode (L, from->label.data, from->label.size, &detail)
+      == RAFT_OK) {
+    lua_setfield (L, -2, "version");
+  }
+}
+
+static void migrate (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  (void)machine_push_method (L, METHOD_MIGRATE);
+  if (self->image.size > 0) {
+    machine_push_image (L, self);
+  } else {
+    lua_pushnil (L);
+  }
+  push_from (L, upgrade_of (job)->from);
+  machine_push_entry (L, self, &job->request->entries[0]);
+  field_set_number (L, "version", self->number);
+  self->in_apply = true;
+  lua_call (L, 4, 0);
+  self->in_apply = false;
+}
+
+/* Upgrades a machine that keeps its state in its own files. After a crash, only
+** the machine's opened() method can tell which version wrote the files. So the
+** upgrade is refused if opened() reports no version, or does not report the new
+** version after migrate(). */
+static void import_files (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  const struct lua_machine *from = upgrade_of (job)->from;
+  raft_index index = job->request->entries[0].index;
+  struct machine_held held = machine_read_held (L);
+  if (held.version == 0) {
+    (void)luaL_error (L, "expected an index and a version from opened(): "
+                         "store entry.version with entry.index");
+  } else if (held.version == self->number && held.index >= index) {
+    return; /* the files were already migrated before a restart */
+  } else if (held.index < upgrade_of (job)->held_index) {
+    (void)luaL_error (L, "expected the new code to open the files of the old "
+                         "one, but opened() returns an earlier index");
+  } else if (!from->has_files && !self->has_migrate) {
+    (void)luaL_error (L, "expected a method 'migrate' that stores the state "
+                         "in the machine's files");
+  }
+  if (self->has_migrate) {
+    migrate (L, job);
+    held = machine_read_held (L);
+    if (held.index != index || held.version != self->number) {
+      (void)luaL_error (L, "expected entry.index and entry.version from "
+                           "opened() after migrate");
+    }
+  }
+}
+
+/* Turns on LuaJIT's compiler. It was off while the state was migrated, because
+** a migration is cancelled from a debug hook, and compiled code does not call
+** hooks. */
+static void start_compiler (lua_State *L) {
+  lua_getglobal (L, "package");
+  lua_getfield (L, -1, "loaded");
+  lua_getfield (L, -1, "jit");
+  if (lua_istable (L, -1)) {
+    lua_getfield (L, -1, "on");
+    (void)lua_pcall (L, 0, 0, 0); /* fails if the JIT is not available */
+  }
+}
+
+/* No hash includes links, and members with equal values can have different
+** links, if their code keeps tables of the state in its own variables. A
+** migrate() that changes such a table would then give different states. So
+** members compare the result too. */
+static void hash_migrated (lua_State *L, struct machine_job *job) {
+  uint64_t hash;
+  int status;
+  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  status = machine_hash_value (L, &job->self->heap, &hash);
+  check_memory (L, job, status);
+  if (status == RAFT_OK) {
+    job->request->hash = raft_mix (job->request->hash) + hash;
+  }
+}
+
+/* A service cannot tell the restore of an upgrade from that of a restart. Under
+** earlier semantics it must not learn it, since older builds do not say. */
+static void tell_service (lua_State *L, const struct lua_machine *self) {
+  if (self->semantics > WIRE_SEMANTICS_SIGNALS
+      && machine_push_library_function (L, "service.upgraded")) {
+    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+    lua_call (L, 1, 0);
+  }
+}
+
+static void begin_links (lua_State *L, const struct machine_upgrade *upgrade) {
+  const struct raft_buffer *constants = &upgrade->constants;
+  upgrade->to->links.is_converting = true;
+  if (upgrade->to->links.is_on && constants->size > 0) {
+    machine_links_push_method (L, "begin_upgrade");
+    lua_pushlstring (L, (const char *)constants->data, constants->size);
+    lua_pushinteger (L, (lua_Integer)upgrade->from->semantics);
+    lua_call (L, 3, 0);
+  }
+}
+
+static void body_import (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  begin_links (L, upgrade_of (job));
+  if (self->has_files) {
+    import_files (L, job);
+  } else if (self->has_migrate) {
+    migrate (L, job);
+  } else if (upgrade_of (job)->has_snapshot) {
+    machine_body_restore (L, job);
+  } else {
+    (void)luaL_error (L, "expected a method 'migrate', because the old code "
+                         "has no method 'snapshot'");
+  }
+  if (self->links.is_on) {
+    machine_links_push_method (L, "end_upgrade");
+    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+    lua_call (L, 2, 0);
+  }
+  tell_service (L, self);
+  if (self->has_migrate && self->links.is_on
+      && upgrade_of (job)->from->links.is_on && !upgrade_of (job)->is_check) {
+    hash_migrated (L, job);
+  }
+  if (lua_isfunction (L, MACHINE_SLOT_CHECK)) {
+    machine_body_check_metatables (L, job);
+  }
+  if (self->options.instructions == 0 && !self->options.interpreted
+      && !upgrade_of (job)->is_check) {
+    start_compiler (L);
+  }
+}
+
+static bool call_with_image (struct machine_upgrade *upgrade,
+                             void (*body) (lua_State *, struct machine_job *)) {
+  bool ok;
+  upgrade->to->image = upgrade->image;
+  raft_buffer_init (&upgrade->image, &raft_memory_plain);
+  ok = call (upgrade, upgrade->to, body);
+  upgrade->to->links.is_converting = false;
+  machine_snapshot_free (upgrade->to);
+  return ok;
+}
+
+bool machine_upgrade_import (struct machine_upgrade *upgrade) {
+  return call_with_image (upgrade, body_import);
+}
+
+static void body_save (lua_State *L, struct machine_job *job) {
+  if (machine_push_method (L, METHOD_RESTORE)
+      && machine_push_method (L, METHOD_SNAPSHOT)) {
+    body_export (L, job);
+    machine_compact_check_migrated (L, job->self);
+  }
+}
+
+bool machine_upgrade_save (struct machine_upgrade *upgrade) {
+  return call (upgrade, upgrade->to, body_save);
+}
+
+bool machine_upgrade_restore (struct machine_upgrade *upgrade) {
+  return call_with_image (upgrade, machine_body_restore);
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT
+**
+** versions.h - the Lua states behind a struct machine. */
+
+#ifndef RAFT_BINDINGS_MACHINE_VERSIONS_VERSIONS_H
+#define RAFT_BINDINGS_MACHINE_VERSIONS_VERSIONS_H
+
+#include "bindings/machine/inside.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns the lua_machine that applies commands now, not the one that an
+** upgrade is preparing. 'machine' must come from binding_machine_new. */
+struct lua_machine *machine_running (const struct machine *machine);
+
+RAFT_HIDDEN_END
+
+#endif
