@@ -4,7 +4,7 @@
 -- pass in silence, or that lie in a branch which no test takes.
 
 local code = require "raft.machine.code"
-local parser = require "raft.lint.syntax.parser"
+local parser = require "raft.machine.syntax.parser"
 local version = require "raft.upgrade.version"
 local set_of = require("raft.support.list").set_of
 
@@ -35,7 +35,7 @@ local function describe_global(node)
 end
 
 -- A file that tests a name while it loads knows that it may be missing.
----@param syntax raft.lint.Syntax
+---@param syntax raft.syntax.Syntax
 ---@param warn raft.lint.Warn
 local function check_globals(syntax, warn)
   local is_known = setmetatable({}, { __index = GLOBALS })

@@ -9,10 +9,16 @@ local tokens = {}
 ---@field text string? of a name
 ---@field source string? of a literal
 ---@field line integer
+---@field first integer the position of its first byte
+---@field last integer
+
+-- In a machine's Lua state, the methods of strings belong to the machine.
+local find, gmatch, gsub = string.find, string.gmatch, string.gsub
+local match, sub = string.match, string.sub
 
 local KEYWORDS = {}
-for word in ([[and break do else elseif end for function if in local not or
-               repeat return then until while]]):gmatch "%S+" do
+for word in gmatch([[and break do else elseif end for function if in local not
+                     or repeat return then until while]], "%S+") do
   KEYWORDS[word] = word
 end
 KEYWORDS["nil"], KEYWORDS["true"], KEYWORDS["false"]
@@ -24,24 +30,24 @@ local SYMBOLS = { "^%.%.?%.?()", "^[=~<>]=()", "^<<()", "^>>()", "^//()",
 -- These functions return the position after what begins at 'at'.
 
 local function after_long_bracket(text, at)
-  local equals = text:match("^%[(=*)%[", at)
-  return equals and text:match("%]" .. equals .. "%]()", at)
+  local equals = match(text, "^%[(=*)%[", at)
+  return equals and match(text, "%]" .. equals .. "%]()", at)
 end
 
 local function after_string(text, at)
-  local ends = "([\\" .. text:sub(at, at) .. "])()"
-  local found, after = text:match(ends, at + 1)
+  local ends = "([\\" .. sub(text, at, at) .. "])()"
+  local found, after = match(text, ends, at + 1)
   while found == "\\" do
-    found, after = text:match(ends, after + 1)
+    found, after = match(text, ends, after + 1)
   end
   return after or #text + 1
 end
 
 local function after_number(text, at)
-  local exponent = text:find("^0[xX]", at) and "^[pP][+-]" or "^[eE][+-]"
-  local after = text:match("^[%w.]+()", at)
-  if text:find(exponent, after - 1) then
-    return text:match("^%w*()", after + 1)
+  local exponent = find(text, "^0[xX]", at) and "^[pP][+-]" or "^[eE][+-]"
+  local after = match(text, "^[%w.]+()", at)
+  if find(text, exponent, after - 1) then
+    return match(text, "^%w*()", after + 1)
   end
   return after
 end
@@ -49,24 +55,24 @@ end
 -- Returns the position after a token, its kind, and the text of a name. Space
 -- and comments have no kind.
 local function read_one(text, at)
-  local word = text:match("^[%a_\128-\255][%w_\128-\255]*", at)
+  local word = match(text, "^[%a_\128-\255][%w_\128-\255]*", at)
   if word then
     return at + #word, KEYWORDS[word] or "name", word
-  elseif text:find("^%s", at) then
-    return text:match("^%s+()", at)
-  elseif text:find("^%-%-", at) then
-    return after_long_bracket(text, at + 2) or text:match("^[^\r\n]*()", at)
-  elseif text:find("^%.?%d", at) then
+  elseif find(text, "^%s", at) then
+    return match(text, "^%s+()", at)
+  elseif find(text, "^%-%-", at) then
+    return after_long_bracket(text, at + 2) or match(text, "^[^\r\n]*()", at)
+  elseif find(text, "^%.?%d", at) then
     return after_number(text, at), "literal"
-  elseif text:find("^[\"']", at) then
+  elseif find(text, "^[\"']", at) then
     return after_string(text, at), "literal"
   elseif after_long_bracket(text, at) then
     return after_long_bracket(text, at), "literal"
   end
   for _, pattern in ipairs(SYMBOLS) do
-    local after = text:match(pattern, at)
+    local after = match(text, pattern, at)
     if after then
-      return after, text:sub(at, after - 1)
+      return after, sub(text, at, after - 1)
     end
   end
 end
@@ -74,20 +80,22 @@ end
 ---@param text string
 ---@return raft.machine.Token[]
 function tokens.read(text)
-  text = text:gsub("^\239\187\191", ""):gsub("^#[^\n]*", "")
-  local list, at, line = {}, 1, 1
+  local list, line = {}, 1
+  local at = match(text, "^\239\187\191()") or 1
+  at = match(text, "^#[^\n]*()", at) or at
   while at <= #text do
     local after, kind, word = read_one(text, at)
     if kind then
-      list[#list + 1] = { kind = kind, text = word, line = line }
+      list[#list + 1] = { kind = kind, text = word, line = line, first = at,
+        last = after - 1 }
     end
     if kind == "literal" then
-      list[#list].source = text:sub(at, after - 1)
+      list[#list].source = sub(text, at, after - 1)
     end
-    line = line + select(2, text:sub(at, after - 1):gsub("\n", ""))
+    line = line + select(2, gsub(sub(text, at, after - 1), "\n", ""))
     at = after
   end
-  list[#list + 1] = { kind = "eof", line = line }
+  list[#list + 1] = { kind = "eof", line = line, first = at, last = #text }
   return list
 end
 

@@ -3,7 +3,7 @@
 -- slips_spec.lua - what lint finds in the source of a machine, and what it
 -- leaves alone.
 
-local parser = require "raft.lint.syntax.parser"
+local parser = require "raft.machine.syntax.parser"
 local slips = require "raft.lint.slips"
 local workshop = require "spec.support.workshop"
 

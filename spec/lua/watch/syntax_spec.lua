@@ -4,7 +4,7 @@
 -- the files of the product and in damaged copies that still compile.
 
 local input = require "raft.support.input"
-local parser = require "raft.lint.syntax.parser"
+local parser = require "raft.machine.syntax.parser"
 local random = require "raft.support.random"
 
 local load_text = rawget(_G, "loadstring") or load

@@ -1,45 +1,55 @@
 -- SPDX-License-Identifier: MIT
 --
--- parser.lua - lists the names, assignments and calls of a Lua file, and finds
--- the local variable that each name stands for. The file is known to compile,
--- so the parser accepts more than Lua does.
+-- expressions.lua - the half of the parser that reads tokens, scopes and
+-- expressions. parser.lua adds the statements.
 
-local tokens = require "raft.machine.tokens"
 local set_of = require("raft.support.list").set_of
 
-local parser = {}
-
----@class raft.lint.Node an expression
+---@class raft.syntax.Node an expression
 ---@field kind "name"|"index"|"call"|"other"
 ---@field line integer?
 ---@field name string? of a variable, or of a field after a dot or a colon
 ---@field variable table? the same for all uses of a local; nil: it is a global
----@field base raft.lint.Node? what is indexed or called
----@field arguments raft.lint.Node[]?
+---@field base raft.syntax.Node? what is indexed or called
+---@field arguments raft.syntax.Node[]?
 ---@field is_method boolean? an index with a colon
 ---@field is_base boolean? it is indexed with a dot or brackets
 ---@field is_set boolean? it is assigned to
 ---@field is_tested boolean? it is a condition, or is compared
 ---@field is_in_function boolean? of a name
+---@field scope "local"|"upvalue"|"global"|nil of a name
+---@field key raft.syntax.Node? what stands in the brackets of an index
+---@field first integer? the number of the first token of a name or an index
+---@field opens integer? of the dot, colon or bracket of an index
+---@field last integer?
 
----@class raft.lint.Syntax
----@field names raft.lint.Node[]
----@field calls raft.lint.Node[]
----@field assignments { target: raft.lint.Node, value: raft.lint.Node? }[] also
+---@class raft.syntax.Write a statement that assigns to something that exists
+---@field kind "assignment"|"function"|"global"
+---@field targets raft.syntax.Node[]
+---@field first integer the number of its first token
+---@field last integer
+
+---@class raft.syntax.Syntax
+---@field names raft.syntax.Node[]
+---@field calls raft.syntax.Node[]
+---@field assignments { target: raft.syntax.Node, value: raft.syntax.Node? }[] also
 --- those of 'local' and 'function'
-
----@class raft.lint.Parser: raft.lint.Syntax
 ---@field tokens raft.machine.Token[]
+---@field writes raft.syntax.Write[] each one after those inside it
+---@field bodies integer[] the tokens after which a loop or a function begins
+---@field jumps integer[] the tokens 'goto'
+
+---@class raft.syntax.Parser: raft.syntax.Syntax
 ---@field at integer
----@field scope table<string, table> variables by name
+---@field scope table variables by name; its element 1 is the outer scope
 ---@field depth integer of functions
 local Parser = {}
 Parser.__index = Parser
 
-local ENDS_BLOCK = set_of "else elseif end until eof"
 local UNARY = set_of "not - # ~"
 local BINARY = set_of "+ - * / // % ^ .. & | ~ << >> < <= > >= == ~="
-local UNKNOWN_SYNTAX = {}
+
+Parser.UNKNOWN_SYNTAX = "luaraft does not know this syntax"
 
 -- ---- tokens and scopes ------------------------------------------------------
 
@@ -56,7 +66,7 @@ function Parser:accept(kind)
 end
 
 function Parser:expect(kind)
-  return self:accept(kind) or error(UNKNOWN_SYNTAX)
+  return self:accept(kind) or error(Parser.UNKNOWN_SYNTAX, 0)
 end
 
 function Parser:accept_any(kinds)
@@ -66,12 +76,20 @@ end
 -- Opens a scope, and returns the one to go back to.
 function Parser:enter()
   local outer = self.scope
-  self.scope = setmetatable({}, { __index = outer })
+  self.scope = { outer }
   return outer
 end
 
+function Parser:find(name)
+  local scope = self.scope
+  while scope and scope[name] == nil do
+    scope = scope[1]
+  end
+  return scope and scope[name] or nil -- false: it is declared as a global
+end
+
 function Parser:declare(name)
-  self.scope[name] = {}
+  self.scope[name] = { depth = self.depth }
   return { kind = "name", name = name, variable = self.scope[name] }
 end
 
@@ -82,22 +100,36 @@ function Parser:assign(targets, values)
   end
 end
 
+function Parser:add_write(kind, targets, first)
+  table.insert(self.writes,
+    { kind = kind, targets = targets, first = first, last = self.at - 1 })
+end
+
+function Parser:begin_body()
+  table.insert(self.bodies, self.at - 1)
+end
+
 -- ---- expressions ------------------------------------------------------------
 
 function Parser:name()
   local token = self:expect "name"
+  local variable = self:find(token.text)
   local node = { kind = "name", name = token.text, line = token.line,
-    variable = self.scope[token.text] or self.scope._ENV,
-    is_in_function = self.depth > 0 }
+    variable = variable or self:find "_ENV", is_in_function = self.depth > 0,
+    scope = "global", first = self.at - 1, last = self.at - 1 }
+  if variable then
+    node.scope = variable.depth == self.depth and "local" or "upvalue"
+  end
   table.insert(self.names, node)
   return node
 end
 
 -- Reads .name, :name or [key], if one follows.
-function Parser:index(base)
-  local node = { kind = "index", base = base, line = self:peek().line }
+function Parser:index(base, first)
+  local node = { kind = "index", base = base, line = self:peek().line,
+    first = first, opens = self.at }
   if self:accept "[" then
-    self:expression()
+    node.key = self:expression()
     self:expect "]"
   elseif self:accept "." then
     node.name = self:expect("name").text
@@ -106,7 +138,7 @@ function Parser:index(base)
   else
     return nil
   end
-  base.is_base = not node.is_method
+  base.is_base, node.last = not node.is_method, self.at - 1
   return node
 end
 
@@ -129,7 +161,7 @@ function Parser:call(base)
 end
 
 function Parser:suffixed()
-  local node
+  local first, node = self.at, nil
   if self:accept "(" then
     node = self:expression()
     self:expect ")"
@@ -137,7 +169,7 @@ function Parser:suffixed()
     node = self:name()
   end
   while true do
-    local outer = self:index(node) or self:call(node)
+    local outer = self:index(node, first) or self:call(node)
     if not outer then
       return node
     end
@@ -161,6 +193,7 @@ end
 
 function Parser:function_body(is_method)
   local outer = self:enter()
+  self.depth = self.depth + 1
   if is_method then
     self:declare "self"
   end
@@ -170,7 +203,7 @@ function Parser:function_body(is_method)
       self:declare(self:expect("name").text)
     end
   end
-  self.depth = self.depth + 1
+  self:begin_body()
   self:statements()
   self:expect "end"
   self.depth, self.scope = self.depth - 1, outer
@@ -225,144 +258,4 @@ function Parser:expressions()
   return list
 end
 
--- ---- statements -------------------------------------------------------------
-
-function Parser:block()
-  local outer = self:enter()
-  self:statements()
-  self.scope = outer
-end
-
-function Parser:new_names()
-  local names = {}
-  repeat
-    names[#names + 1] = self:expect("name").text
-    if self:accept "<" then
-      self.at = self.at + 2
-    end
-  until not self:accept ","
-  return names
-end
-
-function Parser:if_statement()
-  repeat
-    self:expression().is_tested = true
-    self:expect "then"
-    self:block()
-  until not self:accept "elseif"
-  if self:accept "else" then
-    self:block()
-  end
-  self:expect "end"
-end
-
-function Parser:do_statement()
-  self:block()
-  self:expect "end"
-end
-
-function Parser:while_statement()
-  self:expression().is_tested = true
-  self:expect "do"
-  self:do_statement()
-end
-
-function Parser:for_statement()
-  local names = self:new_names()
-  local _ = self:accept "=" or self:expect "in"
-  self:expressions()
-  local outer = self:enter()
-  for _, name in ipairs(names) do
-    self:declare(name)
-  end
-  self:expect "do"
-  self:do_statement()
-  self.scope = outer
-end
-
-function Parser:repeat_statement()
-  local outer = self:enter()
-  self:statements()
-  self:expect "until"
-  self:expression().is_tested = true
-  self.scope = outer
-end
-
-function Parser:function_statement()
-  local target = self:name()
-  while self:peek().kind ~= "(" do
-    target = self:index(target) or error(UNKNOWN_SYNTAX)
-  end
-  self:assign({ target }, {})
-  self:function_body(target.is_method)
-end
-
-function Parser:local_statement()
-  if self:accept "function" then
-    self:declare(self:expect("name").text)
-    self:function_body()
-    return
-  end
-  local targets, values = self:new_names(), {}
-  if self:accept "=" then
-    values = self:expressions()
-  end
-  for i, name in ipairs(targets) do
-    targets[i] = self:declare(name)
-  end
-  self:assign(targets, values)
-end
-
-function Parser:return_statement()
-  if not ENDS_BLOCK[self:peek().kind] and self:peek().kind ~= ";" then
-    self:expressions()
-  end
-end
-
-function Parser:call_or_assignment()
-  local targets = { self:suffixed() }
-  if targets[1].kind ~= "call" then
-    while self:accept "," do
-      targets[#targets + 1] = self:suffixed()
-    end
-    self:expect "="
-    self:assign(targets, self:expressions())
-  end
-end
-
-local STATEMENTS = {
-  ["do"] = Parser.do_statement, ["for"] = Parser.for_statement,
-  ["function"] = Parser.function_statement, ["if"] = Parser.if_statement,
-  ["local"] = Parser.local_statement, ["repeat"] = Parser.repeat_statement,
-  ["return"] = Parser.return_statement, ["while"] = Parser.while_statement,
-}
-
-function Parser:statements()
-  while not ENDS_BLOCK[self:peek().kind] do
-    local keyword = self:accept_any(STATEMENTS)
-    if keyword then
-      STATEMENTS[keyword.kind](self)
-    elseif self:accept "::"
-       or self:peek().text == "goto" and self:peek(1).kind == "name" then
-      self.at = self.at + 2
-    elseif not (self:accept ";" or self:accept "break") then
-      self:call_or_assignment()
-    end
-  end
-end
-
----@param text string Lua source
----@return raft.lint.Syntax? syntax nil: the file has syntax of a newer Lua
-function parser.read(text)
-  local self = setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
-    depth = 0, names = {}, calls = {}, assignments = {} }, Parser)
-  local ok, raised = pcall(self.statements, self)
-  if ok then
-    return self
-  elseif raised ~= UNKNOWN_SYNTAX then
-    error(raised, 0)
-  end
-  return nil
-end
-
-return parser
+return Parser
