@@ -31,6 +31,7 @@ local string_sub, table_concat = string.sub, table.concat
 ---@field is_stored boolean the code is a version from the log
 ---@field sandbox table? the result of sandbox.new
 ---@field frozen boolean? the machine is loaded; require refuses new modules
+---@field keeps_maps boolean? a file has required raft.compact_migrate
 ---@field compile (fun(source: string, name: string): function?, string)?
 ---@field tostring (fun(value: any): string)?
 
@@ -123,6 +124,7 @@ local function has_semantics(loader, name)
   if not asked then
     return false
   end
+  loader.keeps_maps = loader.keeps_maps or name == "raft.compact_migrate"
   if not (loader.frozen or loader.is_stored) then
     if asked.number > origin.semantics then
       loader.host.asks(asked.number)

@@ -47,6 +47,7 @@ semantics.ASKED = {
   ["raft.semantics_4"] = { number = 4, has_signals = false },
   ["raft.semantics_5"] = { number = 5, has_signals = false },
   ["raft.ticks"] = { number = 4, has_signals = true },
+  ["raft.compact_migrate"] = { number = 5, has_signals = false },
 }
 
 ---@param stored raft.machine.Code
