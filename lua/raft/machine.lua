@@ -110,6 +110,7 @@ end
 ---@field label string the field 'version' of the machine's table, encoded
 ---@field has_files boolean the machine keeps its state in files of its own
 ---@field has_migrate boolean
+---@field keeps_maps boolean compact maps stay compact in an upgrade to it
 ---@field semantics integer
 ---@field has_signals boolean the machine may use ticks and waiting queries
 ---@field has_ticks boolean
@@ -169,6 +170,8 @@ function machine.open(host, options)
   opened.has_files = plain and opened.instance.opened ~= nil
   opened.has_migrate = (options.number or 1) > 1
     and type(opened.instance.migrate) == "function"
+  opened.keeps_maps = loader.origin.semantics >= 5
+    and (loader.keeps_maps or loader.sources["raft.records"] ~= nil)
   opened.semantics = loader.origin.semantics
   opened.has_signals = loader.origin.has_signals
   opened.has_ticks = opened.has_signals

@@ -109,6 +109,18 @@ static void take_pattern (lua_State *L, struct lua_machine *self) {
   }
 }
 
+static void push_pattern (lua_State *L, struct lua_machine *self) {
+  const struct machine_links *links = &self->links;
+  if (links->is_converting && links->keeps_maps && links->is_standard) {
+    machine_links_push_method (L, "upgrade_pattern");
+    lua_pushboolean (L, self->has_migrate);
+    lua_call (L, 2, 1);
+  } else {
+    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+    take_pattern (L, self);
+  }
+}
+
 void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   struct wire_view bytes;
   if (self->compact.bytes > 0) {
@@ -116,8 +128,7 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   }
   machine_links_unfold_image (L, self);
   if (self->image.data[0] == MACHINE_IMAGE_LINKED) {
-    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
-    take_pattern (L, self);
+    push_pattern (L, self);
     machine_links_decode (L, self);
     return;
   }
@@ -128,8 +139,7 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
     machine_push_image (L, self);
     return;
   }
-  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
-  take_pattern (L, self);
+  push_pattern (L, self);
   decode (L, &self->compact, bytes);
 }
 

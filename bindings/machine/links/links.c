@@ -32,6 +32,9 @@ void machine_links_opened (lua_State *L, struct lua_machine *self) {
   links->keeps_floats = self->semantics >= 5;
   links->doubts = 0;
   links->change[0] = '\0';
+  lua_getfield (L, top, "keeps_maps");
+  links->keeps_maps = lua_toboolean (L, -1);
+  lua_pop (L, 1);
   lua_getfield (L, top, "links");
   if (lua_istable (L, top + 1)) {
     lua_getfield (L, top + 1, "is_on");
@@ -86,7 +89,11 @@ int machine_links_export (lua_State *L, struct raft_buffer *out) {
   lua_getfield (L, -1, "graph");
   graph = lua_tolstring (L, -1, &size);
   status = raft_buffer_append (out, graph, size);
-  lua_pop (L, 2);
+  lua_getfield (L, -2, "map_places");
+  if (status == RAFT_OK) {
+    status = binding_value_encode (L, -1, out, NULL);
+  }
+  lua_pop (L, 3);
   return status;
 }
 

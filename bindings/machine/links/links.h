@@ -21,6 +21,7 @@ struct machine_links {
   bool is_on;
   bool keeps_floats;  /* see copy_rules; for any machine from revision 5 on */
   bool is_standard;   /* restore() is that of the service library */
+  bool keeps_maps;    /* compact maps stay compact in an upgrade to it */
   bool is_converting; /* other code has saved the image that is decoded */
   /* The copy that machine_links_encode works on. It lives here so that a Lua
   ** error does not leak it. */
@@ -45,8 +46,8 @@ void machine_links_push_method (lua_State *L, const char *name);
 ** of the stack. */
 void machine_links_add_host (lua_State *L, struct lua_machine *self);
 
-/* Appends the description of the constants that an upgrade passes to
-** Links.begin_upgrade. Errors: RAFT_ENOMEM. */
+/* Appends the description of the constants, and then the places of the compact
+** maps, for Links.begin_upgrade. Errors: RAFT_ENOMEM. */
 int machine_links_export (lua_State *L, struct raft_buffer *out);
 
 /* These functions work on the value on top of the stack, which snapshot() has

@@ -5,6 +5,9 @@
 
 #include "bindings/machine/versions/migrate.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/checksum.h"
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/call/methods.h"
@@ -139,6 +142,7 @@ static void body_export_old (lua_State *L, struct machine_job *job) {
 }
 
 bool machine_upgrade_export (struct machine_upgrade *upgrade) {
+  upgrade->map_bytes = upgrade->from->compact.bytes;
   return read_old (upgrade, body_export_old);
 }
 
@@ -201,7 +205,9 @@ static void push_from (lua_State *L, const struct lua_machine *from) {
 static void migrate (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   (void)machine_push_method (L, METHOD_MIGRATE);
-  if (self->image.size > 0) {
+  if (self->image.size > 0 && self->links.keeps_maps) {
+    machine_compact_push_image (L, self);
+  } else if (self->image.size > 0) {
     machine_push_image (L, self);
   } else {
     lua_pushnil (L);
@@ -287,10 +293,18 @@ static void begin_links (lua_State *L, const struct machine_upgrade *upgrade) {
   const struct raft_buffer *constants = &upgrade->constants;
   upgrade->to->links.is_converting = true;
   if (upgrade->to->links.is_on && constants->size > 0) {
+    struct wire_cursor cursor = { constants->data, constants->size, 0 };
+    struct wire_view graph = { NULL, 0 }, places;
+    (void)wire_cursor_value (&cursor, &graph);
     machine_links_push_method (L, "begin_upgrade");
-    lua_pushlstring (L, (const char *)constants->data, constants->size);
+    lua_pushlstring (L, (const char *)graph.data, graph.size);
     lua_pushinteger (L, (lua_Integer)upgrade->from->semantics);
-    lua_call (L, 3, 0);
+    if (wire_cursor_value (&cursor, &places) == RAFT_OK) {
+      machine_links_push_plain (L, upgrade->to, places);
+    } else {
+      lua_pushnil (L);
+    }
+    lua_call (L, 4, 0);
   }
 }
 
@@ -313,6 +327,11 @@ static void body_import (lua_State *L, struct machine_job *job) {
     lua_call (L, 2, 0);
   }
   tell_service (L, self);
+  if (self->links.keeps_maps && self->links.is_standard) {
+    machine_links_push_method (L, "unpack_odd_maps");
+    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+    lua_call (L, 2, 0);
+  }
   if (self->has_migrate && self->links.is_on
       && upgrade_of (job)->from->links.is_on && !upgrade_of (job)->is_check) {
     hash_migrated (L, job);
@@ -338,7 +357,18 @@ static bool call_with_image (struct machine_upgrade *upgrade,
 }
 
 bool machine_upgrade_import (struct machine_upgrade *upgrade) {
-  return call_with_image (upgrade, body_import);
+  const struct lua_machine *to = upgrade->to;
+  struct machine_request *request = upgrade->request;
+  bool ok = call_with_image (upgrade, body_import);
+  /* Every service has some small maps, which are not to blame. */
+  if (request->status == RAFT_ENOMEM && to->has_migrate && !to->links.keeps_maps
+      && upgrade->map_bytes > to->options.memory_bytes / 100) {
+    size_t size = strlen (request->message);
+    (void)snprintf (request->message + size, sizeof request->message - size,
+                    "; require \"raft.compact_migrate\" keeps compact maps "
+                    "compact in migrate");
+  }
+  return ok;
 }
 
 static void body_save (lua_State *L, struct machine_job *job) {

@@ -18,7 +18,8 @@ struct machine_upgrade {
   struct lua_machine *to;
   struct raft_buffer image; /* the old state, as in a snapshot; may be empty */
   uint64_t value_hash;      /* of that state without its links, if it has any */
-  struct raft_buffer constants; /* of the old code, if it has links */
+  struct raft_buffer constants; /* from machine_links_export, or empty */
+  uint64_t map_bytes;           /* of the old state's compact maps */
   /* False if the old code has no snapshot(). 'image' then holds the fields of
   ** the instance itself. */
   bool has_snapshot;

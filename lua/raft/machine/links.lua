@@ -28,6 +28,7 @@ local DOUBTS_MAX = 10
 ---@field constant_names table<table, string>
 ---@field constants table<string, table>
 ---@field map_places (string|integer)[][] where a new instance has compact maps
+---@field old_map_places (string|integer)[][]? those of the version before
 ---@field lent { constant: table, before: table }[] the constants that an
 --- upgrade has put into the state so far, inner ones first
 ---@field graph string? an encoded raft.machine.Graph of the constants
@@ -159,7 +160,9 @@ end
 --- constant is simply the one with its name.
 ---@param graph string the field 'graph' of the old code
 ---@param semantics integer of the old code
-function Links:begin_upgrade(graph, semantics)
+---@param map_places (string|integer)[][]? of the old code
+function Links:begin_upgrade(graph, semantics, map_places)
+  self.old_map_places = map_places
   if semantics == 4 and self.semantics == 4 then
     return
   end
@@ -307,6 +310,26 @@ local function expected_maps(self, instance)
     end
   end
   return maps, count, plain
+end
+
+--- Returns the pattern for decoding the old state, in an upgrade that keeps
+--- maps. What was plain stays plain for migrate, which may change it in place.
+---@param has_migrate boolean
+---@return table
+function Links:upgrade_pattern(has_migrate)
+  local maps, pattern = require "raft.machine.links.maps", {}
+  maps.mark(pattern, self.old_map_places or self.map_places)
+  if not has_migrate then
+    maps.mark(pattern, self.map_places)
+  end
+  return pattern
+end
+
+--- Ends such an upgrade.
+---@param instance table
+function Links:unpack_odd_maps(instance)
+  require("raft.machine.links.maps").unpack_others(instance,
+    (expected_maps(self, instance)), self.host)
 end
 
 --- Returns whether a restore would change the compact maps of a service.

@@ -1,0 +1,53 @@
+-- SPDX-License-Identifier: MIT
+--
+-- maps.lua - keeps the compact maps of a service compact during an upgrade.
+--
+-- The places of the maps come from init, and not from the old state: a map that
+-- a command has made is a plain table on a member that has restarted since.
+
+local walk = require "raft.machine.links.walk"
+
+local maps = {}
+
+local compact = package.loaded["raft.compact"]
+
+--- Puts a compact map at each place of a pattern for decoding an image.
+---@param pattern table
+---@param places (string|integer)[][]
+function maps.mark(pattern, places)
+  local map = compact.new {}
+  for _, keys in ipairs(places) do
+    local t = pattern
+    for i = 1, #keys - 1 do
+      if type(t[keys[i]]) ~= "table" then
+        t[keys[i]] = {}
+      end
+      t = t[keys[i]]
+    end
+    t[keys[#keys]] = map
+  end
+end
+
+--- Makes a plain table of each compact map that a restart would make one of.
+---@param instance table
+---@param expected table<userdata, true> the maps at the places of init
+---@param host table
+function maps.unpack_others(instance, expected, host)
+  local places = {}
+  host.call_unlimited(walk.tables, instance, function(place, first)
+    if first then
+      places[place.value] = nil -- a snapshot marks a shared map as compact
+    elseif type(place.value) == "userdata" and not expected[place.value] then
+      places[place.value] = place
+    end
+  end)
+  for map, place in next, places do
+    local plain = {}
+    for key, value in compact.next, map do
+      plain[key] = value
+    end
+    rawset(place.parent.value, place.key, plain)
+  end
+end
+
+return maps
