@@ -313,6 +313,7 @@ Unit.__close = Unit.close
 ---@field caller string? the name of the client; default: none
 ---@field time string|integer|nil the clock at the start; default: "2026-01-01"
 ---@field allow string[]? kinds of warnings that raise no error
+---@field strict boolean? the warning lost_write raises an error too
 ---@field seed integer? for entry.random
 ---@field sandbox boolean?
 ---@field memory string?
@@ -326,6 +327,7 @@ local OPEN = {
   memory = { "size" },
   sandbox = { "boolean" },
   seed = { "whole", default = 1 },
+  strict = { "boolean" },
   time = { "any", default = "2026-01-01" },
 }
 
@@ -347,7 +349,7 @@ function unit.open(machine, given)
   self.machine = { machine = path, options = o.machine_options,
     sandbox = o.sandbox, memory = o.memory, instructions = o.instructions }
   self.member = member.new(self.machine, o.seed, time)
-  self.findings = findings.new(self.member.handle, o.allow or {})
+  self.findings = findings.new(self.member.handle, o.allow or {}, o.strict)
   run(self, where, function(own) own:start() end)
   return self
 end

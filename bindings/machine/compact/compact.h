@@ -16,6 +16,7 @@
 #define RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
 
 #include "bindings/compat.h"
+#include "bindings/machine/compact/copies.h"
 #include "bindings/machine/compact/map.h"
 #include "port/machine.h"
 
@@ -33,6 +34,7 @@ struct machine_compact {
   ** during the first call of new(). */
   bool starts_with_maps;
   bool is_kv;            /* the machine is the current, unmodified raft.kv */
+  struct machine_copies copies;
 };
 
 RAFT_HIDDEN_BEGIN

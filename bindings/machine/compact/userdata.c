@@ -166,6 +166,7 @@ static void push_value (lua_State *L, const struct tree_record *record) {
 static struct wire_view encode (lua_State *L, struct machine_compact *shared,
                                 int index) {
   struct raft_detail detail;
+  struct wire_view bytes;
   int status;
   detail.text[0] = '\0';
   shared->scratch->size = 0;
@@ -176,7 +177,11 @@ static struct wire_view encode (lua_State *L, struct machine_compact *shared,
   } else if (status != RAFT_OK) {
     raise_no_memory (L, shared->machine);
   }
-  return (struct wire_view){ shared->scratch->data, shared->scratch->size };
+  bytes = (struct wire_view){ shared->scratch->data, shared->scratch->size };
+  if (shared->copies.count > 0 && bytes.size > 0 && lua_istable (L, index)) {
+    machine_copies_on_write (L, shared->machine, bytes);
+  }
+  return bytes;
 }
 
 /* ---- making maps ------------------------------------------------------- */
@@ -239,6 +244,15 @@ static int map_is_compact (lua_State *L) {
   return 1;
 }
 
+/* The key and the value that were read are on top of the stack. */
+static void maybe_list_copy (lua_State *L, const struct compact_map *map,
+                             const struct tree_record *record) {
+  const struct machine_compact *shared = shared_of (map);
+  if (shared->copies.limit > 0) {
+    machine_copies_on_read (L, shared->machine, tree_record_value (record));
+  }
+}
+
 static int map_index (lua_State *L) {
   struct compact_map *map = check_map (L);
   struct compact_key key;
@@ -246,6 +260,7 @@ static int map_index (lua_State *L) {
     = read_key (L, 2, &key) ? compact_map_find (map, &key) : NULL;
   if (record != NULL) {
     push_value (L, record);
+    maybe_list_copy (L, map, record);
   }
   return record != NULL;
 }
@@ -293,6 +308,7 @@ static int map_next (lua_State *L) {
   }
   push_key (L, &key);
   push_value (L, record);
+  maybe_list_copy (L, map, record);
   return 2;
 }
 

@@ -215,6 +215,7 @@ static void migrate (lua_State *L, struct machine_job *job) {
   push_from (L, upgrade_of (job)->from);
   machine_push_entry (L, self, &job->request->entries[0]);
   field_set_number (L, "version", self->number);
+  machine_copies_begin (self);
   self->in_apply = true;
   lua_call (L, 4, 0);
   self->in_apply = false;

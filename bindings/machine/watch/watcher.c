@@ -12,6 +12,8 @@
 **   watch_holes (f, g, h)       see holes.h
 **   watch_lines (functions)     see holes.h
 **   take_hole ()                see holes.h
+**   take_copies ()              the list of compact/copies.h, and whether the
+**                               call has raised an error, even a caught one
 **   next (table, key)           Lua's own, which a machine may have replaced */
 
 #include "bindings/machine/watch/watcher.h"
@@ -141,6 +143,12 @@ static int host_take_hole (lua_State *L) {
   return machine_holes_take (L, &self_of (L)->holes);
 }
 
+static int host_take_copies (lua_State *L) {
+  machine_copies_take (L, self_of (L));
+  lua_pushboolean (L, watcher_of (L)->origins.count > 0);
+  return 2;
+}
+
 static int host_next (lua_State *L) {
   luaL_checktype (L, 1, LUA_TTABLE);
   lua_settop (L, 2);
@@ -175,7 +183,7 @@ static void body_start (lua_State *L, struct machine_job *job) {
     { "examine", machine_links_examine }, { "checking", host_checking },
     { "take_scan", host_take_scan }, { "watch_holes", host_watch_holes },
     { "take_hole", host_take_hole }, { "watch_lines", host_watch_lines },
-    { NULL, NULL }
+    { "take_copies", host_take_copies }, { NULL, NULL }
   };
   struct lua_machine *self = job->self;
   struct watcher *watcher;
@@ -368,6 +376,9 @@ static void perform_one (struct lua_machine *self,
   }
   call (self, &watch, body_before);
   watcher_of (self->L)->origins.count = 0;
+  if (request->operation == MACHINE_APPLY) {
+    machine_copies_begin (self);
+  }
   machine_state_perform (self, request);
   machine_holes_stop (&self->holes);
   if (request->status == RAFT_OK) {

@@ -21,8 +21,8 @@
 -- string.find(s) instead of s:find(), because those belong to the machine.
 
 -- Modules of raft.machine.watch, in the order in which they run.
-local CHECKS = { "errors", "handlers", "changes", "scans", "holes", "lengths",
-  "restores", "variables", "invariants" }
+local CHECKS = { "copies", "errors", "handlers", "changes", "scans", "holes",
+  "lengths", "restores", "variables", "invariants" }
 
 local error_text = require "raft.machine.error_text"
 

@@ -5,9 +5,13 @@
 
 local warnings = require "raft.sim.warnings"
 
+-- Tests passed with these mistakes before the simulator noticed them.
+local IS_MILD = { lost_write = true }
+
 ---@class raft.unit.Findings
 ---@field handle raft.core.Sim
 ---@field is_allowed table<string, true> by the kind of a warning
+---@field is_strict boolean? mild warnings fail a test too
 ---@field records integer how many records of the trace have been read
 ---@field counts table<string, integer> of the known warnings, by their keys
 local Findings = {}
@@ -60,7 +64,11 @@ function Findings:mistakes(failure)
   for _, warning in ipairs(warnings.of(notes)) do
     local before = self.counts[warning.key]
     if warning.count ~= before and not self.is_allowed[warning.kind] then
-      texts[#texts + 1] = describe(warning, before ~= nil)
+      if self.is_strict or not IS_MILD[warning.kind] then
+        texts[#texts + 1] = describe(warning, before ~= nil)
+      elseif not before then
+        warnings.write { warning }
+      end
     end
     self.counts[warning.key] = warning.count
   end
@@ -73,9 +81,11 @@ local findings = {}
 
 ---@param handle raft.core.Sim
 ---@param allowed string[] kinds of warnings
+---@param is_strict boolean?
 ---@return raft.unit.Findings
-function findings.new(handle, allowed)
-  local self = { handle = handle, is_allowed = {}, records = 0, counts = {} }
+function findings.new(handle, allowed, is_strict)
+  local self = { handle = handle, is_allowed = {}, records = 0, counts = {},
+    is_strict = is_strict }
   for _, kind in ipairs(allowed) do
     self.is_allowed[kind] = true
   end

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT
+**
+** copies.h - lists the tables that one call of a watched machine reads from
+** compact maps and writes to them, for lua/raft/machine/watch/copies.lua. No
+** Lua code runs meanwhile, so the machine's count of instructions stays. */
+
+#ifndef RAFT_BINDINGS_MACHINE_COMPACT_COPIES_H
+#define RAFT_BINDINGS_MACHINE_COMPACT_COPIES_H
+
+#include "bindings/compat.h"
+#include "wire/value.h"
+
+struct lua_machine;
+
+struct machine_copies {
+  size_t limit; /* for 'bytes'; 0: nothing is listed */
+  size_t bytes;
+  int count;    /* of the items of the list */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Begins a list, if the machine is watched. */
+void machine_copies_begin (struct lua_machine *self);
+/* The map is at stack index 1. The key and its decoded value are on top. */
+void machine_copies_on_read (lua_State *L, struct lua_machine *self,
+                             struct wire_view value);
+void machine_copies_on_write (lua_State *L, struct lua_machine *self,
+                              struct wire_view value);
+/* Ends the list and pushes it, or nil if it is empty or lacks a write. */
+void machine_copies_take (lua_State *L, struct lua_machine *self);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,139 @@
+-- SPDX-License-Identifier: MIT
+--
+-- copies_spec.lua - changes to copies from compact maps that are never stored.
+
+local Rig = require "spec.services.rig"
+local raft = require "raft"
+local warnings = require "raft.sim.warnings"
+local watched = require "spec.lua.watch.watched"
+local workshop = require "spec.support.workshop"
+
+local BANK = [[function S:init()
+    self.map = service.compact { a = { n = 1, tags = { "x" } } }
+    self.other, self.plain = service.compact(), {}
+  end
+  local function find(self) return self.map.a end
+  function S.timer:lose() find(self).n = 2 end
+  function S.timer:fail() find(self).n = 2 self:refuse "no" end
+  function S.question:look() (find(self) or {}).n = 2 end
+]]
+
+local function source_of(body, head)
+  return watched.service((head or "") .. BANK
+    .. "function S.command:run() local a = find(self) " .. body .. " end")
+end
+
+local function losses(handle)
+  local found = {}
+  for _, warning in ipairs(warnings.of(handle:notes())) do
+    assert(warning.kind ~= "unwatched", warning.text)
+    if warning.kind == "lost_write" then
+      found[#found + 1] = warning
+    end
+  end
+  return found
+end
+
+local LOST = {
+  { "a.frozen = true", "copy.frozen" },
+  { "a.n = nil", "copy.n" },
+  { "a.n = a.n + 1 return a.n", "copy.n" },
+  { 'table.insert(a.tags, "y")', "copy.tags[2]" },
+  { "a.tags[1] = nil", "copy.tags[1]" },
+  { "a.n = 2 return a.tags", "copy.n" },
+  { "a.n = 2 self.map.a = a a.late = 1", "copy.late" },
+  { "a.n = 2 self.map.a = find(self)", "copy.n" },
+  { "for _, one in pairs(self.map) do one.n = 2 end", "copy.n" },
+  { 'self:after("1s", "lose")', "copy.n" },
+}
+
+local KEPT = {
+  "a.n = 1.0",
+  "a.n = 2 self.map.a = a",
+  "a.n = 2 self.map.a = { n = a.n * 2 }",
+  "a.n = 2 self.map.a = nil",
+  "a.n = 4 / 2 return { list = { a } }",
+  "a.tags[1] = nil return a.tags",
+  'a.n = 2 self:publish("t", { account = a })',
+  "a.n = 2 self.other.b = { a }",
+  "a.n = 2 self.other = service.compact { a }",
+  "a.n = 2 self.plain.b = a",
+  "a.n = 2 for key, value in pairs(a) do self.plain[key] = value end",
+  'a.n = 2 self:refuse "no"',
+  'a.n = 2 pcall(self.refuse, self, "no")',
+  "a.n = 2 return false",
+  'self:after("1s", "fail")',
+  'a.n = 2 self.other.b = { a, ("x"):rep(2 ^ 20) }',
+}
+
+for _, head in ipairs { "", 'require "raft.semantics_5" ' } do
+  describe(head .. "a changed copy", function ()
+    local function losses_of(body)
+      local machine = watched.open(source_of(body, head))
+      local result = machine:propose "run"
+      assert(result.status == "ok" or result.value:find "^refused")
+      machine:wait()
+      assert.equal("ok", (machine.handle:query({ "look" }, { index = 3 })))
+      return losses(machine.handle)
+    end
+
+    for _, case in ipairs(LOST) do
+      it("is lost after " .. case[1], function ()
+        local found = losses_of(case[1])
+        assert.equal(1, #found)
+        assert.equal(case[2], found[1].text:match "changed (%S+),")
+      end)
+    end
+
+    for _, body in ipairs(KEPT) do
+      it("is no mistake in " .. body, function ()
+        assert.same({}, losses_of(body))
+      end)
+    end
+
+    it("is named with the lines that have read it", function ()
+      local found = losses_of("a.n = 2")[1]
+      assert.equal(5, found.line)
+      assert.matches(":5, from .*:9$", found.traceback)
+      assert.matches("^the command run got a copy", found.text)
+    end)
+  end)
+end
+
+describe("the search for lost writes", function ()
+  it("covers migrate", function ()
+    local rig = Rig.new(BANK)
+    rig.machine:watch()
+    rig:upgrade('require "raft.compact_migrate" ' .. BANK
+      .. "function S:migrate(image) image.map.a.n = 2 self:restore(image) end")
+    assert.matches("^migrate got a copy", losses(rig.machine)[1].text)
+  end)
+
+  it("leaves a long loop its memory and instructions #slow", function ()
+    local source = source_of "for _ = 1, 40000 do find(self).n = 2 end"
+    local options = { memory = 8 * 1024 * 1024, instructions = 10000000 }
+    local machine = watched.open(source, options)
+    local unwatched = Rig.of(assert(workshop.open(source, options)))
+    assert.equal("ok", machine:propose("run").status)
+    unwatched:run "run"
+    assert.equal(unwatched.machine:status().instructions,
+      machine.handle:status().instructions)
+    assert.equal(1, losses(machine.handle)[1].count)
+  end)
+
+  it("fails only a strict unit test", function ()
+    local path = workshop.write(source_of "a.n = 2")
+    local write = stub(warnings, "write")
+    finally(function ()
+      write:revert()
+      os.remove(path)
+    end)
+    assert(raft.unit(path, { allow = { "lost_write" } }):propose { "run" })
+    assert.stub(write).called(0)
+    assert(raft.unit(path):propose { "run" })
+    assert.stub(write).called(1)
+    assert.error_matches(function ()
+      raft.unit(path, { strict = true }):propose { "run" }
+    end, ":5: the command run got a copy")
+  end)
+end)
