@@ -11,7 +11,7 @@ local load = require("lib.load")
 local raft = require("raft")
 
 local MIB = arguments.count(arg[2] or 256, "MiB")
-local ORDER_BYTES = 128 -- in a compact map
+local ORDER_BYTES = 104 -- in a compact map, as measured
 local ORDERS = math.ceil(0.4 * MIB * 2 ^ 20 / ORDER_BYTES / 1000) * 1000
 local PATH, DIR = arg[1] .. "/book.lua", arg[1] .. "/1"
 local SOURCE = [[

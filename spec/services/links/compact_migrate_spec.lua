@@ -91,14 +91,14 @@ describe("an upgrade with maps at 40 % of the memory #slow", function ()
           side = "buy", price = 100, units = 5, left = 5, fills = {} }
       end
     end
-    function S.question:read() return { self.fee, self.orders[27000].id } end
+    function S.question:read() return { self.fee, self.orders[33000].id } end
   ]]
   local FEE = "function S:migrate(image) self:restore(image) self.fee = 25 end"
 
   local function filled()
     local rig = Rig.of(assert(workshop.open(Rig.file_of(BOOK),
       { memory = 8 * 1024 * 1024 })))
-    for first = 1, 27000, 100 do -- an order takes over 125 bytes
+    for first = 1, 33000, 100 do -- an order takes about 102 bytes
       rig:run("fill", first)
     end
     return rig
@@ -109,7 +109,7 @@ describe("an upgrade with maps at 40 % of the memory #slow", function ()
     assert.error_matches(function () rig:upgrade(BOOK .. FEE) end,
       'limit of 8388608 bytes; require "raft.compact_migrate"')
     rig:upgrade(ASK .. BOOK .. FEE)
-    assert.same({ 25, 27000 }, rig:ask "read")
+    assert.same({ 25, 33000 }, rig:ask "read")
   end)
 
   it("can drop a map that the new init does not make", function ()

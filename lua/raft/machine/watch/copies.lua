@@ -59,8 +59,11 @@ local function lost_field(watcher, used, copy, old, stored)
   for _, fields in ipairs { copy, old } do
     for key in host.next, fields do
       local new, path = rawget(copy, key), nil
+      if type(new) == "userdata" and old[key] == nil then
+        new = nil -- raft.records does not store a null
+      end
       if type(new) == "table" and type(old[key]) == "table" then
-        if rawequal(fields, copy) then
+        if rawequal(fields, copy) then -- both loops meet this key
           path = lost_field(watcher, used, new, old[key], stored[key])
         end
       elseif not is_same(host, new, old[key])
@@ -126,7 +129,10 @@ function copies.new(watcher)
     add_tables(host, used, call.result)
     for _, item in ipairs(items) do
       if not item.copy then
-        add_tables(host, used, decode(host, item.bytes))
+        local written = decode(host, item.bytes)
+        add_tables(host, used, written)
+        written.id = nil -- raft.records numbers a copy that has no id
+        used[host.fingerprint(written, STEPS) or written] = true
       end
     end
     items = with_losses(watcher, used, items)
