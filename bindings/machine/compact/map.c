@@ -137,6 +137,29 @@ const struct tree_record *compact_map_next (const struct compact_map *map,
   return record;
 }
 
+const struct tree_record *compact_map_previous (
+  const struct compact_map *map, const struct compact_key *before,
+  struct compact_key *key) {
+  const struct tree_record *record;
+  if (before != NULL && before->text.data == NULL) {
+    uint8_t space[INTEGER_BYTES];
+    struct wire_view bytes = integer_bytes (before->integer, space);
+    record = tree_before (&map->pairs.integers, &bytes);
+  } else {
+    record = tree_before (&map->pairs.strings,
+                          before != NULL ? &before->text : NULL);
+    if (record != NULL) {
+      *key = (struct compact_key){ .text = tree_record_key (record) };
+      return record;
+    }
+    record = tree_before (&map->pairs.integers, NULL);
+  }
+  if (record != NULL) {
+    *key = (struct compact_key){ .integer = integer_of (record) };
+  }
+  return record;
+}
+
 int compact_map_set (struct compact_map *map, const struct compact_key *key,
                      struct wire_view value, struct tree_record **old) {
   uint8_t space[INTEGER_BYTES];

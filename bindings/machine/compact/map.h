@@ -67,6 +67,10 @@ const struct tree_record *compact_map_find (const struct compact_map *map,
 const struct tree_record *compact_map_next (const struct compact_map *map,
                                             const struct compact_key *after,
                                             struct compact_key *key);
+/* Like compact_map_next, in the opposite direction. */
+const struct tree_record *compact_map_previous (
+  const struct compact_map *map, const struct compact_key *before,
+  struct compact_key *key);
 /* Stores 'value', which must be canonical MessagePack, under 'key'. A value of
 ** 0 bytes removes the key. Sets *old to the key's previous record, which the
 ** caller must release, or to NULL. Errors: RAFT_ENOMEM. */

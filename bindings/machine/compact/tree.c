@@ -76,6 +76,20 @@ const struct tree_record *tree_after (const struct tree *tree,
   return found;
 }
 
+const struct tree_record *tree_before (const struct tree *tree,
+                                       const struct wire_view *key) {
+  const struct tree_record *found = NULL;
+  for (const struct tree_node *node = tree->root; node != NULL;) {
+    unsigned at = node->count;
+    if (key != NULL) {
+      (void)tree_node_search (node, *key, &at);
+    }
+    found = at > 0 ? node->records[at - 1] : found;
+    node = tree_node_child (node, at);
+  }
+  return found;
+}
+
 /* ---- rebalancing the tree ---------------------------------------------- */
 
 static struct tree_node *add_node (struct tree *tree, struct tree_node *first) {

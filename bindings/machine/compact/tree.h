@@ -62,13 +62,16 @@ RAFT_HIDDEN_BEGIN
 void tree_record_release (struct raft_memory *memory,
                           struct tree_record *record);
 
-/* tree_find and tree_after return NULL if there is no such record. A record is
-** valid until the tree changes. */
+/* These searches return NULL if there is no such record. A record is valid
+** until the tree changes. */
 const struct tree_record *tree_find (const struct tree *tree,
                                      struct wire_view key);
 /* Returns the first record after *key, or the first of all if 'key' is NULL. */
 const struct tree_record *tree_after (const struct tree *tree,
                                       const struct wire_view *key);
+/* Returns the last record before *key, or the last of all if 'key' is NULL. */
+const struct tree_record *tree_before (const struct tree *tree,
+                                       const struct wire_view *key);
 
 /* tree_put and tree_remove set *old to the key's previous record, or to NULL.
 ** The caller must release that record. On RAFT_ENOMEM the contents of the tree

@@ -301,6 +301,26 @@ static int map_next (lua_State *L) {
   return 2;
 }
 
+/* Implements ordered.previous (map, key), where nil starts at the end. */
+static int map_previous (lua_State *L) {
+  struct compact_map *map = machine_compact_test (L, 1);
+  struct compact_key key;
+  bool has_key = read_key (L, 2, &key);
+  const struct tree_record *record;
+  if (map == NULL || !(has_key || lua_isnoneornil (L, 2))) {
+    return luaL_error (L, "previous: expected a compact map, and a string, a "
+                          "whole number or nil");
+  }
+  record = compact_map_previous (map, has_key ? &key : NULL, &key);
+  if (record == NULL) {
+    lua_pushnil (L);
+    return 1;
+  }
+  push_key (L, &key);
+  push_value (L, record);
+  return 2;
+}
+
 static int map_pairs (lua_State *L) {
   lua_pushcfunction (L, map_next);
   lua_pushvalue (L, 1);
@@ -352,7 +372,8 @@ void machine_compact_open (lua_State *L, struct lua_machine *self) {
   };
   static const luaL_Reg functions[] = {
     { "is_compact", map_is_compact }, { "count", map_count },
-    { "keys", map_keys }, { "next", map_next }, { NULL, NULL }
+    { "keys", map_keys }, { "next", map_next }, { "previous", map_previous },
+    { NULL, NULL }
   };
   self->compact = (struct machine_compact){ .memory = { resize },
                                             .machine = self };

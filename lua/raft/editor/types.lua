@@ -52,4 +52,5 @@
 ---@field less fun(a: any, b: any): boolean whether key a sorts before key b
 ---@field next fun(t: table, key: any?): any, any like next, in key order
 ---@field pairs fun(t: table): function, any, any like pairs, in key order
+---@field previous fun(map: table, key: any?): any, any of a compact map
 ---@field sort fun(list: any[], less: (fun(a: any, b: any): boolean)?) is stable

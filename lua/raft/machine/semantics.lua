@@ -28,6 +28,8 @@ local CHANGES = {
     local tables = made.content[made.globals.table]
     tables.insert = made.in_c.insert or tables.insert
     tables.move = made.in_c.move or tables.move
+    made.content[made.ordered].previous
+      = package.loaded["raft.compact"].previous
   end,
 }
 
