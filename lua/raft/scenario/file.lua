@@ -96,6 +96,7 @@ local needs_machine = setmetatable({}, { __mode = "k" })
 
 local function is_for_machines(name)
   return semantics.ASKED[name] ~= nil or name == "raft.service"
+    or name == "raft.records"
     or (name .. "."):find "^raft%.services%." ~= nil
 end
 

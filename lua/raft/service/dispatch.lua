@@ -100,6 +100,7 @@ end
 -- Runs an entry. The lines move on even if a handler raises an error.
 local function run(self, entry, body, argument)
   running.begin(entry)
+  running.own = self._service
   local ok, result = pcall(body, self, argument)
   if self._service.lines.count > 0 then
     turns.advance(self)

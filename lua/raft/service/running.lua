@@ -11,6 +11,7 @@ local null = require("raft").null
 local running = {
   time = nil, ---@type integer? of the entry, or of the state that is read
   entry = nil, ---@type table? while a command or a timer runs
+  own = nil, ---@type raft.service.State? of the service that applies it
   view = nil, ---@type table? while a question runs
   caller = nil, ---@type string? the name of the client
   name = nil, ---@type string? of the command or question, as the client sent it
@@ -36,6 +37,7 @@ function running.begin(entry, view)
   running.entry, running.view, running.is_reading = entry, view, view ~= nil
   running.time, running.caller, running.asked = source.time, source.client, 0
   running.is_timer, running.dropped_bytes, running.name = false, 0, nil
+  running.own = nil
   if running.woken[1] then
     running.woken = {}
   end

@@ -28,6 +28,10 @@ local function invalid(expected, value)
       or tostring(value)))
 end
 
+--- Refuses the call, and says what was expected in place of a value.
+---@type fun(expected: string, value: any): any
+values.invalid = invalid
+
 -- A guard, its command and their timer tend to read the same duration.
 local last_text, last_us = "0s", 0
 

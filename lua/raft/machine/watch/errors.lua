@@ -19,7 +19,7 @@ end
 
 -- dispatch.lua only objects to what a client has sent.
 local function is_library(file)
-  return (begins(file, "raft/service/") or file == "raft/service.lua")
+  return (find(file, "^raft/service[/.]") or find(file, "^raft/records[/.]"))
     and file ~= "raft/service/dispatch.lua"
 end
 
