@@ -54,6 +54,15 @@ local Machine = { apply = dispatch.apply, query = dispatch.query,
 
 -- The user's migrate, by the function that wrap_migrate has made of it.
 local migrate_of = {}
+local is_migrating = false
+
+-- Calls a hook of raft/records.lua, if the service has collections.
+local function call_records(self, hook, ...)
+  local hooks = self["service.records"]
+  if hooks then
+    hooks[hook](...)
+  end
+end
 
 -- What lint and the simulator watch (machine/watch.lua).
 Machine["service.library"] = { running = running, invariants_of = invariants.of,
@@ -66,6 +75,7 @@ end
 -- bindings/machine/migrate.c calls this after an upgrade's restore or migrate.
 Machine["service.upgraded"] = function(self)
   timers.retry_errors(self._service.timers)
+  call_records(self, "upgraded", self)
 end
 
 function Machine:snapshot()
@@ -104,6 +114,9 @@ function Machine:restore(image)
   for name, value in pairs(image) do
     self[name] = like(rawget(self, name), value, {})
   end
+  if is_migrating then
+    call_records(self, "convert", self)
+  end
   state.adopt(self, fresh)
   for kind in pairs(self._service.timers.kinds) do
     if not self.timer[kind] and timers.has_kind(self._service.timers, kind) then
@@ -117,7 +130,10 @@ classes.standard = { snapshot = Machine.snapshot, restore = Machine.restore }
 -- Runs a part's init, and adds the fields that it makes to the instance.
 local function init(self, part, options)
   local made = setmetatable({}, { __index = self })
-  part.init(made, options)
+  call_records(self, "init", made, part)
+  if part.init then
+    part.init(made, options)
+  end
   for name, value in pairs(made) do
     if self[name] ~= nil then
       error("init: the name " .. tostring(name) .. " belongs to a method or to"
@@ -158,7 +174,12 @@ local function wrap_migrate(class)
     function class.migrate(self, image, ...)
       local fresh = self._service
       local is_service = type(image) == "table" and image._service ~= nil
+      if is_service then
+        call_records(self, "open", image)
+      end
+      is_migrating = true
       migrate(self, image, ...)
+      is_migrating = false
       if is_service and self._service == fresh then
         running.warn("migrate", "migrate has not called self:restore(image),"
           .. " so the timers, events and waiters are lost, and all fields that"
@@ -179,9 +200,7 @@ local function new_instance(class, options)
   check_handlers(class, dispatch)
   for _, part in ipairs(class._parts) do
     check_handlers(class, part)
-    if part.init then
-      init(self, part, options)
-    end
+    init(self, part, options)
     drop_guards(class, part)
   end
   for name in pairs(class.ready) do

@@ -6,6 +6,7 @@
 -- outside the sandbox, and changes nothing there.
 
 local path = require "raft.state.path"
+local records = require "raft.state.records"
 local service = require "raft.state.service"
 local shown = require "raft.state.shown"
 
@@ -66,15 +67,29 @@ local function without_methods(instance)
   return fields
 end
 
--- Returns a service's state with a readable '_service'. With 'steps', only the
--- part on that path is complete.
+local function records_of(host, collection, question, steps)
+  local made = records.readable(collection, steps,
+    question.as_shown and question.limit or nil)
+  return next(made) ~= nil and made or host.map {}
+end
+
+-- Returns a service's state with readable collections and '_service'. With
+-- 'steps', only the part on that path is complete.
 local function with_readable(host, instance, state, question, steps)
-  if steps[1] and steps[1][1] ~= "_service" then
+  local hooks, first = instance["service.records"], steps[1] and steps[1][1]
+  if hooks and hooks.is_collection(rawget(state, first)) then
+    return { [first] = records_of(host, state[first], question, steps) }
+  elseif steps[1] and first ~= "_service" then
     return state
   end
   local made = {}
   if not steps[1] then
     made = without_methods(state)
+  end
+  for name, value in next, made do
+    if hooks and hooks.is_collection(value) then
+      made[name] = records_of(host, value, question, steps)
+    end
   end
   made._service = service.readable({ own = state._service, map = host.map,
     verbs = instance.command or {}, is_stable = question.is_stable }, steps)
@@ -159,7 +174,13 @@ function look.answer(host, instance, question, is_sandboxed)
   end
   local value, count = follow(readable(steps), steps, answer)
   if count < #steps and question.explains then
-    value, count = follow(readable {}, steps, answer) -- now with all keys
+    local found = {}
+    repeat -- with all keys at the end of the part that exists
+      for i = #found + 1, count do
+        found[i] = steps[i]
+      end
+      value, count = follow(readable(found), steps, answer)
+    until count <= #found
   end
   if count < #steps then
     if question.explains then

@@ -1,0 +1,106 @@
+-- SPDX-License-Identifier: MIT
+--
+-- records.lua - raft.records: collections of records with indexes, for
+-- services. See docs/records.md.
+--
+-- A collection is a field of the state, and holds its own definition. So a
+-- restart runs no code of this library, and migrate can use the old indexes.
+
+require "raft.semantics_5"
+
+local Collection = require "raft.records.collection"
+local definition = require "raft.records.definition"
+local ordered = require "raft.ordered"
+local state = require "raft.service.state"
+local store = require "raft.records.store"
+
+---@class raft.records
+local records = {}
+
+local definitions_of = {} -- by part, then by name
+
+-- What raft/service.lua calls, through the field "service.records" of a class.
+local hooks = {}
+
+local function new_collection(name, given)
+  return setmetatable(store.new(name, definition.read(given)), Collection)
+end
+
+function hooks.is_collection(value)
+  return rawequal(getmetatable(value), Collection)
+end
+
+-- Adds the collections of a part to the fields that its init makes.
+function hooks.init(fields, part)
+  for name, given in pairs(definitions_of[part] or {}) do
+    fields[name] = new_collection(name, given)
+  end
+end
+
+-- A collection that this version does not define arrives with plain tables.
+function hooks.open(image)
+  for _, value in pairs(image) do
+    if hooks.is_collection(value) then
+      value.rows = ordered.compact(value.rows)
+      value.entries = ordered.compact(value.entries)
+    end
+  end
+end
+
+-- Gives the collections of an older version the definitions of this one.
+-- Returns the set of their names.
+function hooks.convert(self)
+  local is_defined = {}
+  for _, part in ipairs(self._parts) do
+    for name, given in pairs(definitions_of[part] or {}) do
+      self[name] = self[name] or new_collection(name, given)
+      if not hooks.is_collection(self[name]) then
+        error("the field " .. name .. " is no collection yet; in migrate, take"
+          .. " it out of the image, restore, and put its records", 0)
+      end
+      store.redefine(self[name], name, definition.read(given))
+      is_defined[name] = true
+    end
+  end
+  return is_defined
+end
+
+function hooks.upgraded(self)
+  local is_defined = hooks.convert(self)
+  for name, value in pairs(self) do
+    if hooks.is_collection(value) and not is_defined[name] then
+      if value:count() > 0 then
+        error("the collection " .. name .. " has records, but no definition;"
+          .. " to drop it, set image." .. name .. " = nil in migrate", 0)
+      end
+      self[name] = nil
+    end
+  end
+  state.recount(self, store.ACCOUNT)
+end
+
+--- Gives a service a collection, which its handlers find in self[name].
+---@param part raft.Service
+---@param name string
+---@param given raft.records.Definition?
+function records.define(part, name, given)
+  if type(part) ~= "table" or not rawget(part, "_parts")
+     or type(name) ~= "string" then
+    error("records.define: expected a service and a name, at the top of a"
+      .. " file", 2)
+  end
+  local defined = definitions_of[part] or {}
+  local ok, message = pcall(definition.read, given or {})
+  if not ok then
+    error("records.define: " .. name .. ": " .. tostring(message), 2)
+  elseif defined[name] then
+    error("records.define: two collections have the name " .. name, 2)
+  end
+  definitions_of[part], defined[name] = defined, given or {}
+  part["service.records"] = hooks
+  state.add_account(part, store.ACCOUNT, function(self)
+    return hooks.is_collection(self[name]) and self[name].bytes or 0
+  end)
+end
+
+return records

@@ -1,0 +1,147 @@
+-- SPDX-License-Identifier: MIT
+--
+-- collection.lua - the methods of a collection.
+
+local Selection = require "raft.records.selection"
+local classes = require "raft.service.classes"
+local null = require("raft").null
+local ordered = require "raft.ordered"
+local running = require "raft.service.running"
+local store = require "raft.records.store"
+local values = require "raft.service.values"
+
+---@class raft.records.Collection: raft.records.Store
+local Collection = {}
+Collection.__index = Collection
+classes.add("raft.records", Collection)
+
+-- Returns the place of the first 'count' values. A nil is refused, because a
+-- missing argument of a client would otherwise select more records.
+local function place_of(self, index, count, ...)
+  local place = index.tag
+  for at = 1, count do
+    place = place .. store.encode(self, index, at, (select(at, ...)))
+  end
+  return place
+end
+
+local function row_of(self, count, ...)
+  if count ~= #self.key.fields then
+    error("expected the key of " .. self.name .. " ("
+      .. table.concat(self.key.fields, ", ") .. "), got " .. count
+      .. " values", 0)
+  end
+  return place_of(self, self.key, count, ...)
+end
+
+local function assign(record, fields)
+  if type(fields) ~= "table" then
+    values.invalid("a table of fields", fields)
+  end
+  for name, value in pairs(fields) do
+    if value == null then
+      record[name] = nil
+    else
+      record[name] = value
+    end
+  end
+  return record
+end
+
+--- Returns a copy of a record.
+---@param ... any the key
+---@return table?
+function Collection:get(...)
+  return self.rows[row_of(self, select("#", ...), ...)]
+end
+
+--- Adds or replaces a record.
+---@param record table
+---@return table stored with its id, and without null
+function Collection:put(record)
+  running.check_writing "put"
+  local new = assign({}, record)
+  if self.key.is_numbered and new.id == nil then
+    new.id = self.last_id + 1
+  end
+  local row = store.place(self, self.key, new)
+  store.write(self, row, self.rows[row], new)
+  return self.rows[row]
+end
+
+--- Sets some fields of a record.
+---@param ... any the key, then a table of fields; raft.null removes a field
+---@return table? stored nil: there is no such record
+function Collection:update(...)
+  running.check_writing "update"
+  local row = row_of(self, select("#", ...) - 1, ...)
+  local old = self.rows[row]
+  if not old then
+    return nil
+  end
+  local new = assign(assign({}, old), (select(-1, ...)))
+  if store.place(self, self.key, new) ~= row then
+    running.refuse("invalid", "an update cannot change a key of " .. self.name)
+  end
+  store.write(self, row, old, new)
+  return self.rows[row]
+end
+
+--- Removes a record.
+---@param ... any the key
+---@return table? removed
+function Collection:delete(...)
+  running.check_writing "delete"
+  local row = row_of(self, select("#", ...), ...)
+  local old = self.rows[row]
+  store.write(self, row, old, nil)
+  return old
+end
+
+--- Selects the records with these values in the first fields of an index.
+---@param name string of the index, or "key"
+---@param ... any
+---@return raft.records.Selection
+function Collection:by(name, ...)
+  local index, map, count = self.indexes[name], self.entries, select("#", ...)
+  if name == "key" then
+    index, map = self.key, self.rows
+  end
+  if not index then
+    error("by: " .. self.name .. " has no index " .. tostring(name), 0)
+  elseif count > #index.fields then
+    error("by: got more values than the index " .. name .. " has fields", 0)
+  end
+  return setmetatable({ store = self, index = index, map = map,
+    next_field = count + 1, prefix = place_of(self, index, count, ...) },
+    Selection)
+end
+
+---@param options raft.records.Options?
+---@return fun(): table?
+function Collection:range(options)
+  return self:by("key"):range(options)
+end
+
+---@param options raft.records.Options?
+---@return table?
+function Collection:first(options)
+  return self:by("key"):first(options)
+end
+
+---@param options raft.records.Options?
+---@return integer
+function Collection:count(options)
+  if options == nil then
+    return ordered.count(self.rows)
+  end
+  return self:by("key"):count(options)
+end
+
+---@param options raft.records.Options?
+---@return { records: table[], cursor: string? }
+function Collection:page(options)
+  return self:by("key"):page(options)
+end
+
+return Collection

@@ -1,0 +1,83 @@
+-- SPDX-License-Identifier: MIT
+--
+-- definition.lua - checks the definition of a collection.
+
+local encode = require("raft.records.sortable").encode
+
+local definition = {}
+
+local FIELDS_MAX = 8 -- so that a full page and its cursor fit into an answer
+
+---@class raft.records.Definition
+---@field key string[]? default: a running number in the field 'id'
+---@field indexes table<string, table>? lists of fields, with 'unique', 'where'
+
+---@class raft.records.Index the key of a collection is one too
+---@field fields string[]
+---@field descending boolean[] for each field
+---@field where table<string, any>
+---@field is_unique boolean
+---@field is_numbered boolean? a key that put assigns
+---@field signature string differs if the definition does
+---@field tag string begins each of its places; store.lua sets it
+
+local function expect(holds, expected, name)
+  if not holds then
+    error("expected " .. expected .. ", at " .. tostring(name), 0)
+  end
+end
+
+local function read_index(name, given)
+  expect(type(given) == "table" and given[1] and #given <= FIELDS_MAX,
+    "a list of 1 to " .. FIELDS_MAX .. " fields", name)
+  local index = { fields = {}, descending = {}, where = {},
+    is_unique = given.unique == true }
+  local signature = ""
+  for at, value in pairs(given) do
+    local path = name .. "." .. tostring(at)
+    if at == #index.fields + 1 then
+      expect(type(value) == "string" and encode(value), "a field's name", path)
+      index.fields[at] = value:match "^%-?(.*)"
+      index.descending[at] = index.fields[at] ~= value
+      expect(name ~= "key" or not index.descending[at], "no minus", path)
+      signature = signature .. encode(value)
+    else
+      expect(name ~= "key", "only fields", path)
+      expect(at == "unique" and type(value) == "boolean"
+        or at == "where" and type(value) == "table",
+        "a field, unique = true or where = {...}", path)
+    end
+  end
+  signature = signature .. encode(index.is_unique)
+  for field, value in pairs(given.where or {}) do
+    expect(type(field) == "string" and encode(value),
+      "fields with a number, a boolean or a string", name .. ".where")
+    index.where[field] = value
+    signature = signature .. encode(field) .. encode(value)
+  end
+  index.signature = signature
+  return index
+end
+
+--- Returns new tables for a definition, or raises an error.
+---@param given raft.records.Definition
+---@return raft.records.Index key
+---@return table<string, raft.records.Index> indexes
+function definition.read(given)
+  expect(type(given) == "table", "a table", "the definition")
+  for name, value in pairs(given) do
+    expect((name == "key" or name == "indexes") and type(value) == "table",
+      "key = {...} or indexes = {...}", name)
+  end
+  local key, indexes = read_index("key", given.key or { "id" }), {}
+  key.is_numbered = given.key == nil
+  key.signature = key.signature .. encode(key.is_numbered)
+  for name, index in pairs(given.indexes or {}) do
+    expect(type(name) == "string" and name ~= "key", 'a name other than "key"',
+      "indexes." .. tostring(name))
+    indexes[name] = read_index("indexes." .. name, index)
+  end
+  return key, indexes
+end
+
+return definition

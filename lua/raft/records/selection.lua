@@ -1,0 +1,170 @@
+-- SPDX-License-Identifier: MIT
+--
+-- selection.lua - reads a part of an index: ranges, counts and pages.
+--
+-- Each step searches from the last position, so writes disturb no loop. A
+-- cursor is such a position in hexadecimal.
+
+local LAST = require("raft.records.sortable").LAST
+local ordered = require "raft.ordered"
+local running = require "raft.service.running"
+local store = require "raft.records.store"
+local values = require "raft.service.values"
+
+---@class raft.records.Selection
+---@field store raft.records.Store
+---@field index raft.records.Index
+---@field map table the rows or the entries
+---@field prefix string of all its positions in the map
+---@field next_field integer the first one that the prefix leaves open
+local Selection = {}
+Selection.__index = Selection
+
+---@class raft.records.Options
+---@field min any?
+---@field max any?
+---@field above any?
+---@field below any?
+---@field reverse boolean?
+---@field cursor string?
+---@field limit integer? only for a page
+
+local LIMIT, LIMIT_MAX = 50, 1000
+local OPTIONS = { min = true, max = true, above = true, below = true,
+  reverse = true, cursor = true }
+local PAGE_OPTIONS = values.with(OPTIONS, "limit", true)
+local BOUNDS = {
+  min = { is_lower = true, is_inclusive = true },
+  max = { is_lower = false, is_inclusive = true },
+  above = { is_lower = true, is_inclusive = false },
+  below = { is_lower = false, is_inclusive = false },
+}
+local HEX, BYTES = {}, {}
+for code = 0, 255 do
+  local byte, hex = string.char(code), string.format("%02x", code)
+  HEX[byte], BYTES[hex] = hex, byte
+end
+
+local function read_cursor(self, cursor)
+  local position = type(cursor) == "string" and cursor:gsub("..", BYTES)
+  if not position or #position * 2 ~= #cursor
+     or position:sub(1, #self.prefix) ~= self.prefix then
+    running.refuse("invalid_cursor", "expected a cursor of this list of "
+      .. self.store.name .. "; begin again without a cursor")
+  end
+  return position
+end
+
+-- Returns low and high, such that low <= position < high.
+local function ends_of(self, options)
+  local low, high, at = self.prefix, self.prefix .. LAST, self.next_field
+  local function narrow(is_low, position)
+    if is_low and position > low then
+      low = position
+    elseif not is_low and position < high then
+      high = position
+    end
+  end
+  for name, value in pairs(options) do
+    local bound = BOUNDS[name]
+    if bound and not self.index.fields[at] then
+      running.refuse("invalid", "the index has no further field for " .. name)
+    elseif bound then
+      local is_low = bound.is_lower ~= self.index.descending[at]
+      local place = self.prefix .. store.encode(self.store, self.index, at,
+        value)
+      narrow(is_low, is_low == bound.is_inclusive and place or place .. LAST)
+    elseif name == "cursor" and options.reverse then
+      narrow(false, read_cursor(self, value))
+    elseif name == "cursor" then
+      narrow(true, read_cursor(self, value) .. "\0")
+    elseif name == "reverse" and type(value) ~= "boolean" then
+      values.invalid("true or false as reverse", value)
+    end
+  end
+  return low, high
+end
+
+-- Iterates over the positions, and their values in the map.
+local function walk(self, options)
+  local low, high = ends_of(self, options)
+  local map, step, last = self.map, ordered.previous, high
+  if not options.reverse then
+    step, last = ordered.next, nil
+  end
+  return function()
+    local position, value = step(map, last or (ordered.previous(map, low)))
+    if position and position >= low and position < high then
+      last = position
+      return position, value
+    end
+  end
+end
+
+-- Returns the record at a position, and its row if that is another string.
+local function record_at(self, position, value)
+  if type(value) == "table" then
+    return value
+  end
+  local row = position:sub(-value)
+  return self.store.rows[row], row
+end
+
+--- Iterates over copies of the records.
+---@param options raft.records.Options?
+---@return fun(): table?
+function Selection:range(options)
+  local positions = walk(self, values.options(options, OPTIONS))
+  local is_seen = {} -- or a loop that moves records ahead would never end
+  return function()
+    for position, value in positions do
+      local record, row = record_at(self, position, value)
+      if not row or running.is_reading then
+        return record
+      elseif not is_seen[row] then
+        is_seen[row] = true
+        return record
+      end
+    end
+    return nil
+  end
+end
+
+---@param options raft.records.Options?
+---@return table?
+function Selection:first(options)
+  return self:range(options)()
+end
+
+---@param options raft.records.Options?
+---@return integer
+function Selection:count(options)
+  local count = 0
+  for _ in walk(self, values.options(options, OPTIONS)) do
+    count = count + 1
+  end
+  return count
+end
+
+--- Returns some records, and a cursor if there are more.
+---@param options raft.records.Options?
+---@return { records: table[], cursor: string? }
+function Selection:page(options)
+  options = values.options(options, PAGE_OPTIONS)
+  local limit = values.whole(options.limit or LIMIT, "limit")
+  if limit < 1 or limit > LIMIT_MAX then
+    values.invalid("a limit from 1 to " .. LIMIT_MAX, limit)
+  end
+  local list, bytes, last = {}, 0, ""
+  for position, value in walk(self, options) do
+    local record = record_at(self, position, value)
+    bytes = bytes + values.size(record)
+    if #list == limit or bytes > store.RECORD_BYTES then
+      return { records = list, cursor = (last:gsub(".", HEX)) }
+    end
+    list[#list + 1], last = record, position
+  end
+  return { records = list }
+end
+
+return Selection

@@ -1,0 +1,244 @@
+-- SPDX-License-Identifier: MIT
+--
+-- store.lua - the stored form of a collection, and all changes to it.
+--
+-- A place is the tag of an index, followed by sortable values. 'rows' has each
+-- record at the place of its key, called its row. 'entries' maps place .. row
+-- to the length of the row. All indexes share that map, so that an upgrade
+-- need not unpack an index which the new version lacks. No tag is used twice.
+
+local ordered = require "raft.ordered"
+local room = require "raft.service.room"
+local running = require "raft.service.running"
+local sortable = require "raft.records.sortable"
+local values = require "raft.service.values"
+
+local store = {
+  ACCOUNT = "records", -- only one, since each account has a reserve
+  RECORD_BYTES = 512 * 1024,
+}
+
+local PAIR_BYTES = 40 -- what a compact map with half-full nodes adds to a pair
+
+---@class raft.records.Store
+---@field name string
+---@field key raft.records.Index
+---@field indexes table<string, raft.records.Index>
+---@field rows table<string, table>
+---@field entries table<string, integer>
+---@field bytes integer
+---@field last_id integer
+---@field last_tag integer
+
+--- Encodes a value for a field of an index, or refuses the call.
+---@param self raft.records.Store
+---@param index raft.records.Index
+---@param at integer the position of the field
+---@param value any
+---@return string
+function store.encode(self, index, at, value)
+  return sortable.encode(value, index.descending[at]) or values.invalid(
+    sortable.EXPECTED .. " as the " .. index.fields[at] .. " in " .. self.name,
+    value)
+end
+
+--- Returns the place of a record, or refuses the call.
+---@param self raft.records.Store
+---@param index raft.records.Index
+---@param record table
+---@return string
+function store.place(self, index, record)
+  local place = index.tag
+  for at, field in ipairs(index.fields) do
+    place = place .. store.encode(self, index, at, record[field])
+  end
+  return place
+end
+
+-- Returns nil if the index leaves the record out.
+local function place_if_listed(self, index, record)
+  for field, value in pairs(index.where) do
+    if record[field] ~= value then
+      return nil
+    end
+  end
+  for _, field in ipairs(index.fields) do
+    if record[field] == nil then
+      return nil
+    end
+  end
+  return store.place(self, index, record)
+end
+
+local function describe(index, record)
+  local parts = {}
+  for at, field in ipairs(index.fields) do
+    parts[at] = field .. " = " .. tostring(record[field])
+  end
+  return "{" .. table.concat(parts, ", ") .. "}"
+end
+
+-- A client does not learn whose record it has met.
+local function refuse_duplicate(self, index, other)
+  local owner = "another record"
+  if not running.entry then
+    owner = "the record " .. describe(self.key, other)
+  end
+  running.refuse("duplicate", owner .. " of " .. self.name .. " already has "
+    .. describe(index, other))
+end
+
+-- Returns the entry for a record that is not yet at this place.
+local function new_entry(self, index, place, row)
+  local taken = index.is_unique and values.first(self.entries, place)
+  if taken then
+    refuse_duplicate(self, index, self.rows[taken:sub(#place + 1)])
+  end
+  return place .. row
+end
+
+local function bytes_of(row, record)
+  if not record then
+    return 0
+  end
+  local size = values.size(record)
+  if size > store.RECORD_BYTES then
+    running.refuse("too_large", "expected a record of at most "
+      .. store.RECORD_BYTES .. " bytes, got " .. tostring(size))
+  end
+  return PAIR_BYTES + #row + size
+end
+
+--- Replaces a record. All that can fail comes before the first change.
+---@param self raft.records.Store
+---@param row string
+---@param old table? what the row holds
+---@param new table?
+function store.write(self, row, old, new)
+  local growth = bytes_of(row, new) - bytes_of(row, old)
+  local last_id, removed, added = self.last_id, {}, {}
+  if new and self.key.is_numbered then
+    last_id = math.max(last_id, values.whole(new.id, "id"))
+  end
+  for _, index in pairs(self.indexes) do
+    local from = old and place_if_listed(self, index, old)
+    local to = new and place_if_listed(self, index, new)
+    if from and from ~= to then
+      removed[#removed + 1] = from .. row
+      growth = growth - (PAIR_BYTES + #from + #row)
+    end
+    if to and from ~= to then
+      added[#added + 1] = new_entry(self, index, to, row)
+      growth = growth + (PAIR_BYTES + #to + #row)
+    end
+  end
+  local own = running.own -- nil in init and upgrades, which count afterwards
+  if own then
+    room.check(own, store.ACCOUNT, growth)
+  end
+  self.rows[row] = new -- fails if the record cannot be encoded
+  for _, entry in ipairs(removed) do
+    self.entries[entry] = nil
+  end
+  for _, entry in ipairs(added) do
+    self.entries[entry] = #row
+  end
+  self.bytes, self.last_id = self.bytes + growth, last_id
+  if own then
+    room.add(own, store.ACCOUNT, growth)
+  end
+end
+
+-- ---- changing the definition ------------------------------------------------
+
+local function give_tag(self, index)
+  self.last_tag = self.last_tag + 1
+  index.tag = tostring(self.last_tag) .. ":"
+end
+
+-- Calls convert(row, record) for all records, and names one that fails.
+local function convert_each(self, target, convert)
+  for row, record in pairs(self.rows) do
+    local ok, message = pcall(convert, row, record)
+    if not ok then
+      error("the record " .. describe(self.key, record) .. " does not fit "
+        .. target .. ": " .. tostring(message):gsub("^refused%b(): ", ""), 0)
+    end
+  end
+end
+
+local function add_index(self, name, index)
+  give_tag(self, index)
+  convert_each(self, "the index " .. name, function(row, record)
+    local place = place_if_listed(self, index, record)
+    if place then
+      self.entries[new_entry(self, index, place, row)] = #row
+      self.bytes = self.bytes + PAIR_BYTES + #place + #row
+    end
+  end)
+  self.indexes[name] = index
+end
+
+local function drop_index(self, name)
+  local tag = self.indexes[name].tag
+  local entry = values.first(self.entries, tag)
+  while entry do
+    self.entries[entry], self.bytes = nil, self.bytes - PAIR_BYTES - #entry
+    entry = values.first(self.entries, tag)
+  end
+  self.indexes[name] = nil
+end
+
+-- The collection must have no indexes.
+local function change_key(self, key)
+  local moved = store.new(self.name, key, {})
+  give_tag(self, key)
+  convert_each(self, "the new key of " .. self.name, function(old_row, record)
+    local row = store.place(self, key, record)
+    if moved.rows[row] then
+      refuse_duplicate(self, key, moved.rows[row])
+    end
+    store.write(moved, row, nil, record)
+    self.rows[old_row] = nil
+  end)
+  self.key, self.rows, self.bytes = key, moved.rows, moved.bytes
+  self.last_id = math.max(self.last_id, moved.last_id)
+end
+
+--- Rebuilds what differs from a definition, or raises an error.
+---@param self raft.records.Store
+---@param name string
+---@param key raft.records.Index
+---@param indexes table<string, raft.records.Index>
+function store.redefine(self, name, key, indexes)
+  local has_new_key = key.signature ~= self.key.signature
+  self.name = name
+  for index_name, old in pairs(self.indexes) do
+    local new = indexes[index_name]
+    if has_new_key or not new or new.signature ~= old.signature then
+      drop_index(self, index_name)
+    end
+  end
+  if has_new_key then
+    change_key(self, key)
+  end
+  for index_name, index in pairs(indexes) do
+    if not self.indexes[index_name] then
+      add_index(self, index_name, index)
+    end
+  end
+end
+
+---@param name string
+---@param key raft.records.Index
+---@param indexes table<string, raft.records.Index>
+---@return raft.records.Store
+function store.new(name, key, indexes)
+  local self = { key = key, indexes = {}, rows = ordered.compact(),
+    entries = ordered.compact(), bytes = 0, last_id = 0, last_tag = 0 }
+  give_tag(self, key)
+  store.redefine(self, name, key, indexes)
+  return self
+end
+
+return store
