@@ -10,7 +10,6 @@ require "raft.semantics_5"
 
 local Collection = require "raft.records.collection"
 local definition = require "raft.records.definition"
-local ordered = require "raft.ordered"
 local state = require "raft.service.state"
 local store = require "raft.records.store"
 
@@ -34,16 +33,6 @@ end
 function hooks.init(fields, part)
   for name, given in pairs(definitions_of[part] or {}) do
     fields[name] = new_collection(name, given)
-  end
-end
-
--- A collection that this version does not define arrives with plain tables.
-function hooks.open(image)
-  for _, value in pairs(image) do
-    if hooks.is_collection(value) then
-      value.rows = ordered.compact(value.rows)
-      value.entries = ordered.compact(value.entries)
-    end
   end
 end
 

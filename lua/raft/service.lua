@@ -174,9 +174,6 @@ local function wrap_migrate(class)
     function class.migrate(self, image, ...)
       local fresh = self._service
       local is_service = type(image) == "table" and image._service ~= nil
-      if is_service then
-        call_records(self, "open", image)
-      end
       is_migrating = true
       migrate(self, image, ...)
       is_migrating = false

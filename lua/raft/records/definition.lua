@@ -16,6 +16,7 @@ local FIELDS_MAX = 8 -- so that a full page and its cursor fit into an answer
 ---@field fields string[]
 ---@field descending boolean[] for each field
 ---@field where table<string, any>
+---@field read string[] the fields, then those of 'where'
 ---@field is_unique boolean
 ---@field is_numbered boolean? a key that put assigns
 ---@field signature string differs if the definition does
@@ -30,7 +31,7 @@ end
 local function read_index(name, given)
   expect(type(given) == "table" and given[1] and #given <= FIELDS_MAX,
     "a list of 1 to " .. FIELDS_MAX .. " fields", name)
-  local index = { fields = {}, descending = {}, where = {},
+  local index = { fields = {}, descending = {}, where = {}, read = {},
     is_unique = given.unique == true }
   local signature = ""
   for at, value in pairs(given) do
@@ -38,6 +39,7 @@ local function read_index(name, given)
     if at == #index.fields + 1 then
       expect(type(value) == "string" and encode(value), "a field's name", path)
       index.fields[at] = value:match "^%-?(.*)"
+      index.read[at] = index.fields[at]
       index.descending[at] = index.fields[at] ~= value
       expect(name ~= "key" or not index.descending[at], "no minus", path)
       signature = signature .. encode(value)
@@ -52,7 +54,7 @@ local function read_index(name, given)
   for field, value in pairs(given.where or {}) do
     expect(type(field) == "string" and encode(value),
       "fields with a number, a boolean or a string", name .. ".where")
-    index.where[field] = value
+    index.where[field], index.read[#index.read + 1] = value, field
     signature = signature .. encode(field) .. encode(value)
   end
   index.signature = signature

@@ -4,8 +4,8 @@
 --
 -- A place is the tag of an index, followed by sortable values. 'rows' has each
 -- record at the place of its key, called its row. 'entries' maps place .. row
--- to the length of the row. All indexes share that map, so that an upgrade
--- need not unpack an index which the new version lacks. No tag is used twice.
+-- to the length of the row. No tag is used twice, so a cursor fits only the
+-- index that has made it. A newer library must accept this layout.
 
 local ordered = require "raft.ordered"
 local room = require "raft.service.room"
@@ -57,17 +57,24 @@ end
 
 -- Returns nil if the index leaves the record out.
 local function place_if_listed(self, index, record)
-  for field, value in pairs(index.where) do
-    if record[field] ~= value then
-      return nil
-    end
-  end
-  for _, field in ipairs(index.fields) do
-    if record[field] == nil then
+  for _, field in ipairs(index.read) do
+    local value, wanted = record[field], index.where[field]
+    if value == nil or wanted ~= nil and value ~= wanted then
       return nil
     end
   end
   return store.place(self, index, record)
+end
+
+-- Returns the place that a write leaves, and the one that it takes, if any.
+local function move_of(self, index, old, new)
+  for _, field in ipairs(index.read) do
+    if not (old and new) or old[field] ~= new[field] then
+      return old and place_if_listed(self, index, old),
+        new and place_if_listed(self, index, new)
+    end
+  end
+  return nil, nil
 end
 
 local function describe(index, record)
@@ -121,13 +128,12 @@ function store.write(self, row, old, new)
     last_id = math.max(last_id, values.whole(new.id, "id"))
   end
   for _, index in pairs(self.indexes) do
-    local from = old and place_if_listed(self, index, old)
-    local to = new and place_if_listed(self, index, new)
-    if from and from ~= to then
+    local from, to = move_of(self, index, old, new)
+    if from then
       removed[#removed + 1] = from .. row
       growth = growth - (PAIR_BYTES + #from + #row)
     end
-    if to and from ~= to then
+    if to then
       added[#added + 1] = new_entry(self, index, to, row)
       growth = growth + (PAIR_BYTES + #to + #row)
     end

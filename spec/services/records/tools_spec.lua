@@ -1,0 +1,91 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Collections in the manual, in unit tests and in 'luaraft state'.
+
+local input = require "raft.support.input"
+local path = require "raft.state.path"
+local raft = require "raft"
+local replay = require "raft.state.replay"
+local shop = require "spec.services.records.shop"
+local sim_command = require "spec.support.sim_command"
+local version = require "raft.upgrade.version"
+
+describe("the market of docs/records.md", function()
+  local source, migrate = assert(input.read "docs/records.md")
+    :match "```lua\n(.-)return Market\n```.*```lua\n(.-)```"
+  local folder
+
+  before_each(function() folder = sim_command.open() end)
+  after_each(function() folder:close() end)
+
+  local function file_with(name, more)
+    return folder:write(name, source .. more .. "\nreturn Market")
+  end
+
+  it("sells, lists and migrates", function()
+    local market = raft.unit(file_with("market.lua", ""))
+    for _, price in ipairs { 11, 9, 10 } do
+      assert(market:propose { "offer", "ann", "pear", price })
+    end
+    for price = 9, 10 do
+      assert.equal(price, select(2, market:propose { "buy", "pear", 10 }).price)
+    end
+    assert.equal("sold_out", (select(3, market:propose { "buy", "pear", 10 })))
+    local _, page = assert(market:query { "offers", "ann", { limit = 2 } })
+    assert.same({ 3, 2 }, shop.column(page.records))
+    market:upgrade(file_with("market2.lua", migrate))
+    market:restart()
+    _, page = market:query { "offers", "ann", { cursor = page.cursor } }
+    assert.same({ "A1" }, shop.column(page.records, "code"))
+    assert(market:propose { "leave", "ann" })
+    assert.same({ true, { records = {} } },
+      { market:query { "offers", "ann" } })
+  end)
+
+  it("is told of a lost write, and of a wrong index", function()
+    local market = raft.unit(file_with("market.lua", [[
+      function Market.command:cut(price, puts)
+        local offer = self.offers:by("seller"):first()
+        offer.price = price
+        if puts then self.offers:put(offer) end
+      end
+      function Market.question:typo() self.offers:by "sellr" end]]),
+      { strict = true })
+    assert(market:propose { "offer", "ann", "pear", 5 })
+    assert(market:propose { "cut", 4, true })
+    assert.error_matches(function() market:propose { "cut", 3 } end,
+      "market.lua:%d+.*copy.price")
+    assert.error_matches(function() market:query { "typo" } end,
+      "market.lua:%d+.*offers has no index sellr")
+  end)
+end)
+
+describe("the readable state", function()
+  local list = { { a = "ann", b = 1 }, { a = "ann", b = "2" },
+    { a = "bob", b = 1 }, { a = "eve", b = 1, n = 7 } }
+
+  local function look(text, limit)
+    local rig = shop.open({ key = { "a", "b" } }, list)
+    local answer = replay.look({ player = rig },
+      version.encode { steps = path.parse(text), explains = true,
+        as_shown = limit ~= nil, limit = limit })
+    return answer.mistake or replay.value_of(answer)
+  end
+
+  it("has each record under its key", function()
+    local ann = { list[1], ["2"] = list[2] }
+    assert.same({ ann = ann, bob = { list[3] }, eve = { list[4] } },
+      look("").items)
+    assert.same({ ann = ann, bob = { list[3] }, ["$more"] = 1 },
+      look("items", 2))
+    assert.same(list[2], look "items.ann.2")
+    assert.equal(7, look("items.eve.1.n", 2))
+  end)
+
+  it("explains a wrong path", function()
+    assert.equal("items has no key x; its keys: ann, bob, eve",
+      look("items.x", 2))
+    assert.equal("items.eve has no key 5; its keys: 1", look("items.eve.5", 2))
+    assert.matches("its keys: ann", look("items." .. ("x"):rep(2000)))
+  end)
+end)

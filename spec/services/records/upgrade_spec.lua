@@ -1,0 +1,106 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Upgrades that change the definitions of collections.
+
+local Rig = require "spec.services.rig"
+local shop = require "spec.services.records.shop"
+local workshop = require "spec.support.workshop"
+
+local BY_N = { indexes = { n = { "n" } } }
+local UNIQUE = { indexes = { n = { "n", unique = true } } }
+local ITEMS = { { n = 5 }, { n = 4 }, { n = 5 } }
+local OTHER = [[require("raft.records").define(S, "other")
+  function S.question:sizes()
+    return { self.other:count(), self._service.bytes, type(self.items) }
+  end ]]
+
+local function migrate(body)
+  return "function S:migrate(image) " .. body .. " end"
+end
+
+local function check_refused(rig, source, text)
+  local before = rig.machine:digest()
+  assert.error_matches(function() rig:upgrade(source) end, text, 1, true)
+  assert.equal(before, rig.machine:digest())
+end
+
+describe("an upgrade of a collection", function()
+  it("names the records that do not fit", function()
+    local rig = shop.open(BY_N, ITEMS)
+    check_refused(rig, shop.source(UNIQUE), "the record {id = 3} does not fit"
+      .. " the index n: the record {id = 1} of items already has {n = 5}")
+    check_refused(rig, shop.source { key = { "n" } },
+      "{id = 3} does not fit the new key of items: the record {id = 1}")
+    check_refused(rig, shop.source { key = { "m" } }, "m in items, got nil")
+  end)
+
+  it("gives migrate the old indexes, and then the new ones", function()
+    local rig = shop.open({ indexes = { old = { "n" } } }, ITEMS)
+    rig:upgrade(shop.source(UNIQUE, migrate [[
+      image.items:delete(image.items:by("old", 5):first().id)
+      self:restore(image)
+      self.items:put { n = self.items:by("n"):first().n - 1 }]]))
+    local list = rig:ask("range", { "n" })
+    assert.same({ 4, 2, 3 }, shop.column(list))
+    assert.equal(shop.open(UNIQUE, list):ask "bytes", rig:ask "bytes")
+  end)
+
+  it("keeps the cursors of the indexes that stay", function()
+    local rig = shop.open(BY_N, ITEMS)
+    local options = { cursor = rig:ask("page", { "n" }, { limit = 1 }).cursor }
+    local wider = { indexes = { a = { "id" }, n = { "n" } } }
+    rig:upgrade(shop.source(wider))
+    assert.same({ 1, 3 }, shop.column(rig:ask("range", { "n" }, options)))
+    assert.equal(shop.open(wider, ITEMS):ask "bytes", rig:ask "bytes")
+    rig:upgrade(shop.source { indexes = { n = { "-n" } } })
+    assert.same({ nil, "invalid_cursor" },
+      { rig:ask("page", { "n" }, options) })
+  end)
+
+  it("drops records only if migrate does", function()
+    local rig, empty = shop.open(BY_N, ITEMS), shop.open(BY_N)
+    check_refused(rig, OTHER, "set image.items = nil in migrate")
+    check_refused(rig, OTHER .. migrate "self:restore(image)", "has records")
+    check_refused(rig, "", "raft.records")
+    rig:upgrade(OTHER .. migrate "image.items = nil self:restore(image)")
+    assert.same({ 0, 0, "nil" }, rig:ask "sizes")
+    empty:upgrade(OTHER)
+    assert.same({ 0, 0, "nil" }, empty:ask "sizes")
+  end)
+
+  it("renames it", function()
+    local rig = shop.open(BY_N, ITEMS)
+    rig:upgrade(OTHER .. migrate [[
+      image.other, image.items = image.items, nil
+      self:restore(image)]])
+    assert.same({ 3, shop.open({}, ITEMS):ask "bytes", "nil" }, rig:ask "sizes")
+  end)
+
+  it("makes it of a plain field", function()
+    local rig = Rig.new "function S:init() self.items = { { n = 2 } } end"
+    check_refused(rig, shop.source(BY_N), "items is no collection yet")
+    rig:upgrade(shop.source(BY_N, migrate [[
+      local old = image.items
+      image.items = nil
+      self:restore(image)
+      for _, item in ipairs(old) do self.items:put(item) end]]))
+    assert.same({ { id = 1, n = 2 } }, rig:ask("range", { "n" }))
+  end)
+
+  it("sets a field with the state at 40% of the memory #slow", function()
+    local memory = 4 * 1024 * 1024
+    local rig = Rig.of(assert(workshop.open(Rig.file_of(shop.source(BY_N, [[
+      function S.command:fill(bytes)
+        while self.items.bytes < bytes do
+          self.items:put { n = 1, lists = { {}, {}, {}, {} } }
+        end
+      end]])), { memory = memory })))
+    assert.same({}, { rig:run("fill", 0.45 * memory) })
+    rig:upgrade(shop.source(BY_N, migrate [[
+      self:restore(image)
+      for item in self.items:range() do
+        self.items:update(item.id, { fee = 1 })
+      end]]))
+    assert.equal(1, rig:ask("first", { "n" }, { reverse = true }).fee)
+  end)
+end)
