@@ -9,6 +9,7 @@
 require "raft.semantics_5"
 
 local Collection = require "raft.records.collection"
+local classes = require "raft.service.classes"
 local definition = require "raft.records.definition"
 local state = require "raft.service.state"
 local store = require "raft.records.store"
@@ -73,7 +74,7 @@ end
 ---@param name string
 ---@param given raft.records.Definition?
 function records.define(part, name, given)
-  if type(part) ~= "table" or not rawget(part, "_parts")
+  if classes.is_closed or type(part) ~= "table" or not part._parts
      or type(name) ~= "string" then
     error("records.define: expected a service and a name, at the top of a"
       .. " file", 2)

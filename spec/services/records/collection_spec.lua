@@ -179,6 +179,8 @@ describe("a collection", function()
       assert.matches(":4: records.define: items: expected .*, at " .. place,
         failure(Rig.new(shop.source(given))))
     end
+    assert.matches("at the top of a file", failure(Rig.new(shop.source({},
+      'function S:init() records.define(S, "late") end'))))
   end)
 end)
 

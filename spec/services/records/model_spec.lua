@@ -300,4 +300,8 @@ describe("a collection equals a sorted list", function()
   it("across failures, restarts and upgrades #slow", function()
     check(helper.full and 30 or 4, false)
   end)
+
+  it("whose failed commands are undone #slow", function()
+    check(helper.full and 10 or 2, true)
+  end)
 end)
