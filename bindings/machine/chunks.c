@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/buffer.h"
+#include "bindings/value/value.h"
 #include "uv/thread/worker.h"
 
 /* LuaJIT's bytecode does not keep the layout of constant tables,
@@ -21,16 +22,19 @@
 
 /* Enough for several texts of the library. Further ones are not kept. */
 #define CHUNKS_MAX 512
-#define SOURCE_BYTES_MAX (32 * 1024)
+#define USERS_CHUNKS_MAX (CHUNKS_MAX / 2) /* users' files leave the rest free */
+#define SOURCE_BYTES_MAX (64 * 1024)
 
 struct source {
   const char *name, *text;
   size_t size;
+  const char *package_path; /* of the rewriter; NULL: the source is compiled */
 };
 
 struct chunk {
-  struct raft_buffer bytes; /* the text, the name with its 0, the bytecode */
+  struct raft_buffer bytes; /* the text, the name with its 0, the result */
   size_t name_at, code_at;
+  bool is_rewritten;
 };
 
 /* Each element is set once, so neither threads nor forks need a lock. */
@@ -46,7 +50,45 @@ static int write_code (lua_State *L, const void *data, size_t size, void *out) {
   return size > 0 ? raft_buffer_append (out, data, size) : 0;
 }
 
-/* Compiles in a Lua state of its own. A machine's use of memory must not depend
+struct rewriting {
+  const struct source *source;
+  struct raft_buffer *out;
+};
+
+static int run_rewriter (lua_State *L) {
+  const struct rewriting *job = lua_touserdata (L, 1);
+  const char *text;
+  size_t size;
+  luaL_openlibs (L);
+  lua_getglobal (L, "package");
+  lua_pushstring (L, job->source->package_path);
+  lua_setfield (L, -2, "path");
+  lua_getglobal (L, "require");
+  lua_pushliteral (L, "raft.machine.atomic.rewrite");
+  lua_call (L, 1, 1);
+  lua_getfield (L, -1, "source");
+  lua_pushlstring (L, job->source->text, job->source->size);
+  lua_call (L, 1, 1);
+  text = lua_tolstring (L, -1, &size);
+  if (raft_buffer_append (job->out, text, size) != RAFT_OK) {
+    return lua_error (L);
+  }
+  return 0;
+}
+
+static int append_rewritten (lua_State *L, const struct source *source,
+                             struct raft_buffer *out) {
+  struct rewriting job = { source, out };
+#if LUA_VERSION_NUM < 502
+  return lua_cpcall (L, run_rewriter, &job);
+#else
+  lua_pushcfunction (L, run_rewriter);
+  lua_pushlightuserdata (L, &job);
+  return lua_pcall (L, 1, 0, 0);
+#endif
+}
+
+/* Works in a Lua state of its own. A machine's use of memory must not depend
 ** on whether it is the first, or simulations would not repeat. */
 static bool append_code (const struct source *source, struct raft_buffer *out) {
   lua_State *L = luaL_newstate ();
@@ -55,7 +97,9 @@ static bool append_code (const struct source *source, struct raft_buffer *out) {
     return false;
   }
   status = luaL_loadbuffer (L, source->text, source->size, source->name);
-  if (status == LUA_OK) {
+  if (status == LUA_OK && source->package_path != NULL) {
+    status = append_rewritten (L, source, out);
+  } else if (status == LUA_OK) {
 #if LUA_VERSION_NUM >= 503
     status = lua_dump (L, write_code, out, false);
 #else
@@ -73,6 +117,7 @@ static struct chunk *new_chunk (const struct source *source) {
     return NULL;
   }
   raft_buffer_init (&chunk->bytes, &raft_memory_plain);
+  chunk->is_rewritten = source->package_path != NULL;
   chunk->name_at = source->size;
   chunk->code_at = source->size + name_size;
   if (raft_buffer_append (&chunk->bytes, source->text, source->size) != RAFT_OK
@@ -87,15 +132,17 @@ static struct chunk *new_chunk (const struct source *source) {
 static bool is_of (const struct chunk *chunk, const struct source *source) {
   const char *bytes = (const char *)chunk->bytes.data;
   return chunk->name_at == source->size
+         && chunk->is_rewritten == (source->package_path != NULL)
          && strcmp (bytes + chunk->name_at, source->name) == 0
          && memcmp (bytes, source->text, source->size) == 0;
 }
 
 static const struct chunk *chunk_of (const struct source *source) {
+  bool is_ours = strncmp (source->name, "@raft/", 6) == 0;
   if (atomic_load (&compiled_chunks[0]) == NULL) {
     real_keep_module_loaded (); /* unloading it would leak the chunks */
   }
-  for (size_t at = 0; at < CHUNKS_MAX; at++) {
+  for (size_t at = 0; at < (is_ours ? CHUNKS_MAX : USERS_CHUNKS_MAX); at++) {
     struct chunk *found = atomic_load (&compiled_chunks[at]);
     if (found == NULL) {
       struct chunk *made = new_chunk (source);
@@ -134,5 +181,26 @@ int machine_compiled (lua_State *L) {
 #else
   (void)lua_setfenv (L, -2);
 #endif
+  return 1;
+}
+
+int machine_rewritten (lua_State *L) {
+  struct source source = { .name = luaL_checkstring (L, 2),
+                           .package_path = luaL_checkstring (L, 3) };
+  struct raft_buffer *text = binding_buffer_push (L);
+  const struct chunk *chunk;
+  source.text = luaL_checklstring (L, 1, &source.size);
+  if (source.text[0] == LUA_SIGNATURE[0]) {
+    return 0;
+  }
+  chunk = source.size <= SOURCE_BYTES_MAX ? chunk_of (&source) : NULL;
+  if (chunk != NULL) {
+    lua_pushlstring (L, (const char *)chunk->bytes.data + chunk->code_at,
+                     chunk->bytes.size - chunk->code_at);
+  } else if (append_code (&source, text)) {
+    lua_pushlstring (L, (const char *)text->data, text->size);
+  } else {
+    return 0;
+  }
   return 1;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** chunks.h - compiles each of luaraft's own Lua files once in a process.
+** chunks.h - compiles each of luaraft's own Lua files once in a process, and
+** rewrites each file of an atomic machine once.
 **
 ** A simulation opens thousands of machines, and each loads the sandbox and the
 ** service library. The bytecode stays in memory: it is never stored or sent. */
@@ -16,6 +17,9 @@ RAFT_HIDDEN_BEGIN
 /* The Lua function compiled (source, name, env) -> function. It returns nothing
 ** if the caller must compile the source itself, as after a syntax error. */
 int machine_compiled (lua_State *L);
+/* The Lua function rewritten (source, name, package_path) -> the source for an
+** atomic machine. It returns nothing if the caller must rewrite the source. */
+int machine_rewritten (lua_State *L);
 
 RAFT_HIDDEN_END
 

@@ -33,6 +33,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/atomic/atomic.h"
 #include "bindings/machine/call/interrupt.h"
 #include "bindings/machine/call/methods.h"
 #include "bindings/machine/common/halt.h"
@@ -247,8 +248,8 @@ static int host_functions (lua_State *L) {
   lua_settop (L, SANDBOX_LIBRARIES);
   lua_newtable (L);
   machine_sandbox_add_order (L, self_of (L));
-  machine_sandbox_add_sort (L);
-  machine_sandbox_add_size (L);
+  machine_sandbox_add_sort (L, self_of (L));
+  machine_sandbox_add_size (L, self_of (L));
   machine_sandbox_add_guards (L, self_of (L));
   machine_sandbox_add_text (L, self_of (L));
   return 1;
@@ -303,6 +304,7 @@ void machine_host_push (lua_State *L, struct lua_machine *self) {
   set_function (L, self, "print", machine_print);
   set_function (L, self, "log_error", machine_log_error);
   set_function (L, self, "functions", host_functions);
+  set_function (L, self, "atomic", machine_atomic_functions);
   set_function (L, self, "hash", machine_hash_text);
   set_reserved (L);
   binding_file_open (L);

@@ -18,8 +18,11 @@
 #include <locale.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/atomic/unit.h"
 #include "bindings/machine/call/holes.h"
 #include "bindings/machine/call/interrupt.h"
+#include "bindings/machine/call/journal.h"
+#include "bindings/machine/call/steps.h"
 #include "bindings/machine/common/output.h"
 #include "bindings/machine/compact/compact.h"
 #include "bindings/machine/links/links.h"
@@ -94,6 +97,9 @@ struct lua_machine {
   struct machine_tracebacks tracebacks;
   struct sandbox_scan scan;
   struct machine_holes holes;
+  struct machine_units units;
+  struct machine_steps steps;
+  struct machine_journal journal;
   bool in_apply;          /* the machine may call random() now */
   uint64_t random;        /* random seed of the current entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */

@@ -137,6 +137,9 @@ static void perform_open (struct lua_machine *self,
   close_state (self);
   self->halted = RAFT_OK;
   self->checks_to_skip = 0;
+  self->units = (struct machine_units){ 0 };
+  self->steps = (struct machine_steps){ 0 };
+  self->journal = (struct machine_journal){ 0 };
   if (self->is_spoiled) {
     self->is_spoiled = false;
     self->peak = 0; /* so that lines are noted again (interrupt.h) */

@@ -166,6 +166,8 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   machine_links_add_host (L, self);
   lua_pushcfunction (L, machine_compiled);
   lua_setfield (L, -2, "compiled");
+  lua_pushcfunction (L, machine_rewritten);
+  lua_setfield (L, -2, "rewritten");
   host = lua_gettop (L);
   lua_getglobal (L, "require");
   lua_pushliteral (L, "raft.machine");

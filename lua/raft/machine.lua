@@ -166,6 +166,9 @@ function machine.open(host, options)
   if opened.links then
     opened.links:start(opened.instance)
   end
+  if loader.origin.atomic then
+    require("raft.machine.atomic").start(loader, opened.instance)
+  end
   opened.has_files = plain and opened.instance.opened ~= nil
   opened.has_migrate = (options.number or 1) > 1
     and type(opened.instance.migrate) == "function"

@@ -57,13 +57,14 @@ local migrate_of = {}
 
 -- What lint and the simulator watch (machine/watch.lua).
 Machine["service.library"] = { running = running, invariants_of = invariants.of,
-  OWN_TIMERS = rollcall.KIND, migrate_of = migrate_of }
+  OWN_TIMERS = rollcall.KIND, migrate_of = migrate_of,
+  call_invariant = invariants.call }
 
 function Machine:next_tick()
   return timers.next_tick(self._service.timers)
 end
 
--- bindings/machine/migrate.c calls this after an upgrade's restore or migrate.
+-- bindings/machine/versions/migrate.c calls this at the end of an upgrade.
 Machine["service.upgraded"] = function(self)
   timers.retry_errors(self._service.timers)
 end

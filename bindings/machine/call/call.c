@@ -38,10 +38,14 @@ struct lua_machine *machine_of (lua_State *L) {
 static void on_hook (lua_State *L, lua_Debug *debug) {
   struct lua_machine *self = machine_of (L);
   if (debug->event != LUA_HOOKCOUNT) {
+    bool was_counting = machine_steps_count (&self->steps, false);
     machine_holes_on_event (L, &self->holes, debug);
+    (void)machine_steps_count (&self->steps, was_counting);
     return;
   }
-  self->instructions += COUNT_STEP;
+  if (!self->steps.is_counting) { /* such a handler has a limit of its own */
+    self->instructions += COUNT_STEP;
+  }
   if (self->instructions > self->spent) {
     self->spent = self->instructions;
   }

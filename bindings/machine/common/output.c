@@ -173,6 +173,30 @@ void machine_note_error (lua_State *L, struct lua_machine *self) {
   }
 }
 
+static void write_once (struct lua_machine *self, uint64_t place,
+                        const char *text) {
+  struct machine_tracebacks *tracebacks = &self->tracebacks;
+  for (uint32_t i = 0; i < tracebacks->logged_count; i++) {
+    if (tracebacks->logged[i] == place) {
+      return;
+    }
+  }
+  if (tracebacks->logged_count < MACHINE_TRACED_MAX) {
+    tracebacks->logged[tracebacks->logged_count++] = place;
+    write_line (self, true, text, strlen (text));
+  }
+}
+
+void machine_write_calls (lua_State *L, struct lua_machine *self,
+                          const char *message) {
+  char text[MACHINE_LINE_BYTES] = "";
+  if (may_write (self)) {
+    append (text, MESSAGE_BYTES, message, strlen (message));
+    /* The complement keeps it apart from a Lua error at this place. */
+    write_once (self, ~machine_append_calls (L, text, sizeof text), text);
+  }
+}
+
 void machine_write_error (lua_State *L, struct lua_machine *self, int index) {
   struct machine_tracebacks *tracebacks = &self->tracebacks;
   size_t size;
@@ -181,13 +205,7 @@ void machine_write_error (lua_State *L, struct lua_machine *self, int index) {
       || raft_checksum (message, size, 0) != tracebacks->message) {
     return;
   }
-  for (uint32_t i = 0; i < tracebacks->logged_count; i++) {
-    if (tracebacks->logged[i] == tracebacks->place) {
-      return;
-    }
-  }
-  tracebacks->logged[tracebacks->logged_count++] = tracebacks->place;
-  write_line (self, true, tracebacks->text, strlen (tracebacks->text));
+  write_once (self, tracebacks->place, tracebacks->text);
 }
 
 int machine_log_error (lua_State *L) {

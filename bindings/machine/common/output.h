@@ -44,6 +44,10 @@ void machine_note_error (lua_State *L, struct lua_machine *self);
 /* Writes the error at stack index 'index' as a line of output, if its traceback
 ** was noted and its place is new. Allocates no Lua memory. */
 void machine_write_error (lua_State *L, struct lua_machine *self, int index);
+/* Writes a message with the calls that are on the stack, once for each place.
+** Allocates no Lua memory. */
+void machine_write_calls (lua_State *L, struct lua_machine *self,
+                          const char *message);
 
 RAFT_HIDDEN_END
 

@@ -52,6 +52,8 @@ void machine_compact_push (lua_State *L, struct machine_compact *shared,
 void machine_compact_set (lua_State *L, struct compact_map *map,
                           const struct compact_key *key, struct wire_view value,
                           struct raft_buffer *answer);
+/* Undoes the write whose record (call/journal.h) begins at this stack index. */
+void machine_compact_put_back (lua_State *L, int record);
 /* Appends the record's encoded value to 'answer', or an encoded nil if 'record'
 ** is NULL. Errors: RAFT_ENOMEM. */
 int machine_compact_answer (const struct tree_record *record,

@@ -148,8 +148,18 @@ static struct wire_value head_of (const struct tree_record *record) {
   return head;
 }
 
-static void push_value (lua_State *L, const struct tree_record *record) {
+/* Takes the steps for converting a value from or to so many bytes. */
+static void take_steps (lua_State *L, const struct machine_compact *shared,
+                        bool is_string, size_t bytes) {
+  machine_steps_take (L, &shared->machine->steps,
+                      is_string ? bytes / STEP_COPIED_BYTES
+                                : bytes / STEP_SCANNED_BYTES);
+}
+
+static void push_value (lua_State *L, const struct compact_map *map,
+                        const struct tree_record *record) {
   struct wire_value head = head_of (record);
+  take_steps (L, shared_of (map), head.type == WIRE_STRING, record->value_size);
   if (head.type == WIRE_NIL) {
     binding_value_push_null (L);
   } else if (head.type == WIRE_STRING) {
@@ -176,6 +186,8 @@ static struct wire_view encode (lua_State *L, struct machine_compact *shared,
   } else if (status != RAFT_OK) {
     raise_no_memory (L, shared->machine);
   }
+  take_steps (L, shared, lua_type (L, index) == LUA_TSTRING,
+              shared->scratch->size);
   return (struct wire_view){ shared->scratch->data, shared->scratch->size };
 }
 
@@ -245,9 +257,36 @@ static int map_index (lua_State *L) {
   const struct tree_record *record
     = read_key (L, 2, &key) ? compact_map_find (map, &key) : NULL;
   if (record != NULL) {
-    push_value (L, record);
+    push_value (L, map, record);
   }
   return record != NULL;
+}
+
+/* The map and the key are at the stack indexes 1 and 2. */
+static void note_pair (lua_State *L, const struct compact_map *map,
+                       const struct compact_key *key) {
+  const struct tree_record *old = compact_map_find (map, key);
+  take_steps (L, shared_of (map), true,
+              key->text.size + (old != NULL ? old->value_size : 0));
+  lua_pushvalue (L, 1);
+  lua_pushvalue (L, 2);
+  if (old != NULL) {
+    lua_pushlstring (L, (const char *)tree_record_value (old).data,
+                     old->value_size);
+  } else {
+    lua_pushnil (L);
+  }
+  machine_journal_add (L, shared_of (map)->machine);
+}
+
+void machine_compact_put_back (lua_State *L, int record) {
+  struct compact_key key;
+  struct wire_view value = { NULL, 0 };
+  (void)read_key (L, record + 1, &key);
+  if (!lua_isnil (L, record + 2)) {
+    value.data = (const uint8_t *)lua_tolstring (L, record + 2, &value.size);
+  }
+  machine_compact_set (L, machine_compact_test (L, record), &key, value, NULL);
 }
 
 static int map_newindex (lua_State *L) {
@@ -259,6 +298,9 @@ static int map_newindex (lua_State *L) {
                           "compact map, got %s",
                        lua_type (L, 2) == LUA_TNUMBER ? "another number"
                                                       : luaL_typename (L, 2));
+  }
+  if (shared_of (map)->machine->journal.units > 0) {
+    note_pair (L, map, &key);
   }
   if (!lua_isnil (L, 3)) {
     value = encode (L, shared_of (map), 3);
@@ -292,7 +334,7 @@ static int map_next (lua_State *L) {
     return 1;
   }
   push_key (L, &key);
-  push_value (L, record);
+  push_value (L, map, record);
   return 2;
 }
 
@@ -305,6 +347,8 @@ static int map_pairs (lua_State *L) {
 static int map_keys (lua_State *L) {
   struct compact_map *map = check_map (L);
   struct compact_key key;
+  machine_steps_take (L, &shared_of (map)->machine->steps,
+                      (uint64_t)compact_map_count (map) * STEPS_PER_SORTED_KEY);
   lua_createtable (L, (int)compact_map_count (map), 0);
   for (int at = 1; compact_map_next (map, at > 1 ? &key : NULL, &key); at++) {
     push_key (L, &key);

@@ -29,6 +29,18 @@ void machine_encode_top (lua_State *L, struct machine_job *job) {
 
 /* Appends the message of the last Lua error to the request's buffer, as an
 ** encoded string. */
+void machine_encode_answer (lua_State *L, struct machine_job *job) {
+  struct raft_buffer *bytes = &job->request->bytes;
+  size_t size;
+  machine_encode_top (L, job);
+  size = bytes->size - job->offset;
+  if (size > MACHINE_RESULT_MAX) {
+    bytes->size = job->offset;
+    (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
+                      (int)size, (int)MACHINE_RESULT_MAX);
+  }
+}
+
 void machine_body_message (lua_State *L, struct machine_job *job) {
   lua_pushvalue (L, MACHINE_SLOT_TEXT);
   lua_pushvalue (L, MACHINE_SLOT_ERROR);

@@ -59,20 +59,6 @@ static void push_payload (lua_State *L, const struct machine_entry *entry) {
   }
 }
 
-/* Appends the value on top of the stack as the answer to a client. Raises an
-** error if its encoding is larger than MACHINE_RESULT_MAX. */
-static void encode_answer (lua_State *L, struct machine_job *job) {
-  struct raft_buffer *bytes = &job->request->bytes;
-  size_t size;
-  machine_encode_top (L, job);
-  size = bytes->size - job->offset;
-  if (size > MACHINE_RESULT_MAX) {
-    bytes->size = job->offset;
-    (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
-                      (int)size, (int)MACHINE_RESULT_MAX);
-  }
-}
-
 /* Stores the result of the current entry, and moves to the next entry. */
 static void finish_entry (struct machine_job *job, int status) {
   struct machine_result *result = &job->request->results[job->position++];
@@ -170,13 +156,17 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   lua_pushvalue (L, STACK_NAME);
   lua_gettable (L, MACHINE_SLOT_INSTANCE);
   if (job->request->operation == MACHINE_QUERY) {
+    machine_unit_begin (job->self, UNIT_QUERY);
     call_query (L, job->self, entry);
   } else if (entry->is_tick) {
+    machine_unit_begin (job->self, UNIT_TICK);
     machine_call_tick (L, job->self, entry, STACK_SIGNAL);
   } else {
+    machine_unit_begin (job->self, UNIT_APPLY);
     call_apply (L, entries, entry);
   }
-  encode_answer (L, job);
+  machine_encode_answer (L, job);
+  machine_unit_finish (L, job->self, job->request->operation != MACHINE_QUERY);
   lua_settop (L, STACK_TOP);
   if (entries->is_guarded) {
     entries->is_checking = true;
@@ -238,6 +228,7 @@ static void fail_entry (struct entries_job *entries) {
       machine_halt (job->self, status, raft_error_text (status));
     }
   }
+  machine_unit_abort (job); /* only now: the error may be a table */
   /* The failed command may have set a metatable field that the sandbox forbids,
   ** such as __gc, so remove such fields now. The client still gets the
   ** command's own error. */

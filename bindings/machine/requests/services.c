@@ -119,7 +119,10 @@ static void call_next_tick (lua_State *L, struct machine_job *job) {
   if (!machine_push_method (L, METHOD_NEXT_TICK)) {
     return;
   }
+  /* Members call it after different entries, so it must leave nothing. */
+  machine_unit_begin (job->self, UNIT_TICK);
   lua_call (L, 1, 1);
+  machine_unit_finish (L, job->self, false);
   if (!lua_toboolean (L, -1)) {
     return;
   }
@@ -141,6 +144,7 @@ void machine_ask_next_tick (struct machine_job *job) {
   if (job->self->has_ticks
       && machine_protected_call (job, call_next_tick) == RAFT_EAPPLY_FAILED) {
     machine_report_error (job->self, job->request);
+    machine_unit_abort (job);
     signals->has_next_tick_failed = true;
     signals->next_tick_us = 0;
   }

@@ -4,6 +4,7 @@
 ** table without metamethods. lua/raft/machine/guard.lua says what they guard
 ** against. */
 
+#include "bindings/machine/call/journal.h"
 #include "bindings/machine/metatables.h"
 #include "bindings/machine/sandbox/sandbox.h"
 #include "bindings/value/value.h"
@@ -89,7 +90,8 @@ static void add_call (lua_State *L, const char *name, lua_CFunction function) {
 #define IN_USE lua_upvalueindex (1)    /* host.metatables */
 #define PROTECTED lua_upvalueindex (2) /* "__metatable" */
 #define REPLACES_MARKER lua_upvalueindex (3) /* that of raft.map */
-#define REFUSED(i) lua_upvalueindex (4 + (i))
+#define SETTING_MACHINE lua_upvalueindex (4)
+#define REFUSED(i) lua_upvalueindex (5 + (i))
 
 /* In the order of machine_push_refused. */
 static const char *const REASONS[MACHINE_REFUSED_COUNT] = {
@@ -137,6 +139,7 @@ static int guard_setmetatable (lua_State *L) {
     return luaL_error (L, "cannot change a protected metatable");
   }
   lua_settop (L, 2);
+  machine_journal_note_metatable (L, lua_touserdata (L, SETTING_MACHINE), 1);
   lua_setmetatable (L, 1);
   return 1;
 }
@@ -172,7 +175,11 @@ static void maybe_unmark (lua_State *L, int table) {
   }
 }
 
+/* Upvalue 2 is the machine. */
 static int unmarking_rawset (lua_State *L) {
+  lua_settop (L, 3);
+  machine_journal_note_field (L, lua_touserdata (L, lua_upvalueindex (2)), 1,
+                              2);
   (void)guard_rawset (L);
   maybe_unmark (L, 1);
   return 1;
@@ -215,7 +222,6 @@ void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
 #if LUA_VERSION_NUM >= 503
   add_call (L, "pcall", guard_pcall);
   add_call (L, "xpcall", guard_xpcall);
-  (void)self;
 #else
   add_write (L, self, "insert", 1);
   add_write (L, self, "move", 5);
@@ -223,10 +229,12 @@ void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, SANDBOX_HOST, "metatables");
   lua_pushliteral (L, "__metatable");
   lua_pushboolean (L, unmarks);
+  lua_pushlightuserdata (L, self);
   machine_push_refused (L);
-  lua_pushcclosure (L, guard_setmetatable, 3 + MACHINE_REFUSED_COUNT);
+  lua_pushcclosure (L, guard_setmetatable, 4 + MACHINE_REFUSED_COUNT);
   lua_setfield (L, SANDBOX_MADE, "setmetatable");
   lua_pushvalue (L, SANDBOX_LIBRARIES);
-  lua_pushcclosure (L, unmarks ? unmarking_rawset : guard_rawset, 1);
+  lua_pushlightuserdata (L, self);
+  lua_pushcclosure (L, unmarks ? unmarking_rawset : guard_rawset, 2);
   lua_setfield (L, SANDBOX_MADE, "rawset");
 }

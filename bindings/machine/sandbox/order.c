@@ -139,6 +139,8 @@ static struct sorted sort_keys (lua_State *L, struct order *order) {
       keep_string (L, sorted.strings, key->slot);
     }
   }
+  machine_steps_take (L, &order->machine->steps,
+                      (uint64_t)sorted.count * STEPS_PER_SORTED_KEY);
   if (order->scratch->size > 0) {
     reserve (L, order, sorted.count / 2);
     keys = (struct sandbox_key *)(void *)order->scratch->data;
@@ -283,18 +285,20 @@ static void push_iterator (lua_State *L, struct order *order) {
 }
 
 static int order_pairs (lua_State *L) {
+  struct order *order = lua_touserdata (L, ORDER);
   lua_settop (L, 1);
   if (lua_getmetatable (L, 1)) {
     lua_pushvalue (L, PAIRS_NAME);
     lua_rawget (L, 2);
     if (lua_toboolean (L, 3)) {
+      machine_steps_take (L, &order->machine->steps, 1); /* it may be pairs */
       lua_pushvalue (L, 1);
       lua_call (L, 1, 3);
       return 3;
     }
   }
   check_table (L, "pairs");
-  push_iterator (L, lua_touserdata (L, ORDER));
+  push_iterator (L, order);
   lua_pushvalue (L, 1);
   lua_pushnil (L);
   return 3;
@@ -433,6 +437,7 @@ static int next_first (lua_State *L, struct order *order) {
       lua_replace (L, 2);
     }
   }
+  machine_steps_take (L, &order->machine->steps, count);
   if (count > LARGE_KEYS && order->machine->given->notes != NULL) {
     note_scan (L, &order->machine->scan, count);
   }

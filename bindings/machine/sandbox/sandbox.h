@@ -53,9 +53,9 @@ int machine_sandbox_call (lua_State *L, struct lua_machine *self, int original,
 /* pairs, next, keys, is_empty and forget (order.c) */
 void machine_sandbox_add_order (lua_State *L, struct lua_machine *self);
 /* sort (sort.c) */
-void machine_sandbox_add_sort (lua_State *L);
+void machine_sandbox_add_sort (lua_State *L, struct lua_machine *self);
 /* size_of (size.c) */
-void machine_sandbox_add_size (lua_State *L);
+void machine_sandbox_add_size (lua_State *L, struct lua_machine *self);
 /* setmetatable and rawset; from Lua 5.3 on, pcall and xpcall; before Lua 5.3,
 ** insert and move (guards.c) */
 void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self);

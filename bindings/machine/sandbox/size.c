@@ -9,6 +9,7 @@
 
 #include <math.h>
 
+#include "bindings/machine/inside.h"
 #include "bindings/machine/sandbox/sandbox.h"
 #include "wire/value.h"
 
@@ -90,6 +91,7 @@ static uint64_t size_of_value (struct sizer *sizer, int index, int depth) {
 }
 
 static int size_of (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (2));
   struct sizer sizer = { L, 0 };
   lua_Number depth = luaL_optnumber (L, 2, WIRE_VALUE_DEPTH);
   uint64_t size;
@@ -100,13 +102,16 @@ static int size_of (lua_State *L) {
   if (size == 0) {
     lua_pushnil (L);
   } else {
+    /* Where a failure is met depends on the order of Lua's next. */
+    machine_steps_take (L, &self->steps, sizer.steps);
     lua_pushinteger (L, (lua_Integer)size);
   }
   return 1;
 }
 
-void machine_sandbox_add_size (lua_State *L) {
+void machine_sandbox_add_size (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, SANDBOX_HOST, "null");
-  lua_pushcclosure (L, size_of, 1);
+  lua_pushlightuserdata (L, self);
+  lua_pushcclosure (L, size_of, 2);
   lua_setfield (L, SANDBOX_MADE, "size_of");
 }

@@ -10,6 +10,7 @@
 
 #include <limits.h>
 
+#include "bindings/machine/inside.h"
 #include "bindings/machine/sandbox/sandbox.h"
 
 #define RUN 8 /* lists of this length are sorted by insertion */
@@ -174,23 +175,29 @@ static int take_position (lua_State *L, int at) {
 
 /* Only one element is outside the list at a time. So a __newindex that raises
 ** an error loses no more than it does with Lua's own sort. */
-static void move_cycle (lua_State *L, int first) {
+static void move_cycle (lua_State *L, struct lua_machine *self, int first) {
   int at = first, from = take_position (L, at);
   binding_get_index (L, SORT_ELEMENTS, first);
   while (from != first) {
     binding_get_index (L, SORT_ELEMENTS, from);
+    machine_journal_note_element (L, self, SORT_ELEMENTS, at);
     binding_set_index (L, SORT_ELEMENTS, at);
     at = from;
     from = take_position (L, at);
   }
   if (at != first) {
+    machine_journal_note_element (L, self, SORT_ELEMENTS, at);
     binding_set_index (L, SORT_ELEMENTS, at);
   }
   lua_settop (L, SORT_SPARE);
 }
 
 static int sort_by_positions (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   int count = check_arguments (L);
+  for (int width = 1; width < count; width *= 2) {
+    machine_steps_take (L, &self->steps, (uint64_t)count);
+  }
   lua_pushvalue (L, SORT_LIST);
   lua_createtable (L, count, 0);
   lua_replace (L, SORT_LIST);
@@ -200,13 +207,14 @@ static int sort_by_positions (lua_State *L) {
   }
   sort_list (L, count);
   for (int at = 1; at <= count; at++) {
-    move_cycle (L, at);
+    move_cycle (L, self, at);
   }
   return 0;
 }
 
-void machine_sandbox_add_sort (lua_State *L) {
-  lua_pushcfunction (L, sandbox_revision (L) >= 5 ? sort_by_positions
-                                                  : sort_in_place);
+void machine_sandbox_add_sort (lua_State *L, struct lua_machine *self) {
+  lua_pushlightuserdata (L, self);
+  lua_pushcclosure (L, sandbox_revision (L) >= 5 ? sort_by_positions
+                                                 : sort_in_place, 1);
   lua_setfield (L, SANDBOX_MADE, "sort");
 }

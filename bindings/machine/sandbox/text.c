@@ -19,6 +19,11 @@
 #define ORIGINAL lua_upvalueindex (3)   /* Lua's function of the same name */
 #define REVISION lua_upvalueindex (4)
 
+static void take_text_steps (lua_State *L, uint64_t count) {
+  struct lua_machine *self = lua_touserdata (L, MACHINE);
+  machine_steps_take (L, &self->steps, count);
+}
+
 /* ---- values as text ---------------------------------------------------- */
 
 /* Writes the digits at the end of 'room'. snprintf takes five times as long. */
@@ -64,6 +69,7 @@ static void push_object_text (lua_State *L, int index) {
   } else if (lua_istable (L, index)
              && luaL_getmetafield (L, index, "__tostring")
              && lua_toboolean (L, -1)) {
+    take_text_steps (L, 1); /* the metamethod may be tostring itself */
     lua_pushvalue (L, index);
     lua_call (L, 1, 1);
     if (lua_type (L, -1) != LUA_TSTRING) {
@@ -130,8 +136,10 @@ int machine_sandbox_call (lua_State *L, struct lua_machine *self, int original,
 }
 
 static int call_original (lua_State *L, const char *name) {
-  return machine_sandbox_call (L, lua_touserdata (L, MACHINE), ORIGINAL, 1,
-                               name);
+  (void)machine_sandbox_call (L, lua_touserdata (L, MACHINE), ORIGINAL, 1,
+                              name);
+  take_text_steps (L, 1 + lua_rawlen (L, -1) / STEP_SCANNED_BYTES);
+  return 1;
 }
 
 /* For any other value, the %q of LuaJIT would show an address. */
@@ -238,6 +246,10 @@ static int text_concat (lua_State *L) {
     luaL_addlstring (&buffer, separator, size);
   }
   luaL_pushresult (&buffer);
+  if (first <= last) {
+    take_text_steps (L, (uint64_t)(last - first) + 1
+                          + lua_rawlen (L, -1) / STEP_COPIED_BYTES);
+  }
   return 1;
 }
 

@@ -22,6 +22,7 @@ local string_match = string.match
 ---@field sandbox boolean
 ---@field semantics integer the revision of the sandbox, see semantics.lua
 ---@field ticks true? the file has asked for signals; only after semantics 3
+---@field atomic integer? the limit of steps, if it requires raft.atomic
 
 --- The sources of a machine that is being loaded.
 ---@class raft.machine.Origin
@@ -30,6 +31,7 @@ local string_match = string.match
 ---@field sandbox boolean
 ---@field semantics integer
 ---@field has_signals boolean the machine may use ticks and waiting queries
+---@field atomic integer? as in raft.machine.Code
 ---@field kv string? for local files: the module that stands for raft.kv
 ---@field path string the path of the machine's main file, for error messages
 ---@field beside string? search path for the modules that the machine requires
@@ -156,6 +158,7 @@ local function repaired(host, options, templates)
   origin.name, origin.module, origin.semantics = stored.name, stored.module,
     stored.semantics
   origin.has_signals = semantics.has_signals(stored)
+  origin.atomic = stored.atomic
   if not has_library(stored) then
     return origin
   end
@@ -200,7 +203,7 @@ function code.from_version(host, options, templates)
   return {
     name = stored.name, module = stored.module, path = path, beside = beside,
     sandbox = stored.sandbox, semantics = stored.semantics,
-    has_signals = semantics.has_signals(stored),
+    has_signals = semantics.has_signals(stored), atomic = stored.atomic,
     read = function(name)
       if not texts[name] then
         return nil, "'" .. name .. "' is not part of this version"
@@ -232,7 +235,8 @@ function code.describe(loader, options, is_renewed)
     number = math.max(number, semantics.DEFAULT)
   end
   local stored = { name = origin.name, module = origin.module,
-    sources = sources, options = options, sandbox = origin.sandbox }
+    sources = sources, options = options, sandbox = origin.sandbox,
+    atomic = origin.atomic }
   semantics.set(stored --[[@as raft.machine.Code]], number, origin.has_signals)
   local ok, bytes = loader.host.encode(stored)
   return ok and bytes or error("machine: " .. bytes, 0)

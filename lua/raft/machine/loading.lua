@@ -30,6 +30,8 @@ local string_sub, table_concat = string.sub, table.concat
 ---@field loaded table<string, any>? results of require in the sandbox
 ---@field is_stored boolean the code is a version from the log
 ---@field sandbox table? the result of sandbox.new
+---@field wants_atomic boolean? a file has required raft.atomic
+---@field start_units function? for atomic.lua
 ---@field frozen boolean? the machine is loaded; require refuses new modules
 ---@field compile (fun(source: string, name: string): function?, string)?
 ---@field tostring (fun(value: any): string)?
@@ -148,6 +150,10 @@ local function new_require(loader)
       return value
     elseif has_semantics(loader, name) then
       return true
+    elseif name == "raft.atomic" and not (loader.frozen or loader.is_stored)
+    then
+      loader.wants_atomic = has_semantics(loader, "raft.semantics_5")
+      error("require: the files are loaded again, for raft.atomic", 0)
     elseif loader.frozen then
       error("require: '" .. name .. "' was not loaded when the machine was;"
         .. " require it at the top of the file", 2)
@@ -185,7 +191,8 @@ local function prepare_plain(loader, options)
   add_searcher(function(name)
     if has_semantics(loader, name) then
       return function() end
-    elseif code.is_library(name) and name ~= "raft.service.units" then
+    elseif code.is_library(name) and name ~= "raft.service.units"
+       or name == "raft.atomic" then
       refuse("require: ", name, " runs in the sandbox only")
     elseif name == "" or name == "raft"
        or name ~= "raft.kv" and string_match(name, "^raft%.") then
@@ -230,6 +237,18 @@ local function name_modules(host)
   end)
 end
 
+-- Gives the sandbox a require that has loaded no file yet.
+local function reset_modules(loader)
+  local made = loader.sandbox
+  loader.sources, loader.loaded = {}, {
+    raft = made.globals.raft, ["raft.ordered"] = made.ordered,
+  }
+  made.globals.require = new_require(loader)
+  if loader.origin.atomic then
+    require("raft.machine.atomic").install(loader)
+  end
+end
+
 -- Prepares the sandbox for a machine.
 local function prepare_sandbox(loader, host)
   local made = require("raft.machine.sandbox").new(host)
@@ -237,22 +256,24 @@ local function prepare_sandbox(loader, host)
   loader.sandbox = made
   loader.compile = reusing(host, made.compile, made.env)
   loader.tostring = made.tostring
-  loader.loaded = {
-    raft = made.globals.raft, ["raft.ordered"] = made.ordered,
-  }
-  made.globals.require = new_require(loader)
+  reset_modules(loader)
 end
 
+-- Files cannot change the sandbox, so it can load them a second time.
 ---@param loader raft.machine.Loader
----@param chunk function
 ---@return any class
-local function run_main(loader, chunk)
+local function run_main(loader)
   local origin, sandbox = loader.origin, loader.sandbox
+  local chunk = load_source(loader, "", assert(origin.read ""))
   if not sandbox then
     return chunk(origin.module or origin.path)
   end
   local ok, result = sandbox.globals.pcall(chunk, origin.module or origin.name)
-  if ok then
+  if loader.wants_atomic and not origin.atomic then
+    origin.atomic = require("raft.machine.atomic").DEFAULT_LIMIT
+    reset_modules(loader)
+    return run_main(loader)
+  elseif ok then
     return result
   elseif sandbox.hint and type(result) == "string" then
     refuse(result, "; ", sandbox.hint)
@@ -283,8 +304,7 @@ function loading.run(host, options)
   else
     prepare_plain(loader, options)
   end
-  local chunk = load_source(loader, "", assert(origin.read ""))
-  local class = run_main(loader, chunk)
+  local class = run_main(loader)
   loader.frozen = true
   return class, loader
 end

@@ -68,6 +68,8 @@ local function read_only(made, name, content)
   return shown
 end
 
+revision.read_only = read_only
+
 local function show_absent(made)
   local globals = made.globals
   for _, name in next, { "debug", "io", "os" } do

@@ -5,6 +5,7 @@
 -- A command with a guard (ready.X) runs only if the guard allows it and it
 -- takes nothing from a client that waits before it; see turns.lua.
 
+local attempts = require "raft.service.attempts"
 local firing = require "raft.service.firing"
 local lines = require "raft.service.lines"
 local ordered = require "raft.ordered"
@@ -18,6 +19,13 @@ local values = require "raft.service.values"
 local dispatch = { command = {}, question = {}, timer = {} }
 
 local call = running.call
+local call_command = attempts.around("answer", call)
+local call_waiter = attempts.around("answer", function(self, handler, command)
+  return { result = call(self, handler, command) }
+end)
+local call_estimate = attempts.around("read", call)
+-- The member undoes a question itself, once it has encoded the answer.
+local call_question = attempts.around("write", call)
 
 local RETRY_MS_MAX = 1e12 -- core/wire/retry.c reads 13 digits
 local retry_of = {} -- by guard
@@ -64,7 +72,7 @@ dispatch.command["line.try"] = function(self, command, given)
   elseif ticket then
     turns.leave(self, ticket)
   end
-  return { result = call(self, handler, command) }
+  return call_waiter(self, handler, command)
 end
 
 dispatch.question["line.turn"] = function(self, ticket)
@@ -95,6 +103,13 @@ function dispatch.question.events(self, topic, after, prefix)
     prefix and values.text(prefix, "prefix"))
 end
 
+for _, handlers in ipairs { dispatch.command, dispatch.question, dispatch.timer,
+                            firing.command, firing.question } do
+  for _, handler in pairs(handlers) do
+    attempts.own[handler] = true
+  end
+end
+
 -- ---- the machine's methods --------------------------------------------------
 
 -- Runs an entry. The lines move on even if a handler raises an error.
@@ -115,7 +130,7 @@ local function refuse_not_ready(self, command)
   local message = command[1] .. " would have to wait"
   local estimate = retry_of[self.ready[command[1]]]
   running.is_reading = true
-  local us = estimate and call(self, estimate, command)
+  local us = estimate and call_estimate(self, estimate, command)
   running.is_reading = false
   if type(us) == "number" and us > 0 and us / 1000 < RETRY_MS_MAX then
     message = message .. " [retry_ms=" .. tostring(math.ceil(us / 1000)) .. "]"
@@ -129,7 +144,7 @@ local function run_command(self, command)
   if line and not turns.may_run(self, free, line) then
     refuse_not_ready(self, command)
   end
-  return call(self, handler, command)
+  return call_command(self, handler, command)
 end
 
 ---@param self raft.Service
@@ -152,7 +167,7 @@ end
 ---@return any
 function dispatch.query(self, question, view)
   running.begin(nil, view)
-  return (call(self, handler_of(self, "question", question), question))
+  return (call_question(self, handler_of(self, "question", question), question))
 end
 
 return dispatch

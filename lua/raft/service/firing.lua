@@ -7,6 +7,7 @@
 -- once after each upgrade, which may have mended it. A refusal is the handler's
 -- decision about the state of that time, so an upgrade leaves it alone.
 
+local attempts = require "raft.service.attempts"
 local running = require "raft.service.running"
 local timers = require "raft.service.timers"
 local values = require "raft.service.values"
@@ -45,6 +46,8 @@ local function text_of(raised)
   return has_text and text or "an error without a text"
 end
 
+local try_timer = attempts.protected("write", text_of)
+
 local function keep(own, kind, key, raised)
   local failed = timers.count_failed(own.timers)
   local text = cut(text_of(raised),
@@ -61,19 +64,22 @@ end
 -- Runs the timer that has just been taken.
 ---@return boolean ok
 ---@return any raised
+---@return boolean? is_spent it has run out of steps, so the entry should end
 local function fire(self, kind, key)
   local handler = self.timer[kind]
   local ok, raised = false, "this version has no handler for the timer"
+  local is_spent
   running.is_timer, running.caller = true, nil
   if handler then
     running.fired[#running.fired + 1] = kind
-    ok, raised = pcall(handler, self, key or nil)
+    ok, raised, is_spent = try_timer(handler, self, key or nil)
   end
   if not ok then
     running.note_caught("timer", kind, raised)
     keep(self._service, kind, key, raised)
   end
-  return ok, raised
+  timers.release()
+  return ok, raised, not ok and is_spent
 end
 
 --- Runs the timers that are due, and then the failed ones that an upgrade has
@@ -87,9 +93,12 @@ function firing.on_tick(self, entry)
   for _ = 1, FIRED_MAX do
     local kind, key, is_retry = timers.take(all)
     if kind then
-      local ok, raised = fire(self, kind, key)
+      local ok, raised, is_spent = fire(self, kind, key)
       if not ok and not is_retry then
         has_failed, latest = true, raised
+      end
+      if is_spent then
+        break
       end
     elseif not is_retry then
       break
@@ -176,10 +185,11 @@ firing.command["timers.retry"] = function(self, selection)
   local all, answer = self._service.timers, { count = 0, failed = 0 }
   answer.rest = walk(all, selection, function(timer)
     answer.count = answer.count + 1
-    if not fire(self, timers.take_this(all, timer)) then
+    local ok, _, is_spent = fire(self, timers.take_this(all, timer))
+    if not ok then
       answer.failed = answer.failed + 1
     end
-    return answer.count == FIRED_MAX
+    return answer.count == FIRED_MAX or is_spent
   end)
   return answer
 end

@@ -5,6 +5,7 @@
 -- The names are fixed, so that no user can make the number of metrics grow. A
 -- new one also needs a line in port/report.h and in node/metric_names.lua.
 
+local attempts = require "raft.service.attempts"
 local running = require "raft.service.running"
 
 local gauges = {}
@@ -12,6 +13,7 @@ local gauges = {}
 local NAMES = { dead_jobs = true, jobs = true, keys = true, leases = true,
   locks = true }
 
+local try_count = attempts.protected "read"
 local of_part = {} -- lists of { name, count }
 
 --- Reports a number as the status key service_NAME and the metric
@@ -38,7 +40,7 @@ function gauges.read(self)
   running.is_reading = true
   for _, part in ipairs(self._parts) do
     for _, gauge in ipairs(of_part[part] or {}) do
-      local ok, count = pcall(gauge.count, self)
+      local ok, count = try_count(gauge.count, self)
       if ok and type(count) == "number" then
         numbers[gauge.name] = (numbers[gauge.name] or 0) + count
       end

@@ -5,6 +5,8 @@
 
 local running = require "raft.service.running"
 
+local attempts = require "raft.service.attempts"
+
 local invariants = {}
 
 local of_part = {} -- lists of { name, check }
@@ -38,5 +40,11 @@ function invariants.of(class)
   end
   return all
 end
+
+--- Calls the function of an invariant. Only one member of a run does, so under
+--- raft.atomic its writes are undone.
+invariants.call = attempts.around("watch", function(self, check)
+  return check(self)
+end)
 
 return invariants

@@ -3,7 +3,8 @@
 -- running.lua - the command, tick or question that a service is handling.
 --
 -- None of this is state. Each call of the machine sets it anew, except for the
--- warnings, which no handler can read.
+-- warnings, which no handler can read. raft.atomic neither counts nor undoes
+-- what this file does.
 
 local log_error = require("raft").log_error -- nil under semantics 3
 local null = require("raft").null
@@ -133,6 +134,16 @@ function running.wake(topic)
   running.entry_for("wake").wake(topic)
   if not woken[topic] then
     woken[#woken + 1], woken[topic] = topic, true
+  end
+end
+
+--- Takes back the wakes of a handler that was undone, as far as lines go.
+---@param count integer how many topics had been woken before
+function running.forget_woken(count)
+  local woken = running.woken
+  for i = #woken, count + 1, -1 do
+    woken[woken[i]] = nil
+    woken[i] = nil
   end
 end
 

@@ -6,6 +6,7 @@
 -- room for. A called waiter runs if its guard allows it. Any other command runs
 -- only if all waiters before it are called, and there is room for it as well.
 
+local attempts = require "raft.service.attempts"
 local lines = require "raft.service.lines"
 local rollcall = require "raft.service.rollcall"
 local room = require "raft.service.room"
@@ -24,6 +25,8 @@ local WAITER_BYTES = 320 -- of memory, besides its command and its line's name
 
 -- ---- guards -----------------------------------------------------------------
 
+local call_guard = attempts.around("read", running.call)
+
 --- Runs the guard of a command.
 ---@param self raft.Service
 ---@param command table
@@ -37,8 +40,7 @@ function turns.guard(self, command)
   end
   local was_reading = running.is_reading
   running.is_reading = true
-  local is_ready, topic, count, group, verb
-    = running.call(self, guard, command)
+  local is_ready, topic, count, group, verb = call_guard(self, guard, command)
   running.is_reading = was_reading
   if is_ready and topic == nil then
     return 1

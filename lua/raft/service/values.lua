@@ -28,7 +28,9 @@ local function invalid(expected, value)
       or tostring(value)))
 end
 
--- A guard, its command and their timer tend to read the same duration.
+-- A guard, its command and their timer tend to read the same duration. An
+-- atomic machine does without, since its members must take equal steps.
+local may_cache = not require("raft").atomic
 local last_text, last_us = "0s", 0
 
 --- Converts a duration to microseconds, or refuses the call.
@@ -44,7 +46,7 @@ function values.duration(duration)
   elseif us == duration and us >= 1 and us <= SECONDS_MAX then
     running.warn("duration", "the duration " .. tostring(us) .. " is in"
       .. ' microseconds; for seconds, write "' .. tostring(us) .. 's"')
-  elseif type(duration) == "string" then
+  elseif may_cache and type(duration) == "string" then
     last_text, last_us = duration, us
   end
   return math.floor(us + 0.5)

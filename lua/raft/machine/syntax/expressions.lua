@@ -32,8 +32,8 @@ local set_of = require("raft.support.list").set_of
 ---@class raft.syntax.Syntax
 ---@field names raft.syntax.Node[]
 ---@field calls raft.syntax.Node[]
----@field assignments { target: raft.syntax.Node, value: raft.syntax.Node? }[] also
---- those of 'local' and 'function'
+---@field assignments { target: raft.syntax.Node, value: raft.syntax.Node? }[]
+--- also those of 'local' and 'function'
 ---@field tokens raft.machine.Token[]
 ---@field writes raft.syntax.Write[] each one after those inside it
 ---@field bodies integer[] the tokens after which a loop or a function begins
@@ -161,7 +161,8 @@ function Parser:call(base)
 end
 
 function Parser:suffixed()
-  local first, node = self.at, nil
+  local first = self.at
+  local node
   if self:accept "(" then
     node = self:expression()
     self:expect ")"

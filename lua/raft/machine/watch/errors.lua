@@ -17,10 +17,12 @@ local function begins(text, prefix)
   return sub(text, 1, #prefix) == prefix
 end
 
--- dispatch.lua only objects to what a client has sent.
+-- dispatch.lua only objects to what a client has sent, and attempts.lua raises
+-- the text of a table that a handler has raised.
 local function is_library(file)
   return (begins(file, "raft/service/") or file == "raft/service.lua")
     and file ~= "raft/service/dispatch.lua"
+    and file ~= "raft/service/attempts.lua"
 end
 
 -- Splits the text of an error that begins with a position. "at 12:30: no" has

@@ -50,10 +50,15 @@ local function check_style(watcher, invariant, styles, count)
   end
 end
 
+local function call_plainly(instance, invariant)
+  return invariant(instance)
+end
+
 local function check(watcher, invariant, instance, styles)
   local host, running = watcher.host, watcher.library.running
-  local ok, count, first, message
-    = collect(host.xpcall(invariant.check, host.handler, instance))
+  local ok, count, first, message = collect(host.xpcall(
+    watcher.library.call_invariant or call_plainly, host.handler, instance,
+    invariant.check))
   if not ok then
     host.caught(first) -- raises it again if a limit is exceeded
     if first ~= running.NO_TIME then

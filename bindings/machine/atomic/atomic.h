@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+**
+** atomic.h - the functions in C with which lua/raft/machine/atomic.lua makes a
+** sandbox atomic. Each has the machine as upvalue 1. */
+
+#ifndef RAFT_BINDINGS_MACHINE_ATOMIC_ATOMIC_H
+#define RAFT_BINDINGS_MACHINE_ATOMIC_ATOMIC_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* host.atomic (host) -> a table with the functions below, the barrier, and
+** those of unit.c (barrier.c) */
+int machine_atomic_functions (lua_State *L);
+
+/* table.insert, table.remove and table.move (lists.c) */
+int machine_atomic_insert (lua_State *L);
+int machine_atomic_remove (lua_State *L);
+int machine_atomic_move (lua_State *L);
+
+/* charged (fn, name, rule) -> a function that does what fn does, and takes
+** steps for it (charges.c) */
+int machine_atomic_charged (lua_State *L);
+
+RAFT_HIDDEN_END
+
+#endif

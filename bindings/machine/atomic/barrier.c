@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: MIT
+**
+** barrier.c - the function that rewritten code calls
+** (lua/raft/machine/atomic/rewrite.lua). It is a single function, because Lua
+** limits the number of upvalues. Its arguments say what is about to happen:
+**
+**   ()                  a call, or a round of a loop
+**   (value)             this value, which may be new, is assigned
+**   (name, value)       the caller's upvalue loses this value
+**   (table, key, name)  a field is set; 'name' is for Lua's error, or nil */
+
+#include <string.h>
+
+#include "base/panic.h"
+#include "bindings/machine/atomic/atomic.h"
+#include "bindings/machine/inside.h"
+
+static void on_value (lua_State *L, struct lua_machine *self) {
+  if (lua_type (L, 1) == LUA_TSTRING) {
+    machine_steps_take (L, &self->steps, lua_rawlen (L, 1) / STEP_COPIED_BYTES);
+  } else if (lua_istable (L, 1)) {
+    machine_steps_take (L, &self->steps, STEPS_PER_WRITE);
+  }
+}
+
+static void on_upvalue (lua_State *L, struct lua_machine *self) {
+  const char *wanted = lua_tostring (L, 1), *name;
+  lua_Debug caller;
+  int number = 0;
+  if (self->journal.units == 0) {
+    return;
+  }
+  (void)lua_getstack (L, 1, &caller);
+  (void)lua_getinfo (L, "f", &caller);
+  do {
+    name = lua_getupvalue (L, 3, ++number);
+    raft_assert (name != NULL);
+    lua_pop (L, 1);
+  } while (strcmp (name, wanted) != 0);
+  lua_pushinteger (L, number);
+  lua_pushvalue (L, 2);
+  machine_journal_add (L, self);
+}
+
+/* Lua's own error would name the variable that the rewriter has made. */
+static int refuse_index (lua_State *L) {
+  const char *type = luaL_typename (L, 1), *name = lua_tostring (L, 3);
+  if (LUA_VERSION_NUM >= 503 && luaL_getmetafield (L, 1, "__name")) {
+    type = lua_tostring (L, -1);
+  }
+  if (name == NULL) {
+    return luaL_error (L, "attempt to index a %s value", type);
+  } else if (LUA_VERSION_NUM >= 503) {
+    return luaL_error (L, "attempt to index a %s value (%s)", type, name);
+  }
+  return luaL_error (L, "attempt to index %s (a %s value)", name, type);
+}
+
+static void on_field (lua_State *L, struct lua_machine *self) {
+  if (lua_istable (L, 1)) {
+    machine_journal_note_field (L, self, 1, 2);
+  } else if (!luaL_getmetafield (L, 1, "__newindex")) {
+    (void)refuse_index (L);
+  }
+}
+
+static int barrier (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
+  switch (lua_gettop (L)) {
+    case 0: machine_steps_take (L, &self->steps, 1); break;
+    case 1: on_value (L, self); break;
+    case 2: on_upvalue (L, self); break;
+    default: on_field (L, self); break;
+  }
+  return 0;
+}
+
+int machine_atomic_functions (lua_State *L) {
+  static const luaL_Reg functions[] = {
+    { "barrier", barrier }, { "charged", machine_atomic_charged },
+    { "insert", machine_atomic_insert }, { "remove", machine_atomic_remove },
+    { "move", machine_atomic_move }, { NULL, NULL }
+  };
+  struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
+  machine_journal_new (L, &self->journal);
+  lua_newtable (L);
+  for (const luaL_Reg *one = functions; one->name != NULL; one++) {
+    lua_pushlightuserdata (L, self);
+    lua_pushcclosure (L, one->func, 1);
+    lua_setfield (L, -2, one->name);
+  }
+  machine_unit_add_functions (L, self);
+  return 1;
+}

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: MIT
+**
+** charges.c - takes steps for the functions of the sandbox that do not count
+** their own, by the size of their arguments and results. */
+
+#include "bindings/machine/atomic/atomic.h"
+#include "bindings/machine/inside.h"
+
+#define CHARGED_MACHINE lua_upvalueindex (1)
+#define CHARGED_FUNCTION lua_upvalueindex (2)
+#define CHARGED_NAME lua_upvalueindex (3)
+#define CHARGED_RULE lua_upvalueindex (4)
+
+/* Every rule counts the results. */
+enum charge_rule {
+  CHARGE_RESULTS,
+  CHARGE_SUBJECT, /* reads all of a string */
+  CHARGE_SEARCH,  /* reads a string from argument 3 to the end of a match */
+  CHARGE_KEYS,    /* visits each key of a table */
+  CHARGE_MARKER   /* may set the metatable of a table */
+};
+
+static uint64_t bytes_at (lua_State *L, int index) {
+  return lua_type (L, index) == LUA_TSTRING ? lua_rawlen (L, index) : 0;
+}
+
+static uint64_t count_keys (lua_State *L) {
+  uint64_t count = 0;
+  for (lua_pushnil (L); lua_next (L, 1) != 0; lua_pop (L, 1)) {
+    count++;
+  }
+  return count;
+}
+
+/* The part of a string that a search may read. */
+struct searched {
+  lua_Number first, last;
+  bool is_anchored;
+};
+
+static struct searched searched_of (lua_State *L) {
+  struct searched part = { lua_tonumber (L, 3), (lua_Number)bytes_at (L, 1),
+                           bytes_at (L, 2) > 0 && !lua_toboolean (L, 4)
+                             && lua_tostring (L, 2)[0] == '^' };
+  if (part.first < 0) {
+    part.first += part.last;
+  }
+  part.first = part.first > 0 ? part.first : 0;
+  return part;
+}
+
+/* A lexer searches one long string many times, and must not pay for all of it
+** each time. string.match does not tell where it has ended. */
+static uint64_t searched_bytes (lua_State *L, struct searched part,
+                                int results) {
+  if (results >= 2 && lua_type (L, 1 - results) == LUA_TNUMBER) {
+    part.last = lua_tonumber (L, 1 - results);
+  } else if (part.is_anchored || !lua_isnil (L, -results)) {
+    return 0;
+  }
+  return part.last > part.first ? (uint64_t)(part.last - part.first) : 0;
+}
+
+/* Calls the function so that its errors name the machine's line. */
+static int call_charged (lua_State *L) {
+#ifdef LUA_JITLIBNAME
+  bool may_call_back = !lua_iscfunction (L, CHARGED_FUNCTION)
+                       && (lua_isfunction (L, 3) || lua_istable (L, 3));
+  if (!may_call_back) {
+    return machine_sandbox_call (L, lua_touserdata (L, CHARGED_MACHINE),
+                                 CHARGED_FUNCTION, 1,
+                                 lua_tostring (L, CHARGED_NAME));
+  }
+#else
+  lua_CFunction function = lua_tocfunction (L, CHARGED_FUNCTION);
+  if (function != NULL) {
+    return function (L);
+  }
+#endif
+  lua_pushvalue (L, CHARGED_FUNCTION);
+  lua_insert (L, 1);
+  lua_call (L, lua_gettop (L) - 1, LUA_MULTRET);
+  return lua_gettop (L);
+}
+
+static int charged (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, CHARGED_MACHINE);
+  lua_Integer rule = lua_tointeger (L, CHARGED_RULE);
+  struct searched part = { 0, 0, false };
+  uint64_t steps = 0;
+  int results;
+  if (rule == CHARGE_SUBJECT) {
+    machine_steps_take (L, &self->steps, bytes_at (L, 1) / STEP_SCANNED_BYTES);
+  } else if (rule == CHARGE_SEARCH) {
+    part = searched_of (L);
+  } else if (rule == CHARGE_KEYS && lua_istable (L, 1)) {
+    steps = count_keys (L);
+  } else if (rule == CHARGE_MARKER && lua_istable (L, 1)) {
+    machine_journal_note_metatable (L, self, 1);
+  }
+  results = call_charged (L);
+  if (rule == CHARGE_SEARCH) {
+    steps = searched_bytes (L, part, results) / STEP_SCANNED_BYTES;
+  }
+  for (int at = -results; at < 0; at++) {
+    steps += 1 + bytes_at (L, at) / STEP_COPIED_BYTES;
+  }
+  machine_steps_take (L, &self->steps, steps);
+  return results;
+}
+
+int machine_atomic_charged (lua_State *L) {
+  static const char *const rules[] = { "results", "subject", "search", "keys",
+                                       "marker", NULL };
+  int rule = luaL_checkoption (L, 3, NULL, rules);
+#ifndef LUA_JITLIBNAME
+  /* call_charged would give such a function the wrong upvalues. */
+  luaL_argcheck (L, !lua_iscfunction (L, 1) || !lua_getupvalue (L, 1, 1), 1,
+                 "expected no upvalues");
+#endif
+  lua_pushvalue (L, CHARGED_MACHINE);
+  lua_pushvalue (L, 1);
+  lua_pushvalue (L, 2);
+  lua_pushinteger (L, rule);
+  lua_pushcclosure (L, charged, 4);
+  return 1;
+}

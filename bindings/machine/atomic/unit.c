@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: MIT
+**
+** unit.c - see unit.h. lua/raft/machine/atomic.lua calls these functions:
+**
+**   start (limit, apply, query, tick)  says which methods are whole units
+**   call (kind, describe, fn, ...)     runs fn as a unit, like pcall
+**   used (), lower (steps), take (steps), count (is_counting), descend () and
+**   ascend (levels)                    see call/steps.h */
+
+#include "bindings/machine/atomic/unit.h"
+
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/encode/answer.h"
+#include "bindings/machine/inside.h"
+
+#define UNIT_MACHINE lua_upvalueindex (1)
+#define UNIT_HANDLER lua_upvalueindex (2) /* host.handler */
+#define UNIT_CAUGHT lua_upvalueindex (3)  /* host.caught */
+#define UNIT_FORGET lua_upvalueindex (4)  /* host.begin */
+#define UNIT_RUN lua_upvalueindex (5)     /* run_unit */
+
+/* ---- undoing ----------------------------------------------------------- */
+
+static void shift_back (lua_State *L, int list, int first, int last) {
+  int step = first < last ? 1 : -1;
+  for (int at = first; at != last; at += step) {
+    lua_rawgeti (L, list, at + step);
+    lua_rawseti (L, list, at);
+  }
+}
+
+/* Undoes the record (journal.h) that begins at the stack index 'at'. */
+static void undo_record (lua_State *L, int at) {
+  int type = lua_type (L, at);
+  if (type == LUA_TFUNCTION) {
+    (void)lua_setupvalue (L, at, (int)lua_tointeger (L, at + 1));
+  } else if (type == LUA_TUSERDATA) {
+    machine_compact_put_back (L, at);
+  } else if (type == LUA_TNUMBER) {
+    shift_back (L, at + 2, (int)lua_tointeger (L, at),
+                (int)lua_tointeger (L, at + 1));
+  } else if (lua_isnil (L, at + 1)) {
+    lua_setmetatable (L, at);
+  } else {
+    lua_rawset (L, at);
+  }
+}
+
+static void undo_to (lua_State *L, struct machine_journal *journal, int size) {
+  int top = lua_gettop (L);
+  while (journal->size > size) {
+    machine_journal_pop (L, journal);
+    undo_record (L, top + 1);
+    lua_settop (L, top);
+  }
+}
+
+/* ---- methods as units -------------------------------------------------- */
+
+/* The answer to a question may be made of what the question has written. So the
+** journal is open until that answer is encoded, also in a service. */
+void machine_unit_begin (struct lua_machine *self, enum unit_method method) {
+  const struct machine_units *units = &self->units;
+  if (units->is_whole[method]) {
+    machine_steps_start (&self->steps, units->limit);
+  }
+  if (units->is_whole[method] || (method == UNIT_QUERY && units->limit > 0)) {
+    (void)machine_journal_enter (&self->journal);
+  }
+}
+
+void machine_unit_finish (lua_State *L, struct lua_machine *self, bool keeps) {
+  if (self->journal.units == 0) {
+    return;
+  }
+  machine_steps_take (L, &self->steps, 0);
+  (void)machine_steps_count (&self->steps, false);
+  if (!keeps) {
+    undo_to (L, &self->journal, 0);
+  }
+  machine_journal_leave (L, &self->journal);
+}
+
+static void body_abort (lua_State *L, struct machine_job *job) {
+  machine_unit_finish (L, job->self, false);
+}
+
+void machine_unit_abort (struct machine_job *job) {
+  (void)machine_steps_count (&job->self->steps, false);
+  if (job->self->journal.units > 0 && job->self->halted == RAFT_OK) {
+    (void)machine_protected_call (job, body_abort);
+  }
+}
+
+/* ---- handlers as units ------------------------------------------------- */
+
+enum unit_kind {
+  UNIT_ANSWER, /* fails unless its first result can be sent */
+  UNIT_WRITE,
+  UNIT_READ, /* is always undone */
+  UNIT_WATCH /* is always undone, and has no limit */
+};
+
+/* The stack of unit_call. The results or the error follow. */
+enum unit_stack { UNIT_AT_HANDLER = 1, UNIT_AT_DESCRIBE };
+
+/* The arguments: whether to check the answer, a function, its arguments. */
+static int run_unit (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  lua_call (L, lua_gettop (L) - 2, LUA_MULTRET);
+  luaL_checkstack (L, LUA_MINSTACK, "too many results");
+  machine_steps_take (L, &self->steps, 0);
+  if (lua_toboolean (L, 1) && self->in_apply) {
+    struct machine_job trial = *self->job;
+    lua_settop (L, 2);
+    machine_encode_answer (L, &trial);
+    trial.request->bytes.size = trial.offset;
+  }
+  return lua_gettop (L) - 1;
+}
+
+/* Halts the machine if the error on top of the stack is fatal. Unlike
+** host.caught, this function returns, so that the unit can end. */
+static void note_caught (lua_State *L) {
+  lua_pushvalue (L, UNIT_CAUGHT);
+  lua_pushvalue (L, -2);
+  if (lua_pcall (L, 1, 0, 0) != LUA_OK) {
+    lua_pop (L, 1);
+  }
+}
+
+/* A table that was raised may be made of writes that are about to be undone. */
+static void describe_error (lua_State *L, const struct lua_machine *self) {
+  if (self->halted == RAFT_OK && lua_type (L, -1) != LUA_TSTRING) {
+    lua_pushvalue (L, UNIT_AT_DESCRIBE);
+    lua_insert (L, -2);
+    if (lua_pcall (L, 1, 1, UNIT_AT_HANDLER) != LUA_OK) {
+      note_caught (L);
+      lua_pop (L, 1);
+      lua_pushliteral (L, "an error without a text");
+    }
+  }
+}
+
+/* After a failure the results are false, the error as text, and whether the
+** cause is a limit. */
+static int unit_call (lua_State *L) {
+  static const char *const kinds[] = { "answer", "write", "read", "watch",
+                                       NULL };
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  int kind = luaL_checkoption (L, 1, NULL, kinds), size;
+  bool counts = !self->steps.is_counting && kind != UNIT_WATCH, ok;
+  luaL_checkany (L, UNIT_AT_DESCRIBE + 1);
+  lua_pushvalue (L, UNIT_HANDLER);
+  lua_replace (L, UNIT_AT_HANDLER);
+  lua_pushvalue (L, UNIT_RUN);
+  lua_insert (L, UNIT_AT_DESCRIBE + 1);
+  lua_pushboolean (L, kind == UNIT_ANSWER);
+  lua_insert (L, UNIT_AT_DESCRIBE + 2);
+  size = machine_journal_enter (&self->journal);
+  if (counts) {
+    machine_steps_start (&self->steps, self->units.limit);
+  }
+  ok = lua_pcall (L, lua_gettop (L) - UNIT_AT_DESCRIBE - 1, LUA_MULTRET,
+                  UNIT_AT_HANDLER) == LUA_OK;
+  luaL_checkstack (L, LUA_MINSTACK, "too many results");
+  if (!ok) {
+    note_caught (L);
+    describe_error (L, self);
+    lua_pushboolean (L, machine_steps_are_spent (&self->steps));
+  }
+  if (counts) {
+    (void)machine_steps_count (&self->steps, false);
+  }
+  if ((!ok || kind >= UNIT_READ) && self->journal.size > size) {
+    undo_to (L, &self->journal, size);
+    lua_pushvalue (L, UNIT_FORGET); /* 'next' may know keys that are gone */
+    lua_call (L, 0, 0);
+  }
+  machine_journal_leave (L, &self->journal);
+  if (self->halted != RAFT_OK) {
+    return luaL_error (L, "%s", self->why);
+  }
+  lua_pushboolean (L, ok);
+  lua_replace (L, UNIT_AT_DESCRIBE);
+  return lua_gettop (L) - UNIT_AT_HANDLER;
+}
+
+/* ---- limits ------------------------------------------------------------ */
+
+static int unit_start (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  self->units.limit = (uint64_t)luaL_checknumber (L, 1);
+  for (int method = 0; method < UNIT_METHOD_COUNT; method++) {
+    self->units.is_whole[method] = lua_toboolean (L, 2 + method);
+  }
+  return 0;
+}
+
+/* Returns nothing outside a unit. */
+static int unit_used (lua_State *L) {
+  const struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  lua_pushinteger (L, (lua_Integer)self->steps.used);
+  return self->steps.is_counting ? 1 : 0;
+}
+
+static int unit_lower (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  machine_steps_lower (&self->steps, (uint64_t)luaL_checknumber (L, 1));
+  return 0;
+}
+
+static int unit_take (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  machine_steps_take (L, &self->steps, (uint64_t)luaL_checknumber (L, 1));
+  return 0;
+}
+
+static int unit_count (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  lua_pushboolean (L, machine_steps_count (&self->steps, lua_toboolean (L, 1)));
+  return 1;
+}
+
+static int unit_descend (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  lua_pushinteger (L, machine_steps_descend (L, &self->steps));
+  return 1;
+}
+
+static int unit_ascend (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  machine_steps_ascend (&self->steps, (int)lua_tointeger (L, 1));
+  return 0;
+}
+
+void machine_unit_add_functions (lua_State *L, struct lua_machine *self) {
+  static const luaL_Reg functions[] = {
+    { "call", unit_call }, { "start", unit_start }, { "used", unit_used },
+    { "lower", unit_lower }, { "take", unit_take }, { "count", unit_count },
+    { "descend", unit_descend }, { "ascend", unit_ascend }, { NULL, NULL }
+  };
+  for (const luaL_Reg *one = functions; one->name != NULL; one++) {
+    lua_pushlightuserdata (L, self);
+    lua_getfield (L, 1, "handler");
+    lua_getfield (L, 1, "caught");
+    lua_getfield (L, 1, "begin");
+    lua_pushlightuserdata (L, self);
+    lua_pushcclosure (L, run_unit, 1);
+    lua_pushcclosure (L, one->func, 5);
+    lua_setfield (L, -2, one->name);
+  }
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT
+**
+** unit.h - runs the code of an atomic machine so that it can be undone.
+**
+** A "unit" is one call whose writes stay or go together. For a plain machine
+** it is a whole method. A service makes a unit of each handler itself
+** (lua/raft/service/attempts.lua). A unit inside another one shares its steps.
+** For any other machine these functions do nothing. */
+
+#ifndef RAFT_BINDINGS_MACHINE_ATOMIC_UNIT_H
+#define RAFT_BINDINGS_MACHINE_ATOMIC_UNIT_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+struct lua_machine;
+struct machine_job;
+
+enum unit_method { UNIT_APPLY, UNIT_QUERY, UNIT_TICK, UNIT_METHOD_COUNT };
+
+struct machine_units {
+  uint64_t limit; /* of steps; 0: the machine is not atomic */
+  bool is_whole[UNIT_METHOD_COUNT]; /* the method is one unit */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Adds this file's Lua functions to the table on top of the stack. The table
+** 'host' is at index 1. */
+void machine_unit_add_functions (lua_State *L, struct lua_machine *self);
+
+void machine_unit_begin (struct lua_machine *self, enum unit_method method);
+/* Ends the unit of a method that has returned. Raises an error instead if the
+** method has exceeded a limit. */
+void machine_unit_finish (lua_State *L, struct lua_machine *self, bool keeps);
+/* Undoes a method after its protected call has failed. */
+void machine_unit_abort (struct machine_job *job);
+
+RAFT_HIDDEN_END
+
+#endif

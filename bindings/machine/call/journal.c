@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT
+**
+** journal.c - see journal.h. */
+
+#include "bindings/machine/call/journal.h"
+
+#include "bindings/machine/inside.h"
+
+/* A longer list is replaced after use, to free its memory. */
+#define JOURNAL_KEPT_VALUES 1024
+#define NEWINDEX_CHAIN_MAX 2000 /* no Lua follows a longer chain */
+
+void machine_journal_new (lua_State *L, struct machine_journal *journal) {
+  lua_createtable (L, JOURNAL_KEPT_VALUES, 0);
+  *journal = (struct machine_journal){
+    .list = luaL_ref (L, LUA_REGISTRYINDEX)
+  };
+}
+
+int machine_journal_enter (struct machine_journal *journal) {
+  journal->units++;
+  return journal->size;
+}
+
+void machine_journal_leave (lua_State *L, struct machine_journal *journal) {
+  int used = journal->peak;
+  if (--journal->units > 0 || used == 0) {
+    return;
+  }
+  journal->size = journal->peak = 0;
+  if (used > JOURNAL_KEPT_VALUES) {
+    lua_createtable (L, JOURNAL_KEPT_VALUES, 0);
+    lua_rawseti (L, LUA_REGISTRYINDEX, journal->list);
+    return;
+  }
+  lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
+  for (int at = 1; at <= used; at++) {
+    lua_pushnil (L);
+    lua_rawseti (L, -2, at);
+  }
+  lua_pop (L, 1);
+}
+
+void machine_journal_pop (lua_State *L, struct machine_journal *journal) {
+  journal->size -= JOURNAL_RECORD_VALUES;
+  lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
+  for (int at = 1; at <= JOURNAL_RECORD_VALUES; at++) {
+    lua_rawgeti (L, -at, journal->size + at);
+  }
+  lua_remove (L, -JOURNAL_RECORD_VALUES - 1);
+}
+
+void machine_journal_add (lua_State *L, struct lua_machine *self) {
+  struct machine_journal *journal = &self->journal;
+  if (journal->units == 0) {
+    lua_pop (L, JOURNAL_RECORD_VALUES);
+    return;
+  }
+  machine_steps_take (L, &self->steps, STEPS_PER_WRITE);
+  lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
+  for (int at = 1; at <= JOURNAL_RECORD_VALUES; at++) {
+    lua_pushvalue (L, at - JOURNAL_RECORD_VALUES - 2);
+    lua_rawseti (L, -2, journal->size + at);
+  }
+  lua_pop (L, JOURNAL_RECORD_VALUES + 1);
+  journal->size += JOURNAL_RECORD_VALUES;
+  if (journal->size > journal->peak) {
+    journal->peak = journal->size;
+  }
+}
+
+void machine_journal_note_metatable (lua_State *L, struct lua_machine *self,
+                                     int table) {
+  if (self->journal.units > 0) {
+    lua_pushvalue (L, table);
+    lua_pushnil (L);
+    if (!lua_getmetatable (L, table)) {
+      lua_pushnil (L);
+    }
+    machine_journal_add (L, self);
+  }
+}
+
+/* Returns whether the table has the key. */
+static bool note_raw (lua_State *L, struct lua_machine *self, int table,
+                      int key) {
+  bool has_key;
+  lua_pushvalue (L, table);
+  lua_pushvalue (L, key);
+  lua_pushvalue (L, key);
+  has_key = binding_raw_get (L, table);
+  if (has_key || (!lua_isnil (L, key) && lua_rawequal (L, key, key))) {
+    machine_journal_add (L, self);
+  } else {
+    lua_pop (L, JOURNAL_RECORD_VALUES); /* Lua refuses nil and NaN as keys */
+  }
+  return has_key;
+}
+
+void machine_journal_note_field (lua_State *L, struct lua_machine *self,
+                                 int table, int key) {
+  int links = 0;
+  while (self->journal.units > 0 && links < NEWINDEX_CHAIN_MAX
+         && lua_istable (L, table) && !note_raw (L, self, table, key)
+         && luaL_getmetafield (L, table, "__newindex")) {
+    if (lua_iscfunction (L, -1)) { /* the marker of raft.map removes itself */
+      machine_journal_note_metatable (L, self, table);
+    }
+    if (links++ > 0) {
+      lua_replace (L, table);
+    }
+    table = lua_gettop (L);
+  }
+  if (links > 0) {
+    lua_pop (L, 1);
+  }
+}
+
+void machine_journal_note_element (lua_State *L, struct lua_machine *self,
+                                   int table, lua_Integer position) {
+  if (self->journal.units > 0) {
+    lua_pushinteger (L, position);
+    machine_journal_note_field (L, self, table, lua_gettop (L));
+    lua_pop (L, 1);
+  }
+}

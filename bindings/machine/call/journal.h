@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+**
+** journal.h - what a handler of an atomic machine has overwritten.
+**
+** The journal is a Lua list, so its memory counts as the machine's. Each record
+** is three values, whose types tell its kind:
+**
+**   table        key     the field's old value
+**   table        nil     the old metatable
+**   function     number  the old value of that upvalue
+**   compact map  key     the old value, encoded; nil if there was none
+**   number       number  a table whose elements have moved by one place, from
+**                        the first position towards the second
+**
+** While no unit (atomic/unit.h) has opened the journal, nothing is noted. Each
+** record costs steps, so the functions that note may raise an error. Call them
+** before the write. Stack indexes must be positive. */
+
+#ifndef RAFT_BINDINGS_MACHINE_CALL_JOURNAL_H
+#define RAFT_BINDINGS_MACHINE_CALL_JOURNAL_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+struct lua_machine;
+
+#define JOURNAL_RECORD_VALUES 3
+
+struct machine_journal {
+  int units; /* that are open, one inside the other */
+  int size;  /* values in the list */
+  int peak;  /* of that size, in the outermost unit */
+  int list;  /* its key in the registry */
+};
+
+RAFT_HIDDEN_BEGIN
+
+void machine_journal_new (lua_State *L, struct machine_journal *journal);
+/* Begins a unit, and returns the size to which a failure goes back. */
+int machine_journal_enter (struct machine_journal *journal);
+/* Ends a unit. The outermost one empties the journal. */
+void machine_journal_leave (lua_State *L, struct machine_journal *journal);
+/* Removes the last record, and pushes it. */
+void machine_journal_pop (lua_State *L, struct machine_journal *journal);
+
+/* Pops a record, and appends it. */
+void machine_journal_add (lua_State *L, struct lua_machine *self);
+/* Notes all that 'table[key] = value' can change without running Lua code.
+** Does nothing for a compact map, which notes its own writes. */
+void machine_journal_note_field (lua_State *L, struct lua_machine *self,
+                                 int table, int key);
+void machine_journal_note_element (lua_State *L, struct lua_machine *self,
+                                   int table, lua_Integer position);
+void machine_journal_note_metatable (lua_State *L, struct lua_machine *self,
+                                     int table);
+
+RAFT_HIDDEN_END
+
+#endif

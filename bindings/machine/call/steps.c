@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+**
+** steps.c - see steps.h. */
+
+#include "bindings/machine/call/steps.h"
+
+#include <stdio.h>
+
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/common/output.h"
+
+/* Lua overflows at 200 levels if each one is a metamethod, which would halt the
+** member. The rest is room for the calls between two checks, and for print. */
+#define STEPS_LEVELS_MAX 160
+#define DEPTH_CHECK_INTERVAL 4
+
+void machine_steps_start (struct machine_steps *steps, uint64_t allowed) {
+  *steps = (struct machine_steps){ .is_counting = true, .allowed = allowed,
+                                   .until_depth_check = DEPTH_CHECK_INTERVAL };
+}
+
+bool machine_steps_count (struct machine_steps *steps, bool is_counting) {
+  bool was_counting = steps->is_counting;
+  steps->is_counting = is_counting;
+  return was_counting;
+}
+
+void machine_steps_lower (struct machine_steps *steps, uint64_t more) {
+  if (steps->used + more < steps->allowed) {
+    steps->allowed = steps->used + more;
+  }
+}
+
+static bool is_deeper (lua_State *L, int levels) {
+  lua_Debug call;
+#if LUA_VERSION_NUM == 501 && !defined LUA_JITLIBNAME
+  /* The levels of Lua 5.1 include tail calls, which take no room. */
+  return lua_getstack (L, 0, &call) && call.i_ci > levels;
+#else
+  return levels < 0 || lua_getstack (L, levels, &call);
+#endif
+}
+
+/* Only the log names the line. So the error is equal on all members, even if a
+** cache has saved one of them some steps. */
+static void raise_spent (lua_State *L, const char *message) {
+  luaL_checkstack (L, 1, message);
+  machine_write_calls (L, machine_of (L), message);
+  lua_pushstring (L, message);
+  (void)lua_error (L);
+}
+
+void machine_steps_check (lua_State *L, struct machine_steps *steps) {
+  char text[100];
+  if (steps->is_too_deep
+      || is_deeper (L, STEPS_LEVELS_MAX - steps->outer_levels)) {
+    steps->is_too_deep = true;
+    steps->until_depth_check = 0;
+    raise_spent (L, "too many nested calls: a recursion without end?");
+  } else if (steps->used > steps->allowed) {
+    (void)snprintf (text, sizeof text,
+                    "more than %llu steps: a loop without end?",
+                    (unsigned long long)steps->allowed);
+    raise_spent (L, text);
+  }
+  steps->until_depth_check = DEPTH_CHECK_INTERVAL;
+}
+
+int machine_steps_descend (lua_State *L, struct machine_steps *steps) {
+  int levels = 0;
+  while (steps->is_counting && is_deeper (L, levels)) {
+    levels++;
+  }
+  steps->outer_levels += levels;
+  return levels;
+}
+
+void machine_steps_ascend (struct machine_steps *steps, int levels) {
+  steps->outer_levels -= levels;
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+**
+** steps.h - counts the work of a handler in an atomic machine.
+**
+** A handler that runs out of steps fails on every member. So a count may depend
+** only on the code, the state and the entry. All costs belong to the revision
+** of the sandbox (spec/fixture/semantics). */
+
+#ifndef RAFT_BINDINGS_MACHINE_CALL_STEPS_H
+#define RAFT_BINDINGS_MACHINE_CALL_STEPS_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+/* A call or a round of a loop is one step. The other costs keep the time and
+** the memory of a step about even. */
+#define STEPS_PER_WRITE 8
+#define STEPS_PER_SORTED_KEY 4
+#define STEP_COPIED_BYTES 64 /* of a string that is copied as a whole */
+#define STEP_SCANNED_BYTES 8 /* of one that is read byte by byte */
+
+struct machine_steps {
+  bool is_counting;
+  uint64_t used, allowed;
+  int until_depth_check; /* calls of machine_steps_take */
+  int outer_levels; /* of the coroutines that wait for the running one */
+  bool is_too_deep;
+};
+
+RAFT_HIDDEN_BEGIN
+
+void machine_steps_start (struct machine_steps *steps, uint64_t allowed);
+/* Switches the counting on or off, and returns whether it was on. It must be
+** off for anything that only some members run. */
+bool machine_steps_count (struct machine_steps *steps, bool is_counting);
+/* Allows at most 'more' further steps. */
+void machine_steps_lower (struct machine_steps *steps, uint64_t more);
+/* Raises an error if the handler has exceeded a limit. It does so at each later
+** call too, so the handler gains nothing by catching the error. */
+void machine_steps_check (lua_State *L, struct machine_steps *steps);
+/* Call these before and after 'L' resumes a coroutine. The second takes the
+** result of the first. */
+int machine_steps_descend (lua_State *L, struct machine_steps *steps);
+void machine_steps_ascend (struct machine_steps *steps, int levels);
+
+RAFT_HIDDEN_END
+
+static inline void machine_steps_take (lua_State *L,
+                                       struct machine_steps *steps,
+                                       uint64_t count) {
+  if (steps->is_counting) {
+    steps->used += count;
+    if (steps->used > steps->allowed || --steps->until_depth_check <= 0) {
+      machine_steps_check (L, steps);
+    }
+  }
+}
+
+/* Returns whether the running handler has exceeded a limit. */
+static inline bool machine_steps_are_spent (const struct machine_steps *steps) {
+  return steps->is_counting
+         && (steps->used > steps->allowed || steps->is_too_deep);
+}
+
+#endif

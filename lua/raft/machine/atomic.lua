@@ -1,0 +1,213 @@
+-- SPDX-License-Identifier: MIT
+--
+-- atomic.lua - changes the sandbox for a machine that requires raft.atomic. See
+-- docs/internals/atomic.md.
+--
+-- No error names a line of this file, so its code may move. What it counts
+-- belongs to the revision of the sandbox (spec/fixture/semantics).
+
+-- luacheck: read globals jit.off jit.flush
+
+local error_text = require "raft.machine.error_text"
+local guard = require "raft.machine.guard"
+local revision_4 = require "raft.machine.revision_4"
+local rewrite = require "raft.machine.atomic.rewrite"
+
+local atomic = {}
+
+-- A version records its limit, so this number may change.
+atomic.DEFAULT_LIMIT = 10000000
+local LIMIT_MAX = 1000000000
+local RESUME_STEPS = 20
+local LOAD_STEPS, LOAD_STEPS_PER_BYTE = 500, 20
+
+-- This file has no state, but notes for the member's log. They differ between
+-- members, and must outlast a failure.
+local UNCOUNTED = "@raft/service/running.lua"
+
+-- The functions that count no steps themselves: library, rule of
+-- bindings/machine/atomic/charges.c, names.
+local CHARGED = {
+  { "_G", "results", "unpack" },
+  { "ordered", "keys", "count" },
+  { "raft", "marker", "map" },
+  { "string", "results", "byte char sub" },
+  { "string", "search", "find match" },
+  { "string", "subject", "gmatch gsub lower reverse upper" },
+  { "table", "results", "unpack" },
+  { "utf8", "results", "char codepoint" },
+  { "utf8", "subject", "len" },
+}
+
+local function replace_functions(made, in_c)
+  for _, row in ipairs(CHARGED) do
+    local content = made.content[made.globals[row[1]] or made[row[1]]]
+    for name in string.gmatch(content and row[3] or "", "%S+") do
+      content[name] = in_c.charged(content[name], name, row[2])
+    end
+  end
+  local tables = made.content[made.globals.table]
+  tables.insert, tables.remove = in_c.insert, in_c.remove
+  tables.move = in_c.move
+  local print = made.globals.print
+  function made.globals.print(...) -- only some members read its arguments
+    local was_counting = in_c.count(false)
+    print(...)
+    in_c.count(was_counting)
+  end
+end
+
+-- The calls in a coroutine lie on top of those that have resumed it.
+local function replace_coroutines(content, in_c)
+  local create, resume = content.create, content.resume
+  local function resumed(levels, ...)
+    in_c.ascend(levels)
+    return ...
+  end
+  local function unwrapped(ok, ...)
+    if not ok then
+      in_c.take(0) -- raises the error of a limit as such
+      error((...), 0)
+    end
+    return ...
+  end
+  function content.resume(thread, ...)
+    if type(thread) ~= "thread" then
+      error("bad argument #1 to 'resume' (coroutine expected)", 2)
+    end
+    in_c.take(RESUME_STEPS)
+    return resumed(in_c.descend(), resume(thread, ...))
+  end
+  function content.wrap(fn)
+    if type(fn) ~= "function" then
+      error("bad argument #1 to 'wrap' (function expected)", 2)
+    end
+    local thread = create(function(...) return fn(...) end)
+    return function(...)
+      return unwrapped(content.resume(thread, ...))
+    end
+  end
+end
+
+-- ---- compiling --------------------------------------------------------------
+
+local compile = guard.compile
+
+-- Takes the results of compiling a rewritten source whose original compiles.
+local function bind(in_c, env, chunk, message)
+  if chunk then
+    return chunk(in_c.barrier, env)
+  elseif string.find(message, ":%d+:") then
+    message = string.gsub(message, " near .*", "") .. "; raft.atomic needs a"
+      .. " few variables and levels of its own, so split this function"
+  end
+  return nil, message
+end
+
+local function replace_compile(loader, in_c)
+  local host, env = loader.host, loader.sandbox.env
+  local function compile_file(source, name)
+    local chunk = string.find(name, "^@raft/")
+      and host.compiled(source, name, env)
+    if chunk then
+      return chunk
+    end
+    return compile(source, name, env)
+  end
+  function loader.compile(source, name)
+    if name == UNCOUNTED then
+      return compile_file(source, name)
+    end
+    local text = host.rewritten(source, name, loader.templates)
+    if not text then
+      local chunk, message = compile(source, name, env)
+      if not chunk then
+        return nil, message
+      end
+      text = rewrite.source(source)
+    end
+    return bind(in_c, env, compile_file(text, name))
+  end
+end
+
+-- The sandbox's load is frozen, and compiles with guard.compile.
+local function replace_load(in_c)
+  rawset(guard, "compile", function(source, name, env)
+    in_c.take(LOAD_STEPS + LOAD_STEPS_PER_BYTE * #source)
+    local chunk, message = compile(source, name, env)
+    if not chunk then
+      return nil, message
+    end
+    return bind(in_c, env, compile(rewrite.source(source), name, env))
+  end)
+end
+
+-- ---- the module raft.atomic -------------------------------------------------
+
+---@param loader raft.machine.Loader
+---@param in_c table
+---@return raft.atomic
+local function new_module(loader, in_c)
+  ---@class raft.atomic
+  local module = { _call = in_c.call } -- for raft/service/attempts.lua
+
+  function module._describe(raised)
+    return error_text.text(raised, loader.tostring)
+  end
+
+  --- While the file loads: sets how many steps each call may take. In a
+  --- handler: lets this call take at most so many more.
+  ---@param steps integer
+  function module.limit(steps)
+    if type(steps) ~= "number" or steps % 1 ~= 0 or steps < 1
+       or steps > LIMIT_MAX then
+      error("atomic.limit: expected a whole number from 1 to " .. LIMIT_MAX
+        .. ", got " .. loader.tostring(steps), 2)
+    elseif in_c.used() then
+      in_c.lower(steps)
+    elseif loader.frozen then
+      error("atomic.limit: call it at the top of the file, or in a handler", 2)
+    elseif not loader.is_stored then
+      loader.origin.atomic = math.floor(steps)
+    end
+  end
+
+  --- Returns how many steps the running handler has taken so far.
+  ---@return integer
+  function module.steps()
+    return in_c.used() or 0
+  end
+
+  return revision_4.read_only(loader.sandbox, "raft.atomic", module)
+end
+
+--- Makes a sandbox atomic, before the machine's files are loaded.
+---@param loader raft.machine.Loader
+function atomic.install(loader)
+  local made, in_c = loader.sandbox, loader.host.atomic(loader.host)
+  if jit then
+    jit.off() -- compiled code would have to leave for C at each step
+    jit.flush()
+  end
+  replace_functions(made, in_c)
+  replace_coroutines(made.content[made.globals.coroutine], in_c)
+  replace_compile(loader, in_c)
+  replace_load(in_c)
+  loader.loaded["raft.atomic"] = new_module(loader, in_c)
+  made.content[made.globals.raft].atomic = loader.loaded["raft.atomic"]
+  loader.start_units = in_c.start
+  in_c.start(LIMIT_MAX) -- init may call the machine's own methods
+end
+
+--- Decides which methods of a machine are units as a whole. The tick of a
+--- service never is: one timer that fails would hold up all others for ever.
+---@param loader raft.machine.Loader
+---@param instance table
+function atomic.start(loader, instance)
+  local dispatch = loader.loaded["raft.service.dispatch"] or {}
+  local is_service = dispatch.apply and rawget(instance, "_service")
+  loader.start_units(loader.origin.atomic, instance.apply ~= dispatch.apply,
+    instance.query ~= dispatch.query, not is_service)
+end
+
+return atomic

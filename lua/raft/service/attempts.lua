@@ -1,0 +1,65 @@
+-- SPDX-License-Identifier: MIT
+--
+-- attempts.lua - under raft.atomic, makes a unit of each call of a handler: it
+-- gets its own steps, and a failure undoes it. What the library does around a
+-- handler stays, such as taking a timer or leaving a line.
+
+local atomic = require("raft").atomic -- nil unless the machine is atomic
+local running = require "raft.service.running"
+
+local attempts = {
+  --- The handlers of the library. They are no units, but may run several.
+  own = {}, ---@type table<function, true>
+}
+
+--- "answer" is undone if it fails or its result cannot be sent, "write" if it
+--- fails, and "read" always. "watch" is like "read", without a limit.
+---@alias raft.service.UnitKind "answer"|"write"|"read"|"watch"
+
+local own = attempts.own
+local call_unit, describe = atomic and atomic._call, atomic and atomic._describe
+
+local function results(woken, ok, ...)
+  if not ok then
+    running.forget_woken(woken)
+    error((...), 0)
+  end
+  return ...
+end
+
+--- Returns a function that does what 'call' does, as a unit.
+---@generic F: function
+---@param kind raft.service.UnitKind
+---@param call F takes the instance, a handler and a list, as running.call does
+---@return F
+function attempts.around(kind, call)
+  if not atomic then
+    return call
+  end
+  return function(self, handler, list)
+    if own[handler] then
+      return call(self, handler, list)
+    end
+    return results(#running.woken,
+      call_unit(kind, describe, call, self, handler, list))
+  end
+end
+
+--- Returns a function like pcall, which runs a unit. After a failure, its third
+--- result says whether the unit has run out of steps.
+---@param kind raft.service.UnitKind
+---@param text_of (fun(raised: any): string)? converts an error before the undo
+---@return fun(handler: function, ...: any): boolean, any, any
+function attempts.protected(kind, text_of)
+  if not atomic then
+    return pcall
+  end
+  return function(handler, ...)
+    if own[handler] then
+      return pcall(handler, ...)
+    end
+    return call_unit(kind, text_of or describe, handler, ...)
+  end
+end
+
+return attempts

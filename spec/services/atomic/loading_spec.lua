@@ -1,0 +1,85 @@
+-- SPDX-License-Identifier: MIT
+--
+-- How a machine gets raft.atomic, and what its author sees of the rewriting.
+
+local Rig = require "spec.services.rig"
+local core = require "raft.core"
+local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
+
+local COUNTER = [[
+function S:init() self.count = 0 end
+function S.command:fail() self.count = self.count + 1 error "no" end
+function S.command:loop() while true do end end
+function S.question:count() return self.count end
+]]
+
+local function count_after_failure(rig)
+  rig:run "fail"
+  return rig:ask "count"
+end
+
+describe("require 'raft.atomic'", function()
+  it("holds for all files, wherever it stands", function()
+    for _, line in ipairs { 'require "raft.atomic"',
+                            'pcall(require, "raft.atomic")' } do
+      assert.equal(0, count_after_failure(Rig.new(COUNTER .. line)))
+    end
+    assert.equal(1, count_after_failure(Rig.new(COUNTER)))
+  end)
+
+  it("comes and goes with an upgrade, which records the limit", function()
+    local rig = Rig.new(COUNTER)
+    assert.equal(1, count_after_failure(rig))
+    local source = COUNTER .. 'require "raft.atomic"'
+    assert.error_matches(function() rig:upgrade(source, nil, 4) end,
+      "needs semantics 5")
+    local code = version.decode(rig:upgrade(source))
+    assert.same({ 10000000, 5 }, { code.atomic, code.semantics })
+    assert.equal(1, count_after_failure(rig))
+    assert.is_nil(version.decode(rig:upgrade(COUNTER)).atomic)
+    assert.equal(2, count_after_failure(rig))
+    code.atomic = 77
+    local stored = Rig.of(
+      assert(core.machine_open({}, version.encode(code), 2)))
+    assert.matches("than 77 steps", (select(2, stored:run "loop")))
+  end)
+
+  it("needs the sandbox", function()
+    assert.matches("raft.atomic runs in the sandbox only", (select(2,
+      workshop.open('require "raft.atomic"', { sandbox = false }))))
+  end)
+
+  it("names the function that has no room for more variables", function()
+    local _, message = Rig.new('require "raft.atomic"\nlocal function f(t)\n'
+      .. ("local a "):rep(199) .. "t.x = 1 end")
+    assert.matches("FILE:5: .*line 4.*split this function", message)
+    assert.not_matches("_atomic", message)
+  end)
+end)
+
+describe("an atomic machine has Lua's own result for", function()
+  local function result_of(body, top)
+    local rig = Rig.of(assert(workshop.open(workshop.around(body, top))))
+    local value, message = rig:run()
+    rig.machine:close()
+    return value or message:gsub("^lua_%w+", "")
+  end
+
+  for _, body in ipairs {
+    "self.takne[1] = 1", "self.a.b.c = 1", "local t t.x = 1", "up.x = 1",
+    "missing.x = 1", "self['takne'].x = 1", "self[command].x = 1",
+    "type(1).x = 1", "raft.null.x = 1", "self[nil] = 1", "self[0/0] = 1",
+    "self.takne\n.x\n=\n1", "function self.takne.f()\nend", "x = 1",
+    "string.x = 1", "table.insert(self.takne, 1)", "string.sub()",
+    "local _atomic, _atomic0_0 = 1, 2 self.x = _atomic return _atomic0_0",
+    "return type(load 'return _atomic' ())", "return select(2, load 'x = ')",
+    "local n = 1 local function g() n = 2 return 7 end self.held[n] = g()"
+      .. " return self.held",
+  } do
+    it(body, function()
+      assert.same(result_of(body, "local up "),
+        (result_of(body, 'require "raft.atomic" local up ')))
+    end)
+  end
+end)
