@@ -1,36 +1,31 @@
 -- SPDX-License-Identifier: MIT
 --
--- direction.lua - checks that calls between the parts of a member point down.
+-- direction.lua - checks that calls between the parts of a module point down.
 --
--- A part is a subdirectory of core/replica, or that directory itself. A
--- reference is a symbol that an object file of one part uses and another part
--- defines. Two tables in DOCUMENT give the order of the parts, the highest
--- first, and the few references that may point up.
+-- A part is a subdirectory of the module, its directory itself, or a file that
+-- is named in the order. A reference is a symbol that a file of one part uses
+-- and another part defines. Two tables in a document give the order of the
+-- parts, the highest first, and the few references that may point up.
 
 local direction = {}
 
+direction.TOP = "core/replica"
 direction.DOCUMENT = "docs/internals/member.md"
 
 local UPWARD_MAX = 10
-local TOP = "core/replica"
 
--- Returns the source file of an object, relative to core/replica, and its part.
--- Returns nil for an object of another module.
-local function source_of(object)
-  local path = object:match "core/replica/(.-)%.o$"
-  return path and path .. ".c", path and (path:match "^[^/]+/" or TOP)
-end
-
--- Returns the height of each part, and the allowed references as a set of texts
--- "FILE SYMBOL".
-local function read_tables(document)
+--- Returns the height of each part, and the allowed references as a set of
+--- texts "FILE SYMBOL". The parts of one row have the same height.
+function direction.read_tables(document)
   local height, allowed, count = {}, {}, 0
   for line in document:gmatch "[^\n]+" do
-    local part = line:match "^| `([%w_/]+)` |"
+    local parts = line:match "^| (`[%w_/`, ]+`) |"
     local file, name = line:match "^| `(%S+%.c)` | `([%w_]+)` | [^%s|].*|$"
-    if part == TOP or part and part:find "/$" then
+    if parts and parts:find "/" then
       count = count + 1
-      height[part] = -count
+      for part in parts:gmatch "`(.-)`" do
+        height[part] = -count
+      end
     elseif file then
       allowed[file .. " " .. name] = true
     end
@@ -38,44 +33,60 @@ local function read_tables(document)
   return height, allowed
 end
 
+--- Returns the source file of an object, source or header, relative to 'top',
+--- and its part. Returns nil for a file of another module.
+function direction.source_of(top, height, path)
+  local stem, kind = path:match(top .. "/(.-)%.([och])$")
+  if not stem then
+    return nil
+  end
+  local file = stem .. (kind == "h" and ".h" or ".c")
+  if height[stem] then
+    return file, stem
+  end
+  return file, stem:match "^[^/]+/" or top
+end
+
 --- Reports references that point up without a row in the document, rows without
 -- such a reference, and more than UPWARD_MAX upward references in all.
----@param document string the text of DOCUMENT
+---@param document string the text of the module's DOCUMENT
 ---@param symbols table[] as returned by object.symbols
+---@param module { TOP: string, DOCUMENT: string }? default: core/replica
 ---@return table[] complaints
-function direction.check(document, symbols)
-  local height, allowed = read_tables(document)
+function direction.check(document, symbols, module)
+  module = module or direction
+  local height, allowed = direction.read_tables(document)
   local found, home, upward = {}, {}, 0
   local function complain(path, format, ...)
     found[#found + 1] = { path = path, text = format:format(...) }
   end
   for _, symbol in ipairs(symbols) do
-    local _, part = source_of(symbol.file)
+    local _, part = direction.source_of(module.TOP, height, symbol.file)
     if part and not height[part] then
       height[part] = math.huge
-      complain(direction.DOCUMENT, "the order of the parts lacks %s", part)
+      complain(module.DOCUMENT, "the order of the parts lacks %s", part)
     end
     if part and symbol.kind:find "[TDRB]" then
       home[symbol.name] = part
     end
   end
   for _, symbol in ipairs(symbols) do
-    local file, part = source_of(symbol.file)
+    local file, part = direction.source_of(module.TOP, height, symbol.file)
     local other = part and symbol.kind == "U" and home[symbol.name]
     if other and height[other] > height[part] then
       upward = upward + 1
       if not allowed[file .. " " .. symbol.name] then
-        complain(TOP .. "/" .. file, "uses %s of %s, which lies above %s",
-          symbol.name, other, part)
+        complain(module.TOP .. "/" .. file,
+          "uses %s of %s, which lies above %s", symbol.name, other, part)
       end
       allowed[file .. " " .. symbol.name] = nil
     end
   end
   for row in pairs(allowed) do
-    complain(direction.DOCUMENT, "no such reference points up: %s", row)
+    complain(module.DOCUMENT, "no such reference points up: %s", row)
   end
   if upward > UPWARD_MAX then
-    complain(direction.DOCUMENT, "%d references point up, the limit is %d",
+    complain(module.DOCUMENT, "%d references point up, the limit is %d",
       upward, UPWARD_MAX)
   end
   return found

@@ -94,32 +94,44 @@ local function normalised(bare, variable)
   return bare
 end
 
-local function check_writes(file, variable, name, directory, found)
-  local bare = normalised(source.bare_c(file.text), variable)
-  local at = 1
+--- Lists the places where C code may change a struct through 'variable'. Each
+--- has a 'field' and a 'line', and 'is_passed' if the field's address is an
+--- argument of a function whose effect is unknown.
+function owner.writes(text, variable)
+  local bare = normalised(source.bare_c(text), variable)
+  local writes, at = {}, 1
   while true do
     local first, last, field
       = bare:find("%f[%w_]" .. variable .. "%->([%w_]+)", at)
     if not first then
-      return
+      return writes
     end
     local after = bare:sub(last + 1, last + 200):gsub("%b[]", "")
       :gsub("^[%w_%.%s]*", "")
+    local before = bare:sub(math.max(1, first - 400), first - 1)
     if not after:find("^%->") -- the field points to a different struct
-      and (is_written(after)
-        or is_exposed(bare:sub(math.max(1, first - 400), first - 1))) then
+      and (is_written(after) or is_exposed(before)) then
       local _, line = bare:sub(1, first):gsub("\n", "")
-      found[#found + 1] = { path = file.path, line = line + 1, text =
-        ("only %s changes '%s' of struct %s: call a function")
-          :format(directory, field, name) }
+      local is_passed = before:find("[(,]%s*&$")
+        and not WRITERS[before:match("([%w_]+) %(&$")]
+      writes[#writes + 1]
+        = { field = field, line = line + 1, is_passed = is_passed }
     end
     at = last + 1
   end
 end
 
+local function check_writes(file, variable, name, directory, found)
+  for _, write in ipairs(owner.writes(file.text, variable)) do
+    found[#found + 1] = { path = file.path, line = write.line, text =
+      ("only %s changes '%s' of struct %s: call a function")
+        :format(directory, write.field, name) }
+  end
+end
+
 -- Iterates over the pointers to structs that C code declares. Each step returns
 -- the names of the struct and of the variable.
-local function pointers(text)
+function owner.pointers(text)
   local bare = source.bare_c(text):gsub("%*const ", "*")
   repeat -- turns "struct s *a, *b" into two declarations
     local count
@@ -138,7 +150,7 @@ function owner.check(files)
     end
     local seen = {}
     local is_core = file.path:find("^core/.*%.[ch]$")
-    for name, variable in pointers(is_core and file.text or "") do
+    for name, variable in owner.pointers(is_core and file.text or "") do
       local directory = structs[name]
       if directory and directory ~= directory_of(file.path)
         and owner.PARTNERS[name] ~= directory_of(file.path)
