@@ -4,7 +4,9 @@
 --
 -- It finds calls of functions that behave differently on each member. It also
 -- collects words, such as strings and function names, from which the lint
--- builds random commands to test the machine.
+-- builds random commands to test the machine. The text need not compile.
+
+local tokens = require "raft.machine.tokens"
 
 local lint_source = {}
 
@@ -26,30 +28,6 @@ local METHODS = {
   opened = true, query = true, restore = true, snapshot = true,
 }
 
--- Returns the end of the long bracket [==[ … ]==] that begins at 'at', or nil.
-local function long_bracket(text, at)
-  local equals = text:match("^%[(=*)%[", at)
-  if equals then
-    local _, stop = text:find("]" .. equals .. "]", at, true)
-    return stop or #text
-  end
-end
-
--- Returns the end of the quoted string that begins at 'at'.
-local function quoted(text, at)
-  local quote, position = text:sub(at, at), at + 1
-  while position <= #text do
-    local char = text:sub(position, position)
-    if char == "\\" then
-      position = position + 1
-    elseif char == quote or char == "\n" then
-      return position
-    end
-    position = position + 1
-  end
-  return #text
-end
-
 -- Replaces everything except newlines by spaces.
 local function blank(text)
   return (text:gsub("[^\n]", " "))
@@ -62,31 +40,16 @@ end
 ---@return string[] strings the quoted strings
 function lint_source.read(text)
   local parts, strings, from = {}, {}, 1
-  local function skip(first, last)
-    parts[#parts + 1] = text:sub(from, first - 1)
-    parts[#parts + 1] = blank(text:sub(first, last))
-    from = last + 1
-    return from
-  end
-  local at = 1 ---@type integer?
-  while true do
-    at = text:find("[%-%[\"']", at)
-    if not at then
-      break
+  for _, token in ipairs(tokens.read(text)) do
+    local source = text:sub(token.first, token.last)
+    if source:find "^[\"']" then
+      strings[#strings + 1] = source:sub(2, -2)
+    elseif not source:find "^%[." then -- not a long string
+      parts[#parts + 1] = blank(text:sub(from, token.first - 1))
+      parts[#parts + 1] = source
+      from = token.last + 1
     end
-    local char, stop = text:sub(at, at), nil
-    if text:sub(at, at + 1) == "--" then
-      stop = long_bracket(text, at + 2) or (text:find("\n", at, true)
-        or #text + 1) - 1
-    elseif char == "[" then
-      stop = long_bracket(text, at)
-    elseif char ~= "-" then
-      stop = quoted(text, at)
-      strings[#strings + 1] = text:sub(at + 1, stop - 1)
-    end
-    at = stop and skip(at, stop) or at + 1
   end
-  parts[#parts + 1] = text:sub(from)
   return table.concat(parts), strings
 end
 
@@ -138,26 +101,21 @@ local DEPTH = {
 }
 local ENDS_BLOCK = { ["else"] = true, ["elseif"] = true }
 
--- Returns the position of the first 'return' with several values in a function,
--- not counting the functions inside it.
----@param code string without comments and strings
----@param at integer the position of the function's parameters
+-- Returns the line of the first 'return' with several values in a function, not
+-- counting the functions inside it.
+---@param list raft.machine.Token[]
+---@param at integer the index of the token that opens the function's parameters
 ---@return integer?
-local function return_of_several(code, at)
-  local depth, inner, return_at, return_depth = 1, nil, nil, nil
-  while depth > 0 do
-    local first = code:find("[%w_,(){}%[%]]", at)
-    if not first then
-      return nil
-    end
-    local token = code:match("^[%w_]+", first) or code:sub(first, first)
-    at = first + #token
+local function return_of_several(list, at)
+  local depth, inner, return_line, return_depth = 1, nil, nil, nil
+  while depth > 0 and list[at] do
+    local token = list[at].kind
     if token == "function" then
       inner = inner or depth
     elseif token == "return" and not inner then
-      return_at, return_depth = first, depth
+      return_line, return_depth = list[at].line, depth
     elseif token == "," and depth == return_depth then
-      return return_at
+      return return_line
     end
     depth = depth + (DEPTH[token] or 0)
     inner = inner and depth > inner and inner or nil
@@ -165,6 +123,7 @@ local function return_of_several(code, at)
        or depth == return_depth and ENDS_BLOCK[token]) then
       return_depth = nil
     end
+    at = at + 1
   end
 end
 
@@ -173,13 +132,17 @@ end
 ---@return integer? line
 function lint_source.second_result(text)
   local code = lint_source.read(text)
+  local list, index_at = tokens.read(text), {}
+  for index, token in ipairs(list) do
+    index_at[token.first] = index
+  end
   for _, form in ipairs { "function%s+[%w_]+[.:]([%w_]+)%s*()%(",
     "([%w_]+)%s*=%s*function%s*()%(" } do
     for name, at in code:gmatch("%f[%w_]" .. form) do
       local found = (name == "apply" or name == "query")
-        and return_of_several(code, at)
+        and return_of_several(list, index_at[at])
       if found then
-        return select(2, code:sub(1, found):gsub("\n", "")) + 1
+        return found
       end
     end
   end
