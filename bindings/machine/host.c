@@ -188,7 +188,11 @@ static int host_caught (lua_State *L) {
   if (self->halted == RAFT_OK && !handled) {
     machine_halt_unhandled (L, self, 1);
   }
-  return self->halted != RAFT_OK ? raise_halted (L, self) : 0;
+  if (self->halted != RAFT_OK) {
+    return raise_halted (L, self);
+  }
+  machine_steps_take (L, &self->steps, STEPS_PER_CAUGHT_ERROR);
+  return 0;
 }
 
 /* xpcall (fn, handler, ...) for Lua 5.1, where the built-in xpcall passes no

@@ -121,21 +121,23 @@ static int run_unit (lua_State *L) {
 
 /* Halts the machine if the error on top of the stack is fatal. Unlike
 ** host.caught, this function returns, so that the unit can end. */
-static void note_caught (lua_State *L) {
+static void note_caught (lua_State *L, struct lua_machine *self) {
+  bool was_counting = machine_steps_count (&self->steps, false);
   lua_pushvalue (L, UNIT_CAUGHT);
   lua_pushvalue (L, -2);
   if (lua_pcall (L, 1, 0, 0) != LUA_OK) {
     lua_pop (L, 1);
   }
+  (void)machine_steps_count (&self->steps, was_counting);
 }
 
 /* A table that was raised may be made of writes that are about to be undone. */
-static void describe_error (lua_State *L, const struct lua_machine *self) {
+static void describe_error (lua_State *L, struct lua_machine *self) {
   if (self->halted == RAFT_OK && lua_type (L, -1) != LUA_TSTRING) {
     lua_pushvalue (L, UNIT_AT_DESCRIBE);
     lua_insert (L, -2);
     if (lua_pcall (L, 1, 1, UNIT_AT_HANDLER) != LUA_OK) {
-      note_caught (L);
+      note_caught (L, self);
       lua_pop (L, 1);
       lua_pushliteral (L, "an error without a text");
     }
@@ -165,7 +167,7 @@ static int unit_call (lua_State *L) {
                   UNIT_AT_HANDLER) == LUA_OK;
   luaL_checkstack (L, LUA_MINSTACK, "too many results");
   if (!ok) {
-    note_caught (L);
+    note_caught (L, self);
     describe_error (L, self);
     lua_pushboolean (L, machine_steps_are_spent (&self->steps));
   }

@@ -43,9 +43,13 @@ static bool is_deeper (lua_State *L, int levels) {
 
 /* Only the log names the line. So the error is equal on all members, even if a
 ** cache has saved one of them some steps. */
-static void raise_spent (lua_State *L, const char *message) {
+static void raise_spent (lua_State *L, struct machine_steps *steps,
+                         const char *message) {
   luaL_checkstack (L, 1, message);
-  machine_write_calls (L, machine_of (L), message);
+  if (!steps->has_raised) {
+    steps->has_raised = true;
+    machine_write_calls (L, machine_of (L), message);
+  }
   lua_pushstring (L, message);
   (void)lua_error (L);
 }
@@ -56,12 +60,12 @@ void machine_steps_check (lua_State *L, struct machine_steps *steps) {
       || is_deeper (L, STEPS_LEVELS_MAX - steps->outer_levels)) {
     steps->is_too_deep = true;
     steps->until_depth_check = 0;
-    raise_spent (L, "too many nested calls: a recursion without end?");
+    raise_spent (L, steps, "too many nested calls: a recursion without end?");
   } else if (steps->used > steps->allowed) {
     (void)snprintf (text, sizeof text,
                     "more than %llu steps: a loop without end?",
                     (unsigned long long)steps->allowed);
-    raise_spent (L, text);
+    raise_spent (L, steps, text);
   }
   steps->until_depth_check = DEPTH_CHECK_INTERVAL;
 }

@@ -16,6 +16,7 @@
 ** the memory of a step about even. */
 #define STEPS_PER_WRITE 8
 #define STEPS_PER_SORTED_KEY 4
+#define STEPS_PER_CAUGHT_ERROR 32
 #define STEP_COPIED_BYTES 64 /* of a string that is copied as a whole */
 #define STEP_SCANNED_BYTES 8 /* of one that is read byte by byte */
 
@@ -25,6 +26,7 @@ struct machine_steps {
   int until_depth_check; /* calls of machine_steps_take */
   int outer_levels; /* of the coroutines that wait for the running one */
   bool is_too_deep;
+  bool has_raised; /* the error of a limit */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -58,8 +60,7 @@ static inline void machine_steps_take (lua_State *L,
 
 /* Returns whether the running handler has exceeded a limit. */
 static inline bool machine_steps_are_spent (const struct machine_steps *steps) {
-  return steps->is_counting
-         && (steps->used > steps->allowed || steps->is_too_deep);
+  return steps->is_counting && steps->has_raised;
 }
 
 #endif

@@ -113,6 +113,7 @@ describe("raft.atomic counts by size", function()
     "string.format('%s', TEXT)", "local _ = MAP.text", "local _ = MAP.list",
     "MAP.new = TEXT", "MAP.text = nil", "load((' '):rep(100))",
     "local x for _ = 1, 120 do x = { x } end",
+    "for _ = 1, 40 do pcall(error) end",
   } do
     it(body, function()
       assert.is_true(steps_of(body) >= 1000)

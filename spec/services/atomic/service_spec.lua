@@ -8,6 +8,8 @@ local SOURCE = [[
 local atomic = require "raft.atomic"
 atomic.limit(20000)
 function S:init() self.done, self.is_open = {}, false end
+local create, resume = coroutine.create, coroutine.resume
+local function spin() while true do end end
 local function work(self, how)
   table.insert(self.done, how)
   self:publish("news", how)
@@ -18,7 +20,7 @@ local function work(self, how)
   if how == "typo" then self.takne[1] = 1 end
   if how == "table" then local e = {} e.code = "late" error(e) end
   if how == "function" then return print end
-  if how == "caught" then pcall(function() while true do end end) end
+  if how == "caught" then resume(create(spin)) end
   while how == "loop" do end
   if how:find "^long" then for _ = 1, 15000 do end end
   return atomic.steps()
@@ -60,7 +62,7 @@ describe("an atomic service", function()
     rig.machine:close()
   end)
 
-  for _, case in ipairs { { "refuse", "^no$" }, { "typo", ":13: .*'takne'" },
+  for _, case in ipairs { { "refuse", "^no$" }, { "typo", ":15: .*'takne'" },
     { "table", '{code="late"}' }, { "function", "cannot be encoded" },
     { "loop", "20000 steps" }, { "caught", "20000 steps" },
   } do
