@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- services.lua [rates|costs|idle [SIZE]] - services beside etcd and Redis.
+-- services.lua [rates|costs|idle|atomic [SIZE]] - services, etcd and Redis.
 --
--- Without a word, it runs all three parts. SIZE is the usual number of keys or
--- jobs; 'costs' also measures at ten times as many, and 'idle' sets ten times
--- as many timers and has a tenth as many waiters.
+-- Without a word, it runs all parts. SIZE is the usual number of keys or jobs.
+-- 'costs' and 'atomic' also measure at ten times as many, and 'idle' sets ten
+-- times as many timers and has a tenth as many waiters.
 
 local arguments = require("lib.arguments")
+local atomic = require("lib.atomic")
 local core = require("raft.core")
 local costs = require("lib.costs")
 local load = require("lib.load")
@@ -203,11 +204,13 @@ local function idle()
 end
 
 local PARTS = { rates = rates, idle = idle,
-  costs = function() costs.run(dir, size) end }
+  costs = function() costs.run(dir, size) end,
+  atomic = function() atomic.run(dir, 10 * size, puts) end }
+local ALL = { "rates", "costs", "idle", "atomic" }
 
 if arg[2] and not PARTS[arg[2]] then
-  arguments.refuse("rates, costs or idle", arg[2])
+  arguments.refuse("rates, costs, idle or atomic", arg[2])
 end
-for _, name in ipairs(arg[2] and { arg[2] } or { "rates", "costs", "idle" }) do
+for _, name in ipairs(arg[2] and { arg[2] } or ALL) do
   PARTS[name]()
 end
