@@ -33,6 +33,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/atomic/atomic.h"
 #include "bindings/machine/call/interrupt.h"
 #include "bindings/machine/call/methods.h"
 #include "bindings/machine/common/halt.h"
@@ -187,7 +188,11 @@ static int host_caught (lua_State *L) {
   if (self->halted == RAFT_OK && !handled) {
     machine_halt_unhandled (L, self, 1);
   }
-  return self->halted != RAFT_OK ? raise_halted (L, self) : 0;
+  if (self->halted != RAFT_OK) {
+    return raise_halted (L, self);
+  }
+  machine_steps_take (L, &self->steps, STEPS_PER_CAUGHT_ERROR);
+  return 0;
 }
 
 /* xpcall (fn, handler, ...) for Lua 5.1, where the built-in xpcall passes no
@@ -247,8 +252,8 @@ static int host_functions (lua_State *L) {
   lua_settop (L, SANDBOX_LIBRARIES);
   lua_newtable (L);
   machine_sandbox_add_order (L, self_of (L));
-  machine_sandbox_add_sort (L);
-  machine_sandbox_add_size (L);
+  machine_sandbox_add_sort (L, self_of (L));
+  machine_sandbox_add_size (L, self_of (L));
   machine_sandbox_add_guards (L, self_of (L));
   machine_sandbox_add_text (L, self_of (L));
   return 1;
@@ -303,6 +308,7 @@ void machine_host_push (lua_State *L, struct lua_machine *self) {
   set_function (L, self, "print", machine_print);
   set_function (L, self, "log_error", machine_log_error);
   set_function (L, self, "functions", host_functions);
+  set_function (L, self, "atomic", machine_atomic_functions);
   set_function (L, self, "hash", machine_hash_text);
   set_reserved (L);
   binding_file_open (L);
