@@ -153,6 +153,19 @@ describe("a collection", function()
     assert(rig:run("delete", { 1 }))
   end)
 
+  it("takes equal steps after a restart #slow", function()
+    local more = [[local atomic = require "raft.atomic"
+      function S.command:work()
+        self.items:update(self.items:put({ n = 0.5 }).id, { n = "a" })
+        self.items:by("down"):page { limit = 1 }
+        return atomic.steps()
+      end]]
+    local rig, other = shop.open(BY_N, {}, more), shop.open(BY_N, {}, more)
+    assert(rig:run "work")
+    assert(other:restore(rig))
+    assert.equal(assert(rig:run "work"), other:run "work")
+  end)
+
   it("works in parts, and in their init", function()
     local source = shop.source({}, [[
       local Part = service.new()

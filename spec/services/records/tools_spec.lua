@@ -45,7 +45,7 @@ describe("the market of docs/records.md", function()
   it("is told of a lost write, and of a wrong index", function()
     local market = raft.unit(file_with("market.lua", [[
       function Market.command:cut(price, puts)
-        local offer = self.offers:by("seller"):first()
+        local offer = self.offers:first { reverse = true }
         offer.price = price
         if puts then self.offers:put(offer) end
       end
