@@ -329,6 +329,7 @@ static int map_previous (lua_State *L) {
   }
   push_key (L, &key);
   push_value (L, record);
+  maybe_list_copy (L, map, record);
   return 2;
 }
 

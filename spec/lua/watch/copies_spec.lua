@@ -66,6 +66,16 @@ local KEPT = {
   'a.n = 2 self.other.b = { a, ("x"):rep(2 ^ 20) }',
 }
 
+local RECORDS = {
+  { "all:get(1).n = 2", line = 3 },
+  { "for r in all:range() do r.n = 2 end", line = 3 },
+  { "all:first { reverse = true }.n = 2", line = 3 },
+  { "local r = all:get(1) r.n, r.x = 2, raft.null all:put(r)" },
+  { "local r = all:get(1) r.n = 2 all:update(1, { n = r.n })" },
+  { "local r = all:get(1) r.id, r.n = nil, 2 all:put(r)" },
+  { "all:delete(1).n = 2" },
+}
+
 for _, head in ipairs { "", 'require "raft.semantics_5" ' } do
   describe(head .. "a changed copy", function ()
     local function losses_of(body)
@@ -88,6 +98,17 @@ for _, head in ipairs { "", 'require "raft.semantics_5" ' } do
     for _, body in ipairs(KEPT) do
       it("is no mistake in " .. body, function ()
         assert.same({}, losses_of(body))
+      end)
+    end
+
+    for _, case in ipairs(RECORDS) do
+      it("of a record: " .. case[1], function ()
+        local machine = watched.open(watched.service(head .. [[
+          require("raft.records").define(S, "all")
+          function S.command:run() local all = self.all all:put { n = 1 }
+          ]] .. case[1] .. " end"))
+        assert.equal("ok", machine:propose("run").status)
+        assert.equal(case.line, (losses(machine.handle)[1] or {}).line)
       end)
     end
 

@@ -47,6 +47,12 @@ describe("migrate", function ()
     end)
   end
 
+  it("gets them without asking if the service uses records", function ()
+    local rig = Rig.new(OLD)
+    rig:upgrade('require "raft.records"\n' .. NEW .. MIGRATE)
+    assert.equal("userdata", rig:ask("get", "seen").left)
+  end)
+
   for name, source in pairs { with = NEW .. MIGRATE, without = NEW } do
     it("leaves the types of a restart, " .. name .. " the method", function ()
       local rig = Rig.new(OLD)
