@@ -76,7 +76,7 @@ local RECORDS = {
   { "all:delete(1).n = 2" },
 }
 
-for _, head in ipairs { "", 'require "raft.semantics_5" ' } do
+for _, head in ipairs { "", 'require "raft.atomic" ' } do
   describe(head .. "a changed copy", function ()
     local function losses_of(body)
       local machine = watched.open(source_of(body, head))

@@ -53,8 +53,9 @@ describe("migrate", function ()
     assert.equal("userdata", rig:ask("get", "seen").left)
   end)
 
-  for name, source in pairs { with = NEW .. MIGRATE, without = NEW } do
-    it("leaves the types of a restart, " .. name .. " the method", function ()
+  for name, source in pairs { defined = NEW .. MIGRATE, missing = NEW,
+    atomic = 'require "raft.atomic"\n' .. NEW .. MIGRATE } do
+    it("leaves the types of a restart if it is " .. name, function ()
       local rig = Rig.new(OLD)
       rig:upgrade(ASK .. source)
       local restarted = Rig.new(ASK .. source)
