@@ -156,6 +156,7 @@ static void take_steps (lua_State *L, const struct machine_compact *shared,
                                 : bytes / STEP_SCANNED_BYTES);
 }
 
+/* The map is at stack index 1, and the key is on top. */
 static void push_value (lua_State *L, const struct compact_map *map,
                         const struct tree_record *record) {
   struct wire_value head = head_of (record);
@@ -167,6 +168,9 @@ static void push_value (lua_State *L, const struct compact_map *map,
   } else if (binding_value_decode (L, tree_record_value (record).data,
                                    record->value_size, NULL) != RAFT_OK) {
     (void)luaL_error (L, "a value of a compact map cannot be decoded");
+  } else if (shared_of (map)->copies.limit > 0) {
+    machine_copies_on_read (L, shared_of (map)->machine,
+                            tree_record_value (record));
   }
 }
 
@@ -256,15 +260,6 @@ static int map_is_compact (lua_State *L) {
   return 1;
 }
 
-/* The key and the value that were read are on top of the stack. */
-static void maybe_list_copy (lua_State *L, const struct compact_map *map,
-                             const struct tree_record *record) {
-  const struct machine_compact *shared = shared_of (map);
-  if (shared->copies.limit > 0) {
-    machine_copies_on_read (L, shared->machine, tree_record_value (record));
-  }
-}
-
 static int map_index (lua_State *L) {
   struct compact_map *map = check_map (L);
   struct compact_key key;
@@ -272,7 +267,6 @@ static int map_index (lua_State *L) {
     = read_key (L, 2, &key) ? compact_map_find (map, &key) : NULL;
   if (record != NULL) {
     push_value (L, map, record);
-    maybe_list_copy (L, map, record);
   }
   return record != NULL;
 }
@@ -350,7 +344,6 @@ static int map_next (lua_State *L) {
   }
   push_key (L, &key);
   push_value (L, map, record);
-  maybe_list_copy (L, map, record);
   return 2;
 }
 
@@ -371,7 +364,6 @@ static int map_previous (lua_State *L) {
   }
   push_key (L, &key);
   push_value (L, map, record);
-  maybe_list_copy (L, map, record);
   return 2;
 }
 

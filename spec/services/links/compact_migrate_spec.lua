@@ -47,8 +47,15 @@ describe("migrate", function ()
     end)
   end
 
-  for name, source in pairs { with = NEW .. MIGRATE, without = NEW } do
-    it("leaves the types of a restart, " .. name .. " the method", function ()
+  it("gets them without asking if the service uses records", function ()
+    local rig = Rig.new(OLD)
+    rig:upgrade('require "raft.records"\n' .. NEW .. MIGRATE)
+    assert.equal("userdata", rig:ask("get", "seen").left)
+  end)
+
+  for name, source in pairs { defined = NEW .. MIGRATE, missing = NEW,
+    atomic = 'require "raft.atomic"\n' .. NEW .. MIGRATE } do
+    it("leaves the types of a restart if it is " .. name, function ()
       local rig = Rig.new(OLD)
       rig:upgrade(ASK .. source)
       local restarted = Rig.new(ASK .. source)
