@@ -41,7 +41,7 @@ describe("require 'raft.atomic'", function()
     assert.equal(2, count_after_failure(rig))
     code.atomic = 77
     local stored = Rig.of(
-      assert(core.machine_open({}, version.encode(code), 2)))
+      assert(core.machine_open({ machine = "none" }, version.encode(code), 2)))
     assert.matches("than 77 steps", (select(2, stored:run "loop")))
   end)
 
