@@ -24,8 +24,8 @@ local PAIR_BYTES = 40 -- what a compact map with half-full nodes adds to a pair
 ---@field name string
 ---@field key raft.records.Index
 ---@field indexes table<string, raft.records.Index>
----@field rows table<string, table>
----@field entries table<string, integer>
+---@field rows table a compact map
+---@field entries table a compact map
 ---@field bytes integer
 ---@field last_id integer
 ---@field last_tag integer

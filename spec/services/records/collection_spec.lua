@@ -221,7 +221,7 @@ describe("a page", function()
         failure(rig:ask("page", by, { cursor = cursor })))
     end
     assert.same({ 3, 4 }, shop.column(
-      rig:ask("page", { "up" }, { cursor = cursor, min = 2 }).records))
+      rig:ask("page", { "up" }, { cursor = cursor, above = 1 }).records))
     for _, bad in ipairs { 5, { limit = 0 }, { limit = 1001 }, { limit = "1" },
         { reverse = "no" }, { min = 1 }, { after = 1 } } do
       assert.equal("invalid", failure(rig:ask("page", { "up", 1 }, bad)))
