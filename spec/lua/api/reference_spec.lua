@@ -221,6 +221,7 @@ describe("docs/reference.md #once", function ()
       local name = entry:match "^(.*)%.lua$"
       assert.truthy(not name or name == "init" or THINGS.raft[name]
         or name:find "^services?$" and page:find("`raft." .. name .. "`")
+        or name == "records" and page:find "`raft.records`"
         or page:find("| `raft." .. name .. "` |", 1, true), name)
     end
   end)
