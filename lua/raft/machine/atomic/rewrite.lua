@@ -31,8 +31,6 @@ local IS_LUAJIT = rawget(_G, "jit") ~= nil
 --- The parts of one rewritten assignment.
 ---@class raft.atomic.Assignment
 ---@field locals string[] for what is evaluated first
----@field calls string[] of the barrier
----@field targets string[]
 ---@field is_single boolean there is one target
 
 -- Returns a name that is no part of the source, and so cannot meet the user's.
@@ -108,8 +106,8 @@ local function new_local(draft, parts)
 end
 
 -- Returns the text that stands for a table or a key in the write. Lua reads a
--- local variable only then. Among several targets, a metamethod of one could
--- change that variable after the barrier has seen it.
+-- local variable only then. Among several targets, another one could be that
+-- variable.
 local function operand(draft, parts, node, first, last)
   local literal = draft.tokens[first].source
   if first == last and (literal and not find(literal, "[\r\n]")
@@ -120,13 +118,12 @@ local function operand(draft, parts, node, first, last)
   return new_local(draft, parts)
 end
 
--- Lua assigns from right to left, so the last target's error comes first.
+-- Returns the call of the barrier for a target, followed by that target.
 ---@param parts raft.atomic.Assignment
-local function add_target(draft, parts, target)
+local function noted_target(draft, parts, target)
   if target.kind == "name" then
-    insert(parts.calls, 1, note_variable(draft, target))
-    insert(parts.targets, take(draft, target.first, target.last))
-    return
+    return note_variable(draft, target)
+      .. take(draft, target.first, target.last)
   end
   local opens, name = target.opens, table_name(draft, target)
   local base = operand(draft, parts, target.base, target.first, opens - 1)
@@ -138,8 +135,7 @@ local function add_target(draft, parts, target)
   end
   take(draft, opens, opens)
   take(draft, target.last, target.last)
-  insert(parts.calls, 1, note_field(draft, base, key, name))
-  insert(parts.targets, format("%s[ %s]", base, key))
+  return note_field(draft, base, key, name) .. format("%s[ %s]", base, key)
 end
 
 local function has_only_locals(write)
@@ -155,6 +151,9 @@ local REWRITERS = {}
 
 -- A value that may grow with each round of a loop is counted too. Otherwise the
 -- memory or the time would run out before the steps do.
+--
+-- Lua assigns from right to left. One write may decide where the next one goes,
+-- so each is noted just before it. Globals still belong to the old _ENV.
 function REWRITERS.assignment(draft, write)
   local equals = write.targets[#write.targets].last + 1
   local is_local = has_only_locals(write)
@@ -163,22 +162,22 @@ function REWRITERS.assignment(draft, write)
   if is_local and not may_grow then
     return
   end
-  local parts = { locals = {}, calls = {}, targets = {},
-    is_single = #write.targets == 1 }
-  local values = {}
-  for _, target in ipairs(write.targets) do
-    add_target(draft, parts, target)
+  local parts = { locals = {}, is_single = #write.targets == 1 }
+  local targets, writes = {}, {}
+  for i, target in ipairs(write.targets) do
+    targets[i] = noted_target(draft, parts, target)
     take(draft, target.last + 1, target.last + 1) -- a comma, or =
   end
-  for i = 1, #write.targets do
-    values[i] = new_local(draft, parts)
+  for i, target in ipairs(write.targets) do
+    local value = new_local(draft, parts)
+    local text = targets[i] .. "=" .. value
     if may_grow then
-      insert(parts.calls, format("%s(%s)", draft.barrier, values[i]))
+      text = format("%s(%s)%s", draft.barrier, value, text)
     end
+    insert(writes, target.name == "_ENV" and i or 1, text)
   end
   prepend(draft, write.first, "do local " .. concat(parts.locals, ",") .. "=")
-  append(draft, write.last, format(";%s %s=%s end", concat(parts.calls),
-    concat(parts.targets, ","), concat(values, ",")))
+  append(draft, write.last, format(";%s end", concat(writes, " ")))
 end
 
 function REWRITERS.global(draft, write)
