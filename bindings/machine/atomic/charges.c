@@ -4,6 +4,7 @@
 ** their own, by the size of their arguments and results. */
 
 #include "bindings/machine/atomic/atomic.h"
+#include "bindings/machine/compact/value.h"
 #include "bindings/machine/inside.h"
 
 #define CHARGED_MACHINE lua_upvalueindex (1)
@@ -93,7 +94,8 @@ static int charged (lua_State *L) {
     machine_steps_take (L, &self->steps, bytes_at (L, 1) / STEP_SCANNED_BYTES);
   } else if (rule == CHARGE_SEARCH) {
     part = searched_of (L);
-  } else if (rule == CHARGE_KEYS && lua_istable (L, 1)) {
+  } else if (rule == CHARGE_KEYS && machine_compact_test (L, 1) == NULL) {
+    luaL_checktype (L, 1, LUA_TTABLE); /* the function would name no line */
     steps = count_keys (L);
   } else if (rule == CHARGE_MARKER && lua_istable (L, 1)) {
     machine_journal_note_metatable (L, self, 1);
