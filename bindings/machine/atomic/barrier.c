@@ -5,7 +5,7 @@
 ** limits the number of upvalues. Its arguments say what is about to happen:
 **
 **   ()                  a call, or a round of a loop
-**   (value)             this value, which may be new, is assigned
+**   (value)             this value may be new; it is returned
 **   (name, value)       the caller's upvalue loses this value
 **   (table, key, name)  a field is set; 'name' is for Lua's error, or nil */
 
@@ -68,7 +68,7 @@ static int barrier (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   switch (lua_gettop (L)) {
     case 0: machine_steps_take (L, &self->steps, 1); break;
-    case 1: on_value (L, self); break;
+    case 1: on_value (L, self); return 1;
     case 2: on_upvalue (L, self); break;
     default: on_field (L, self); break;
   }

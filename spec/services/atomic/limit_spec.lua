@@ -40,6 +40,8 @@ describe("raft.atomic ends the loop", function()
     "coroutine.wrap(function() while true do end end)()",
     "load 'while true do end' ()", "table.move({}, 1, 1e8, 2)",
     "local s = 'x' while true do s = s .. s end",
+    "local function f(s) return f(s .. s) end f 'x'",
+    "local s = 'x' while true do local t = s .. s s = t end",
     "while true do atomic.limit(50000) end",
   }
   if _VERSION ~= "Lua 5.1" or rawget(_G, "jit") then

@@ -6,7 +6,8 @@
 --   while c do      while c do B();       also for, repeat, goto and functions
 --   a.b[f()] = v    do local t,k,x=a.b,f(),v; B(t,k,"field 'b'") t[k]=x end
 --   upvalue = v     do local x=v; B("upvalue",upvalue) upvalue=x end
---   s = s .. v      do local x=s .. v; B(x) s=x end
+--   a = { a }       do local x={ a }; B(x) a=x end
+--   s .. v          B(s .. v)
 --
 -- Lua itself still does each write, so metamethods and their errors are as
 -- before. bindings/machine/atomic/barrier.c has B. Where B is called belongs to
@@ -149,16 +150,15 @@ end
 
 local REWRITERS = {}
 
--- A value that may grow with each round of a loop is counted too. Otherwise the
--- memory or the time would run out before the steps do.
+-- A table that may grow with each round of a loop is counted too. Otherwise the
+-- memory would run out before the steps do.
 --
 -- Lua assigns from right to left. One write may decide where the next one goes,
 -- so each is noted just before it. Globals still belong to the old _ENV.
 function REWRITERS.assignment(draft, write)
   local equals = write.targets[#write.targets].last + 1
   local is_local = has_only_locals(write)
-  local may_grow = contains(draft, equals, write.last, "..")
-    or is_local and contains(draft, equals, write.last, "{")
+  local may_grow = is_local and contains(draft, equals, write.last, "{")
   if is_local and not may_grow then
     return
   end
@@ -230,6 +230,10 @@ function rewrite.source(source)
   end
   for _, at in ipairs(syntax.jumps) do
     prepend(draft, at, step)
+  end
+  for _, joined in ipairs(syntax.joins) do
+    prepend(draft, joined.first, barrier .. "(")
+    append(draft, joined.last, ")")
   end
   for _, write in ipairs(syntax.writes) do
     REWRITERS[write.kind](draft, write)

@@ -38,6 +38,7 @@ local set_of = require("raft.support.list").set_of
 ---@field writes raft.syntax.Write[] each one after those inside it
 ---@field bodies integer[] the tokens after which a loop or a function begins
 ---@field jumps integer[] the tokens 'goto'
+---@field joins { first: integer, last: integer }[] the expressions with '..'
 
 ---@class raft.syntax.Parser: raft.syntax.Syntax
 ---@field at integer
@@ -226,16 +227,22 @@ end
 
 -- Reads the operators that bind tighter than 'and'. Their order is of no use.
 function Parser:comparison()
+  local first, is_join = self.at, false
   local node = self:operand()
   while true do
     local operator = self:accept_any(BINARY)
     if not operator then
-      return node
+      break
     end
+    is_join = is_join or operator.kind == ".."
     local is_tested = operator.kind == "==" or operator.kind == "~="
     node.is_tested, self:operand().is_tested = is_tested, is_tested
     node = { kind = "other" }
   end
+  if is_join then
+    table.insert(self.joins, { first = first, last = self.at - 1 })
+  end
+  return node
 end
 
 -- 'a and b' stands for b, and 'a or b' for a.

@@ -181,7 +181,7 @@ end
 function parser.parse(text)
   local self = setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
     depth = 0, names = {}, calls = {}, assignments = {}, writes = {},
-    bodies = {}, jumps = {} }, Parser)
+    bodies = {}, jumps = {}, joins = {} }, Parser)
   self:statements()
   self:expect "eof"
   return self
