@@ -42,6 +42,7 @@ local SCENARIOS = { "bank_under_partition", "bridge", "clocks", "everything",
   "extremes", "flaky_network", "members", "partition_leader", "power_loss",
   "rolling_restart", "slow", "slow_disk" }
 local STORM = "spec/services/storm.lua"
+local EDGE = "spec/services/atomic/edge.lua"
 
 local function only(name)
   return function ()
@@ -78,6 +79,7 @@ end
 local function all_simulated()
   local list = scenarios()
   table.insert(list, STORM)
+  table.insert(list, EDGE)
   for _, name in ipairs(profiles.names) do
     table.insert(list, name)
   end
@@ -148,9 +150,10 @@ methods.ALL = {
   simulated("birth", 17, only "birth"),
   simulated("tiny", 10, only "tiny"),
   simulated("wide", 10, only "wide"),
-  simulated("profiles", 20, other_profiles),
+  simulated("profiles", 16, other_profiles),
   simulated("scenarios", 6, scenarios, 120),
   simulated("storm", 5, only(STORM), 120),
+  simulated("atomic", 4, only(EDGE), 120),
   { name = "properties", share = 12, subjects = specs.properties, plan = spec,
     from = 600, needs = { "all", "plain", "bugs" } },
   { name = "fuzz", share = 10, subjects = fuzzers, plan = fuzz,
