@@ -97,6 +97,7 @@ end
 --   only     a function that says whether a file is wanted
 --   tag      only specs with this tag are wanted
 --   stride   the step of enumerations; default: what each spec chooses
+--   lpath    where to look for Lua modules first
 local function specs(context, how)
   local variant, lua, paths = how.variant or "plain", how.lua or "5.4", {}
   for _, path in ipairs(context.files) do
@@ -122,6 +123,9 @@ local function specs(context, how)
   end
   if how.tag then
     words[#words + 1] = shell.line("--tags=%s", how.tag)
+  end
+  if how.lpath then
+    words[#words + 1] = shell.line("--lpath=%s", how.lpath)
   end
 
   local jobs = {}
@@ -231,11 +235,19 @@ end
 
 -- ---- what the level "full" adds -------------------------------------------
 
+local function has_plain_services(path)
+  return path:find "^spec/services/" and not path:find "/atomic/"
+end
+
 local function add_full_simulated(add, context)
   add("specs-full", specs(context, { only = is_not_real, tag = "full",
     rock = true }), { "rock-5.4", "build-bugs" })
   add("specs-strides", specs(context, { only = selection.has_stride,
     stride = 1 }), { "build-gcc" })
+  -- The variant leaves out what runs other builds.
+  add("specs-rewritten", specs(context, { only = has_plain_services,
+    variant = "luas", lpath = "spec/fixture/atomic/rewritten/?.lua" }),
+    { "build-gcc" })
 end
 
 local function add_full_asan(add, context)
