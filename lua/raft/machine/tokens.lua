@@ -44,12 +44,15 @@ local function after_string(text, at)
 end
 
 local function after_number(text, at)
-  local exponent = find(text, "^0[xX]", at) and "^[pP][+-]" or "^[eE][+-]"
-  local after = match(text, "^[%w.]+()", at)
-  if find(text, exponent, after - 1) then
-    return match(text, "^%w*()", after + 1)
+  local after, exponent = match(text, "^0[xX][%x.]*()", at), "^[pP][+-]?%d+()"
+  if not after then
+    after, exponent = match(text, "^[%d.]+()", at), "^[eE][+-]?%d+()"
   end
-  return after
+  after = match(text, exponent, after) or after
+  if _VERSION == "Lua 5.3" then -- it reads 1then as two tokens
+    return after
+  end
+  return match(text, "^%w*()", after) -- LuaJIT has 1LL
 end
 
 -- Returns the position after a token, its kind, and the text of a name. Space

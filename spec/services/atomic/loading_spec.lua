@@ -73,6 +73,7 @@ describe("an atomic machine has Lua's own result for", function()
     "self.takne\n.x\n=\n1", "function self.takne.f()\nend", "x = 1",
     "string.x = 1", "table.insert(self.takne, 1)", "string.sub()",
     "require('raft.ordered').count(self.takne)",
+    "return { pcall(load 'local t={} if 1then t.x=0x1p1t.y=1e1return t end') }",
     "local _atomic, _atomic0_0 = 1, 2 self.x = _atomic return _atomic0_0",
     "return type(load 'return _atomic' ())", "return select(2, load 'x = ')",
     "local n = 1 local function g() n = 2 return 7 end self.held[n] = g()"
