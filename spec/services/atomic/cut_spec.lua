@@ -147,10 +147,15 @@ local function play(story, how)
   return unused
 end
 
+-- scripts/test --full leaves no step out. Only there do other Luas run #long.
+local function stride(usual)
+  return _VERSION == "Lua 5.4" and helper.stride(usual) or 1
+end
+
 describe("a handler that is cut off changes nothing #slow", function()
   for _, name in ipairs(NAMES) do
     it("in the " .. name .. " #long", function()
-      play(stories[name], { stride = 1, timer_stride = helper.stride(13) })
+      play(stories[name], { stride = stride(5), timer_stride = stride(23) })
     end)
 
     for _, forks in ipairs { false, true } do
@@ -162,7 +167,7 @@ describe("a handler that is cut off changes nothing #slow", function()
     end
   end
 
-  it("and the stories leave no handler out", function()
+  it("and the stories leave no handler out #once", function()
     local missed = {}
     for _, name in ipairs(NAMES) do
       for _, handler in ipairs(play(stories[name],

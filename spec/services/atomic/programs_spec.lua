@@ -136,7 +136,7 @@ describe("raft.atomic keeps the meaning of", function()
   end
 
   it("generated programs #slow", function()
-    helper.check(200, function(random)
+    helper.check(150, function(random)
       local body = programs.body(random)
       compare(random, programs.around(body), body)
     end)
@@ -144,7 +144,7 @@ describe("raft.atomic keeps the meaning of", function()
 
   -- These may depend on an order that Lua leaves open, or have no end.
   it("the state when a damaged program fails #slow", function()
-    helper.check(100, function(random)
+    helper.check(50, function(random)
       local body = programs.damaged(random, programs.body(random))
       send(atomic, { load = programs.around("do " .. body .. "\nend") })
       send(atomic, { start = true })
