@@ -44,7 +44,7 @@ local WRITES = {
   "local function f() self.t.a = 5 return 6 end self.t.a = f()",
   "count = count + 1", "local function f() count = 4 end f()",
   "function count() end", "function cache.f() end", "function cache:f() end",
-  "rawset(proxy, 'x', 1) proxy.x, proxy.x = 2, nil",
+  "local t = setmetatable({ x = 1 }, getmetatable(proxy)) t.x, t.x = 2, nil",
   "proxy.x = 1", "rawset(self.t, 'b', 1)", "setmetatable(object, nil)",
   "setmetatable(self.empty, Class)", "raft.map(self.empty)",
   "self.marked.x = 1", "rawset(self.marked, 1, 1)",
