@@ -180,7 +180,7 @@ function REWRITERS.assignment(draft, write)
   append(draft, write.last, format(";%s end", concat(writes, " ")))
 end
 
-function REWRITERS.global(draft, write)
+REWRITERS["global"] = function(draft, write)
   for _, target in ipairs(write.targets) do
     prepend(draft, write.first, note_variable(draft, target))
   end
