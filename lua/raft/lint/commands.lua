@@ -23,6 +23,8 @@ local random = require "raft.support.random"
 ---@field source raft.core.Machine? an instance that runs the machine's
 --- commands(random), if there is such a function
 ---@field asked any[]? the latest questions of that function, if it asks any
+---@field callers string[]? the names of callers.test_as
+---@field named string? the caller that the generator gave its latest call
 ---@field refusal string|false|nil the error of the first query; false once any
 --- query has succeeded
 local Commands = {}
@@ -71,6 +73,7 @@ function Commands.new(path, options)
     description = status == "ok" and answer or nil
   end
   self.handlers = Handlers.new(description)
+  self.callers = description and description.callers
   if description and description.has_commands then
     self.source = source
   elseif source then
@@ -171,9 +174,10 @@ function Commands:draw()
     return nil, message
   elseif drawn.is_question then
     self.asked = self.asked or {}
-    table.insert(self.asked, 1, { drawn.value })
+    table.insert(self.asked, 1, { drawn.value, drawn.caller })
     self.asked[ASKED_MAX + 1] = nil
   end
+  self.named = drawn.caller
   return drawn.value, nil, drawn.is_question
 end
 
@@ -194,23 +198,37 @@ end
 ---@return any
 function Commands:question()
   if self.asked then
-    return self:pick(self.asked)[1]
+    local asked = self:pick(self.asked)
+    self.named = asked[2]
+    return asked[1]
   end
+  self.named = nil
   return self.handlers:guess("question", self.generator) or guess(self)
+end
+
+--- Chooses the caller of the latest command or question.
+---@return string? name nil: a client without a name
+function Commands:caller()
+  local name = self.named
+  if not name and self.callers and self.callers[1] then
+    name = self:pick(self.callers)
+  end
+  return name ~= "" and name or nil
 end
 
 --- Records a command that has succeeded, so that later ones can use its result.
 --- The result false counts as a refusal.
 ---@param command any
 ---@param result any
-function Commands:note(command, result)
+---@param caller string?
+function Commands:note(command, result, caller)
   if result == false then
     return
   end
   self.handlers:note(command, result)
   if self.source then
     request(self, ("0"):rep(16), { noted = { command = command,
-      answer = result } })
+      answer = result, caller = caller } })
   end
 end
 

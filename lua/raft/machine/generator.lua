@@ -6,7 +6,8 @@
 --
 --   query  anything    returns a raft.machine.Description
 --   apply  {}          calls class.commands(random, earlier)
---   apply  { noted = { command = …, answer = … } }   adds one for 'earlier'
+--   apply  { noted = { command = …, answer = …, caller = … } }
+--                      adds a success for 'earlier'
 
 local loading = require "raft.machine.loading"
 
@@ -24,6 +25,7 @@ local ANY = {} -- the key of the successes of all names
 ---@field has_commands boolean the class has the function 'commands'
 ---@field command raft.machine.Handler[] those of a service, sorted by name
 ---@field question raft.machine.Handler[]
+---@field callers string[]? the names of callers.test_as
 
 ---@class raft.machine.Handler
 ---@field name string
@@ -88,10 +90,19 @@ local function draw(class, successes, random)
       return nil
     end
     local success = list[random(#list)]
+    if success.caller then
+      return success.answer, success.command, success.caller
+    end
     return success.answer, success.command
   end
-  local value, verb = class.commands(random, earlier)
-  return { value = value, is_question = verb == "query" }
+  local value, verb, caller = class.commands(random, earlier)
+  if verb ~= "propose" and verb ~= "query" then
+    caller = nil
+  elseif caller ~= nil
+     and (type(caller) ~= "string" or #caller > 63 or find(caller, "%c")) then
+    error("expected a caller's name of at most 63 bytes as the third result", 0)
+  end
+  return { value = value, is_question = verb == "query", caller = caller }
 end
 
 --- Returns the class of the stand-in.
@@ -101,6 +112,7 @@ end
 function generator.of(class, loader)
   local successes, sources = {}, {}
   local dispatch = loader.loaded and loader.loaded["raft.service.dispatch"]
+  local callers = loader.loaded and loader.loaded["raft.callers"]
   for name, source in next, loader.sources do
     sources[loading.chunk_of(loader, name)] = source
   end
@@ -112,6 +124,7 @@ function generator.of(class, loader)
   end
   local function describe()
     return { has_commands = type(class.commands) == "function",
+      callers = callers and callers.test_names(class),
       command = handlers_of(class, "command", dispatch, sources),
       question = handlers_of(class, "question", dispatch, sources) }
   end
