@@ -160,7 +160,6 @@
 ---@field counts fun(self): integer, integer
 ---@field forget_schedule fun(self)
 ---@field begin fun(self)
----@field name_client fun(self, client: integer, name: string)
 ---@field notes fun(self): table[]
 ---@field observer_memory fun(self): table see raft/sim/backend.lua
 ---@field program_commit function

@@ -181,7 +181,15 @@ struct sim_sending action_read_sending (lua_State *L, int row) {
     sending.key.data
       = (const uint8_t *)lua_tolstring (L, -1, &sending.key.size);
   }
-  lua_pop (L, 2);
+  lua_getfield (L, row, "caller");
+  if (lua_type (L, -1) == LUA_TSTRING) {
+    sending.caller.data
+      = (const uint8_t *)lua_tolstring (L, -1, &sending.caller.size);
+  }
+  if (sending.caller.size >= RAFT_CLIENT_NAME_MAX) {
+    luaL_error (L, "caller: expected a name of at most 63 bytes");
+  }
+  lua_pop (L, 3);
   return sending;
 }
 
@@ -398,6 +406,11 @@ static void set_sending (lua_State *L, const struct sim_sending *sending) {
   if (sending->key.size > 0) {
     lua_pushlstring (L, (const char *)sending->key.data, sending->key.size);
     lua_setfield (L, -2, "key");
+  }
+  if (sending->caller.size > 0) {
+    lua_pushlstring (L, (const char *)sending->caller.data,
+                     sending->caller.size);
+    lua_setfield (L, -2, "caller");
   }
   if (sending->lane != CLIENT_LANE_PLAIN) {
     lua_pushstring (L, LANES[sending->lane]);

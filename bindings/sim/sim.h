@@ -158,7 +158,7 @@ unsigned action_find (const char *word);
 ** argument. */
 void action_read (lua_State *L, enum sim_action_kind kind,
                   int index, int row, struct sim_action *action);
-/* Reads the fields 'key', 'lane' and 'patience' of the table at stack index
+/* Reads 'caller', 'key', 'lane' and 'patience' of the table at stack index
 ** 'row'. The key is valid only as long as that table. */
 struct sim_sending action_read_sending (lua_State *L, int row);
 /* Pushes an action as a Lua table, in the form that fault schedules use. */

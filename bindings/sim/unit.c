@@ -6,10 +6,7 @@
 
 #include "bindings/sim/sim.h"
 
-#include <string.h>
-
 #include "bindings/value/field.h"
-#include "sim/client/client.h"
 #include "sim/member/member.h"
 
 static struct sim_member *check_member (lua_State *L) {
@@ -42,19 +39,6 @@ static int method_tick (lua_State *L) {
   return 0;
 }
 
-/* name_client (number, name) gives a client the name that a certificate would
-** give it, for the requests that arrive from now on. "" is no name. */
-static int method_name_client (lua_State *L) {
-  struct simulation *sim = binding_simulation (L);
-  uint64_t number = action_read_number (L, 2, "client", sim->client_count);
-  size_t size;
-  const char *name = luaL_checklstring (L, 3, &size);
-  luaL_argcheck (L, number > 0, 2, "expected a client");
-  luaL_argcheck (L, size < RAFT_CLIENT_NAME_MAX, 3, "the name is too long");
-  memcpy (sim->clients[number]->name, name, size + 1);
-  return 0;
-}
-
 /* notes () -> what the watchers of the machines have noted. Unlike result (),
 ** this compares no states, and so is cheap. */
 static int method_notes (lua_State *L) {
@@ -66,7 +50,6 @@ static int method_notes (lua_State *L) {
 
 static const luaL_Reg METHODS[] = {
   { "clocks", method_clocks },
-  { "name_client", method_name_client },
   { "notes", method_notes },
   { "tick", method_tick },
   { NULL, NULL },

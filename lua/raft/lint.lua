@@ -71,13 +71,15 @@ end
 -- It counts the commands in progress.count.
 local function new_run(commands, generator, has_time, progress)
   return function(cluster)
-    local client = cluster:client()
+    local clients = { [""] = cluster:client() }
     for _ = 1, CLUSTER_COMMANDS do
       local command, message = commands:next()
       if message or not has_time() then
         break
       end
-      client:try("propose", command, { timeout = "5s" })
+      local caller = commands:caller() or ""
+      clients[caller] = clients[caller] or cluster:client { caller = caller }
+      clients[caller]:try("propose", command, { timeout = "5s" })
       progress.count = progress.count + 1
       if generator:number(6) == 1 then
         inject_fault(cluster, generator)
@@ -167,7 +169,7 @@ end
 ---@field ok boolean no problem was found
 ---@field finding table? the problem, with its 'kind' (such as "diverges") and a
 --- 'text'. 'command' is the command that revealed it, 'index' is that command's
---- log index, and 'shown' is the command as JSON.
+--- log index, 'caller' is its caller, and 'shown' is the command as JSON.
 ---@field machine string path of the machine's file
 ---@field seed integer
 ---@field commands integer number of commands applied to the three machine

@@ -188,18 +188,20 @@ function Call:cancel()
   end)
 end
 
-local EVENTS = { after = { "string", default = "0-0" }, prefix = { "string" } }
+local EVENTS = { after = { "string", default = "0-0" }, prefix = { "string" },
+  caller = { "string" } }
 
 --- Returns the events of a service's topic, as client:watch delivers them.
 ---@param topic string
----@param given { after: string?, prefix: string? }? default: all events
+---@param given { after: string?, prefix: string?, caller: string? }? default:
+--- all events that the unit's caller may read
 ---@return { position: string, index: integer, value: any }[]
 function Unit:events(topic, given)
   local where, list = "unit:events", {}
   local o = arguments.options(where, given, EVENTS)
   repeat
     local ok, answer, code = request(self, where, "query",
-      { "events", topic, o.after, o.prefix })
+      { "events", topic, o.after, o.prefix }, { caller = o.caller })
     if not ok then
       user_line.raise(("%s: %s (%s)"):format(where, answer, code))
     elseif type(answer) ~= "table" or not answer.events then

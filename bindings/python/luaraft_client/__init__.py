@@ -990,6 +990,9 @@ class Watch:
         self._client, self._topic, self._prefix = client, topic, prefix
         self._on_contact, self._has_contact = on_contact, True
         self._events: collections.deque[dict[str, Any]] = collections.deque()
+        # Leads from the last event of an answer past the skipped events that
+        # follow it. The topic may drop those before the next question.
+        self._ahead: dict[str, str] = {}
         self._stop = Cancel(client._members.closed)
 
     def close(self) -> None:
@@ -1013,7 +1016,8 @@ class Watch:
     def _fetch(self, stop: Cancel) -> Any:
         """Returns None in an outage. It changes nothing, so that its answer
         may be dropped."""
-        question = ["events", self._topic, self.position, self._prefix]
+        after = self._ahead.get(self.position, self.position)
+        question = ["events", self._topic, after, self._prefix]
         try:
             return self._client._members.send(
                 _Call("/query", _encode(question), read="follower"),
@@ -1029,7 +1033,9 @@ class Watch:
         self._note_contact(answer is not None)
         if answer is not None:
             self._events.extend(answer["events"])
-            if not self._events:
+            if self._events:
+                self._ahead = {self._events[-1]["position"]: answer["position"]}
+            else:
                 self.position = answer["position"]
 
     def _note_contact(self, has_contact: bool) -> None:

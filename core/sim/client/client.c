@@ -400,6 +400,13 @@ uint64_t sim_client_invoke (struct sim_client *client,
   bool is_random = client->is_probing
                    || (sim->options.replay != NULL && sim->has_begun)
                    || sim->current == &client->work_event;
+  if (!client->is_probing) {
+    struct wire_view name = terms.sending.caller;
+    if (name.size > 0) {
+      raft_copy_bytes (client->name, name.data, name.size);
+    }
+    client->name[name.size] = '\0';
+  }
   operation->call.done = on_done;
   operation->call.owner = client;
   operation->call.deadline_us = terms.deadline_us;

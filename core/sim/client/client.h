@@ -25,7 +25,7 @@ struct sim_terms {
   raft_time max_age_us;  /* for a bounded read; 0: option max_age_us */
   raft_time wait_us;     /* how long a read may wait */
   raft_index index;      /* that a stale read needs applied; 0: any */
-  struct sim_sending sending; /* of a write */
+  struct sim_sending sending;
 };
 
 struct sim_operation {

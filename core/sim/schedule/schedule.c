@@ -20,6 +20,7 @@ void sim_schedule_free (struct sim_schedule *schedule) {
   for (size_t i = 0; i < schedule->action_count; i++) {
     free (schedule->actions[i].bytes);
     free ((void *)(uintptr_t)schedule->actions[i].sending.key.data);
+    free ((void *)(uintptr_t)schedule->actions[i].sending.caller.data);
   }
   sim_map_free (&schedule->by_key);
   free (schedule->actions);
@@ -59,6 +60,8 @@ void sim_schedule_add_action (struct sim_schedule *schedule,
   copy->bytes = copy_bytes (action->bytes, action->size);
   copy->sending.key.data
     = copy_bytes (action->sending.key.data, action->sending.key.size);
+  copy->sending.caller.data
+    = copy_bytes (action->sending.caller.data, action->sending.caller.size);
   schedule->action_count++;
 }
 

@@ -40,9 +40,10 @@ enum sim_action_kind {
 
 enum sim_rot { SIM_ROT_FLIP, SIM_ROT_SHORT, SIM_ROT_GONE };
 
-/* How a client sends a write. See struct client_call. */
+/* How a client sends a call. See struct client_call. */
 struct sim_sending {
   struct wire_view key; /* an idempotency key, or empty */
+  struct wire_view caller; /* as the name in a certificate, or empty */
   enum client_lane lane;
   raft_time patience_us;
 };
@@ -74,7 +75,7 @@ struct sim_action {
   uint64_t value;
   raft_time wait_us;   /* INVOKE: how long the read may wait */
   raft_index index;    /* INVOKE: the index that a stale read needs */
-  struct sim_sending sending; /* INVOKE; the schedule owns the key */
+  struct sim_sending sending; /* INVOKE; the schedule owns the texts */
   /* the number of failing allocations (FAIL_MEMORY), a position in the file
   ** (ROT), the operation's deadline (INVOKE), or a delay (DELAY_MESSAGE) */
   uint64_t more;

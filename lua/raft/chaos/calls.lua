@@ -6,13 +6,14 @@
 -- identified by numbers, and finished calls are collected with take(). Every
 -- accepted call finishes by its deadline.
 
+local chaos_process = require "raft.chaos.process"
 local core = require "raft.core"
 
 ---@class Calls
 ---@field addresses string[]
 ---@field now fun(): integer
 ---@field keep integer only the first 'keep' operations are kept for reports
----@field tls string?
+---@field certificates ChaosCertificates?
 ---@field new_handle function core.client, or its like for raft.plain
 ---@field kept table[]
 ---@field clients table[]
@@ -29,14 +30,14 @@ local RETRY_US = 10 * 1000
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
 ---@param given { addresses: string[], now: function, keep: integer,
---- tls: string?, is_plain: boolean? } 'keep' is the number of operations to
---- keep for reports
+--- certificates: ChaosCertificates?, is_plain: boolean? } 'keep' is the number
+--- of operations to keep for reports
 ---@return Calls
 function chaos_calls.new(given)
   return setmetatable({
     addresses = given.addresses, now = given.now, keep = given.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
-    outstanding = 0, counts = {}, tls = given.tls,
+    outstanding = 0, counts = {}, certificates = given.certificates,
     new_handle = given.is_plain and require("raft.chaos.plain").new
       or core.client,
   }, Calls)
@@ -62,10 +63,15 @@ end
 ---@param has_session boolean
 ---@param home integer? the member that it tries first
 ---@param only boolean? true: the client tries no member other than 'home'
+---@param caller string? the name in its certificate
 ---@return integer number
-function Calls:client(has_session, home, only)
+function Calls:client(has_session, home, only, caller)
+  local tls = self.certificates and self.certificates:client(caller)
+  if caller and not tls then
+    chaos_process.not_applicable("real members know callers only with --tls")
+  end
   local handle, message = self.new_handle(addresses_for(self, home, only),
-    DEADLINE_US, RETRY_US, has_session, home ~= nil, self.tls)
+    DEADLINE_US, RETRY_US, has_session, home ~= nil, tls)
   if not handle then
     error("a client cannot be made: " .. tostring(message), 0)
   end

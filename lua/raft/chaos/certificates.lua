@@ -5,6 +5,7 @@
 -- a fault use new certificates.
 
 local cert = require "raft.cert"
+local core = require "raft.core"
 
 ---@class ChaosCertificates
 ---@field dir string the folder, for members and clients
@@ -29,15 +30,28 @@ end
 
 ---@param dir string
 ---@param nodes integer
+---@param cluster string? the cluster's name, if it is not that of a chaos run
 ---@return ChaosCertificates
-function certificates.new(dir, nodes)
-  check(cert.authority { tls = dir, name = NAME })
+function certificates.new(dir, nodes, cluster)
+  check(cert.authority { tls = dir, name = cluster or NAME })
   check(cert.client { tls = dir, name = NAME, role = "write" })
   for id = 1, nodes do
     check(cert.member { tls = dir, id = id })
   end
   return setmetatable({ dir = dir, nodes = nodes, renewals = 0,
     due = RENEW_US }, Certificates)
+end
+
+--- Returns the path of a client's certificate, which is made at its first use.
+---@param name string? default: that of clients without the option 'caller'
+---@return string
+function Certificates:client(name)
+  name = name or NAME
+  local path = ("%s/client-%s.crt"):format(self.dir, name)
+  if not core.file_look(path) then
+    check(cert.client { tls = self.dir, name = name, role = "write" })
+  end
+  return path
 end
 
 --- Renews one certificate if a renewal is due; the members and the client take

@@ -154,8 +154,8 @@ end
 -- ---- clients --------------------------------------------------------------
 
 --- Creates a client; see chaos/calls.lua.
-function RealClock:client(has_session, home, only)
-  return self.calls:client(has_session, home, only)
+function RealClock:client(has_session, home, only, caller)
+  return self.calls:client(has_session, home, only, caller)
 end
 
 --- Starts a client's write or read; see chaos/calls.lua.

@@ -313,7 +313,7 @@ function chaos_cluster.new(given)
     end
   end
   self.calls = calls.new { addresses = given.addresses, keep = 200000,
-    tls = given.member.tls, is_plain = given.is_plain,
+    certificates = self.certificates, is_plain = given.is_plain,
     now = function()
       return self:now()
     end }

@@ -46,8 +46,8 @@ local function finding_line(report, given)
     text = report.machine .. ": " .. text
   end
   if finding.index and finding.kind ~= "invariant" then -- which names it
-    text = ("%s [entry %d, command %s]"):format(text, finding.index,
-      finding.shown)
+    text = ("%s [entry %d, command %s%s]"):format(text, finding.index,
+      finding.shown, finding.caller and ", as " .. finding.caller or "")
   end
   local options = ""
   if given.machine_options then

@@ -27,6 +27,8 @@ local show = require("raft.lint.drive").show
 ---@field cluster Cluster
 ---@field commands raft.lint.Commands
 ---@field free Client[] clients without a call
+---@field named table<string, Client> the client of each caller. Its calls
+--- occupy a client of 'free' too, which limits how many calls overlap
 ---@field busy integer how many calls and faults have not ended
 ---@field is_random boolean the steps come from the seed
 ---@field report DriveReport
@@ -47,7 +49,7 @@ function Run.new(cluster, read)
     package.path))
   local commands = Commands.new(path, { seed = 1, sandbox = read.sandbox })
   local self = setmetatable({ cluster = cluster, commands = commands, free = {},
-    busy = 0, is_random = read.steps == nil,
+    named = {}, busy = 0, is_random = read.steps == nil,
     report = { is_guessed = not commands.source, steps = {}, texts = {},
       handlers = core.map {}, counts = { commands = 0, succeeded = 0,
         declined = 0, questions = 0, answered = 0 } } }, Run)
@@ -78,7 +80,7 @@ local function add(counts, name)
   counts[name] = counts[name] + 1
 end
 
-local function count_success(self, command, result)
+local function count_success(self, command, result, caller)
   local handler = self.commands.handlers:find(command)
   add(self.report.counts, "succeeded")
   if result == false then
@@ -87,7 +89,7 @@ local function count_success(self, command, result)
   if handler then
     add(self.report.handlers, handler.name)
   end
-  self.commands:note(command, result)
+  self.commands:note(command, result, caller)
 end
 
 local function send(self, generator, verb, value)
@@ -104,9 +106,15 @@ local function send(self, generator, verb, value)
   add(report.counts, verb == "query" and "questions" or "commands")
   local text = ("%s %s%s"):format(verb, show(value),
     given.wait and ", wait " .. given.wait or "")
+  local caller, sender = self.commands:caller(), client
+  if caller then
+    sender = self.named[caller]
+      or self.cluster:client { timeout = TIMEOUT, caller = caller }
+    self.named[caller], text = sender, ("as %s: %s"):format(caller, text)
+  end
   report.texts[number] = text
   in_background(self, function()
-    local ok, result, code = client:try(verb, value, given)
+    local ok, result, code = sender:try(verb, value, given)
     if not ok then
       report.texts[number] = ("%s: %s: %s"):format(text, code, show(result))
     else
@@ -114,7 +122,7 @@ local function send(self, generator, verb, value)
       if verb == "query" then
         add(report.counts, "answered")
       else
-        count_success(self, value, result)
+        count_success(self, value, result, caller)
       end
     end
     table.insert(self.free, client)

@@ -20,7 +20,7 @@ local shorten = require "raft.support.shorten"
 ---@field opened integer how many instances were made
 ---@field handles raft.core.Machine[] instances that are open
 ---@field entries table[] the log; each entry has a 'command', and the 'index',
---- 'time' and 'random' value with which the command is applied
+--- 'time', 'client' and 'random' value with which the command is applied
 ---@field results table[] results of the first instance, with which all others
 --- are compared, by log index
 ---@field answers string[] 'results' encoded as strings, for comparison
@@ -133,7 +133,8 @@ end
 function Drive:found(kind, text, index)
   local entry = index and self.entries[index]
   self.finding = { kind = kind, text = text, index = index,
-                   command = entry and entry.command }
+                   command = entry and entry.command,
+                   caller = entry and entry.client }
   return nil
 end
 
@@ -276,7 +277,7 @@ end
 -- instance's state.
 local function ask(self, commands, handle, index)
   local question = commands:question()
-  local status, message = handle:query(question)
+  local status, message = handle:query(question, { client = commands:caller() })
   if not status then
     return self:found("halts", "asked " .. Drive.show(question) .. ": "
       .. message, index)
@@ -315,12 +316,14 @@ function Drive:members(commands, count, has_time)
     self.entries[index] = {
       index = index, time = 1700000000000000 + index * 1000,
       random = commands:random_bits(), command = command,
+      client = commands:caller(),
     }
     if not apply_to_all(self, members, index) then
       return nil
     end
     if self.results[index].status == "ok" then
-      commands:note(command, self.results[index].value)
+      commands:note(command, self.results[index].value,
+        self.entries[index].client)
     end
     if index % 3 == 0 and not ask(self, commands, members[1], index) then
       return nil

@@ -165,22 +165,24 @@ end
 -- ---- checking queries -------------------------------------------------------
 
 -- Returns queries made from each string and function name in the machine's
--- source, plus random queries.
+-- source, plus random queries. Each is a 'value', and the name of its 'client'.
 local function questions_of(commands)
   local questions = {}
   for _, word in ipairs(commands.vocabulary.words) do
-    questions[#questions + 1] = { word }
-    questions[#questions + 1] = word
+    questions[#questions + 1] = { value = { word }, client = commands:caller() }
+    questions[#questions + 1] = { value = word, client = commands:caller() }
   end
   for _ = 1, QUESTIONS do
-    questions[#questions + 1] = commands:question()
+    local value = commands:question()
+    questions[#questions + 1] = { value = value, client = commands:caller() }
   end
   return questions
 end
 
 -- Runs a query and encodes the answer for comparison. All errors compare equal.
 local function answer_to(handle, question)
-  local status, value = handle:query(question)
+  local status, value = handle:query(question.value,
+    { client = question.client })
   return status == "ok" and select(2, core.encode(value))
 end
 
@@ -217,7 +219,7 @@ local function ask_restored(drive, questions, index)
     if answer_to(restored, question) ~= answer
        and is_steady(drive, index, question, answer) then
       return drive:found("diverges", "a restored machine answers the question "
-        .. drive.show(question) .. " differently"
+        .. drive.show(question.value) .. " differently"
         .. explain.states(restored, original, "snapshot"), index)
     end
   end
@@ -280,7 +282,8 @@ local function growth(drive, handle, index)
     drive.last_index = (drive.last_index or at) + 1
     local results, message = handle:apply { {
       index = drive.last_index, time = 1800000000000000 + drive.last_index,
-      random = ("%016x"):format(i), command = entry.command } }
+      random = ("%016x"):format(i), command = entry.command,
+      client = entry.client } }
     if not results then
       return drive:found("halts", message, index)
     end

@@ -18,15 +18,21 @@ local ELAPSED_MAX = 3600 * 1000 * 1000
 ---@class raft.lint.Waits
 ---@field drive raft.lint.Drive
 ---@field handle raft.core.Machine
----@field parked { question: any, topic: any }[] the newest first
+---@field parked { question: any, client: string?, topic: any }[] newest first
 ---@field view { index: integer, time: integer }
 ---@field index integer of the latest command in drive.entries
 
+local function query(self, question, client)
+  return self.handle:query(question, { index = self.view.index,
+    time = self.view.time, client = client })
+end
+
 -- Asks a question, and keeps it if it waits. Returns the answer.
-local function ask(self, question)
-  local status, answer, topic = self.handle:query(question, self.view)
+local function ask(self, question, client)
+  local status, answer, topic = query(self, question, client)
   if status == "ok" and topic then
-    table.insert(self.parked, 1, { question = question, topic = topic })
+    table.insert(self.parked, 1, { question = question, client = client,
+      topic = topic })
     self.parked[PARKED_MAX + 1] = nil
   end
   return status == "ok" and answer or nil
@@ -34,8 +40,8 @@ end
 
 -- A question usually waits while its last argument is the current answer, or a
 -- field of it.
-local function ask_with_answer(self, question)
-  local answer = ask(self, question)
+local function ask_with_answer(self, question, client)
+  local answer = ask(self, question, client)
   if type(question) ~= "table" or #question == 0 then
     return
   end
@@ -50,7 +56,7 @@ local function ask_with_answer(self, question)
       copy[at] = question[at]
     end
     copy[#copy + 1] = known[i]
-    ask(self, copy)
+    ask(self, copy, client)
   end
 end
 
@@ -78,7 +84,7 @@ local function apply(self, entry, what)
   end
   for i = #self.parked, 1, -1 do
     local one = self.parked[i]
-    local _, _, topic = self.handle:query(one.question, self.view)
+    local _, _, topic = query(self, one.question, one.client)
     if not topic and not is_woken(results.woken, one.topic) then
       return drive:found("lost_wake", ("%s ends the wait of the question %s,"
         .. " but does not wake its topic"):format(what,
@@ -92,11 +98,12 @@ local function apply(self, entry, what)
   return results
 end
 
-local function check_reading(self, commands, command)
+local function check_reading(self, commands, entry)
   local drive, handle = self.drive, self.handle
   local before = drive:state_of(handle, self.index)
-  ask(self, { "ready", command })
-  ask_with_answer(self, commands:question())
+  ask(self, { "ready", entry.command }, entry.client)
+  local question = commands:question()
+  ask_with_answer(self, question, commands:caller())
   handle:apply {} -- calls next_tick
   if drive:state_of(handle, self.index) ~= before then
     return drive:found("query", "a question, a guard or next_tick changed the"
@@ -119,13 +126,13 @@ function waits.test(drive, commands, has_time)
   for index, entry in ipairs(has_waits and drive.entries or {}) do
     self.index = index
     local results = apply(self, { command = entry.command,
-      random = entry.random }, "this command")
+      client = entry.client, random = entry.random }, "this command")
     if results and results.next_tick and index % TICK_EVERY == 0 then
       results = apply(self, { random = entry.random, elapsed = math.floor(
         math.max(0, math.min(results.next_tick, ELAPSED_MAX))) },
         "a tick after this command")
     end
-    if not (results and check_reading(self, commands, entry.command)) then
+    if not (results and check_reading(self, commands, entry)) then
       return nil
     elseif not has_time() then
       break

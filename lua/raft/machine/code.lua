@@ -54,8 +54,8 @@ local function find_required(name, beside)
     .. " loads nothing else; looked for " .. (tried or "")
 end
 
-local LIBRARIES = { arguments = true, records = true, service = true,
-  services = true }
+local LIBRARIES = { arguments = true, callers = true, records = true,
+  service = true, services = true }
 
 --- Returns whether a module is one of the libraries for services, or a part of
 --- one. A version stores their text, like that of raft.kv.

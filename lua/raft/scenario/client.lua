@@ -33,6 +33,7 @@ local user_line = require "raft.support.user_line"
 ---@field only boolean? if true, the client contacts only the member that was
 --- passed to cluster:client
 ---@field timeout string? timeout of each call, such as "3s"
+---@field caller string? the name that a certificate would give the client
 
 ---@class QueryOptions
 ---@field read string? "linear" (the default), "lease", "follower" or "stale"
@@ -51,6 +52,7 @@ local user_line = require "raft.support.user_line"
 ---@field handle raft.core.Sim see ClusterParts
 ---@field cluster Cluster
 ---@field number integer
+---@field caller string its name, or ""
 ---@field processes Processes
 ---@field calls table<integer, Call> calls that have not ended, by number
 ---@field errors table why commands have failed, see scenario/evidence.lua
@@ -104,21 +106,35 @@ local function need_luaraft(self, where)
   end
 end
 
--- Keys need stored format 2. As for an upgrade, the simulator repeats the run
--- in that format, unless the scenario has chosen another.
+-- As for an upgrade, the simulator repeats the run in stored format 2, unless
+-- the scenario has chosen another.
+local function need_format_2(cluster, what)
+  if not cluster.versions.is_supported then
+    cluster.versions.is_needed = true
+    cluster:not_applicable("a log in format 1 has no " .. what)
+  end
+end
+
 local function check_key(self, where, key, wait)
   if type(key) ~= "string" then
     user_line.raise(where .. ": option key: "
       .. select(2, messages.expected("a string", key)))
   end
-  local problem, versions = keys.problem(key, wait), self.cluster.versions
+  local problem = keys.problem(key, wait)
   if problem then
     user_line.raise(where .. ": " .. problem)
   end
   need_luaraft(self, where .. ": the option key")
-  if not versions.is_supported then
-    versions.is_needed = true
-    self.cluster:not_applicable("a log in format 1 has no idempotency keys")
+  need_format_2(self.cluster, "idempotency keys")
+end
+
+local function check_caller(self, where, name)
+  if type(name) ~= "string" or #name > 63 or name:find "%c" then
+    user_line.raise(where .. ": option caller: "
+      .. select(2, messages.expected("a name of at most 63 bytes", name)))
+  elseif name ~= "" then
+    need_luaraft(self, where .. ": the option caller")
+    need_format_2(self.cluster, "names of callers")
   end
 end
 
@@ -310,8 +326,8 @@ end
 ---@return Client
 function scenario_client.new(cluster, home, given)
   local where = "cluster:client"
-  given = arguments.check_keys(where, given, { "only", "session", "timeout" },
-    ALIASES)
+  given = arguments.check_keys(where, given,
+    { "caller", "only", "session", "timeout" }, ALIASES)
   local deadline = arguments.read_duration(where, "timeout", given.timeout)
   for _, name in ipairs { "only", "session" } do
     if given[name] ~= nil and type(given[name]) ~= "boolean" then
@@ -331,9 +347,11 @@ function scenario_client.new(cluster, home, given)
     deadline = deadline or false, answered_by = false,
     shared = { deadline = deadline or DEADLINE_US, watched_locks = 0 },
     ties = cluster.ties, errors = cluster.errors, cluster = cluster,
-    number = cluster.handle:client(given.session ~= false, home,
-      given.only or false),
+    caller = given.caller or "",
   }, Client)
+  check_caller(client, where, client.caller)
+  client.number = cluster.handle:client(given.session ~= false, home,
+    given.only or false, client.caller:match ".+")
   cluster.clients[#cluster.clients + 1] = client
   return user_line.wrap("client", client)
 end

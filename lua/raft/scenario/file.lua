@@ -97,6 +97,7 @@ local needs_machine = setmetatable({}, { __mode = "k" })
 local function is_for_machines(name)
   return semantics.ASKED[name] ~= nil or name == "raft.service"
     or (name .. "."):find "^raft%.services%." ~= nil
+    or name == "raft.callers"
 end
 
 local function new_require(env, folder)

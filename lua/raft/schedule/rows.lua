@@ -76,6 +76,9 @@ local KINDS = {
   key = { function(value)
     return type(value) == "string" and #value >= 1 and #value <= 255
   end, "a text of 1 to 255 bytes" },
+  caller = { function(value)
+    return type(value) == "string" and #value <= 63 and not value:find "%c"
+  end, "a name of at most 63 bytes" },
   command = { function()
     return true -- schedule.lua encodes it
   end, "a command" },

@@ -91,8 +91,11 @@ function dispatch.question.events(self, topic, after, prefix)
   if after == last then
     running.view.wait(topic)
   end
+  -- raft.callers defines admit_reader, which may refuse. It follows the wait,
+  -- so that tests demand no wake for a reader that has lost its right.
+  local may_read = dispatch.admit_reader and dispatch.admit_reader(self, topic)
   return topics.read(own, topic, values.text(after or last, "position"),
-    prefix and values.text(prefix, "prefix"))
+    prefix and values.text(prefix, "prefix"), may_read)
 end
 
 -- ---- the machine's methods --------------------------------------------------

@@ -95,8 +95,8 @@ end
 
 --- Notes an error after which the call goes on, for the log, lint and the
 --- simulator.
----@param noun "timer"|"ready"
----@param name string of the handler
+---@param noun "timer"|"ready"|"rule"
+---@param name string of the handler, or the topic of a rule
 ---@param raised any
 function running.note_caught(noun, name, raised)
   if log_error then

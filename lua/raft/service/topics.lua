@@ -276,8 +276,9 @@ end
 ---@param topic string
 ---@param position string
 ---@param prefix string? selects the events whose field 'key' begins with it
+---@param may_read (fun(value: any): boolean)?
 ---@return { events: table[], position: string, more: boolean }
-function topics.read(self, topic, position, prefix)
+function topics.read(self, topic, position, prefix, may_read)
   local own, list, bytes = counters_of(self, topic), {}, 0
   local number, time = find(self, topic, own, position)
   while number < own.last and bytes < ANSWER_BYTES do
@@ -286,6 +287,8 @@ function topics.read(self, topic, position, prefix)
     time = event[1]
     if prefix and not has_prefix(event[4], prefix) then
       bytes = bytes + event[3] / SKIPPED_PER_SENT
+    elseif may_read and not may_read(event[4]) then
+      bytes = bytes + event[3] -- in full, to bound the calls of a user's rule
     else
       bytes = bytes + event[3]
       list[#list + 1] = { position = position_of(number, time),

@@ -116,7 +116,13 @@ function members.clients(schedule)
 end
 
 -- Moves the requests of one client to another; if 'to' is nil, removes them.
+-- A client has one name, so the requests of a run with callers cannot move.
 local function give_client(schedule, from, to)
+  for _, row in ipairs(schedule.schedule) do
+    if to and row.caller then
+      return nil
+    end
+  end
   return cut.map_rows(schedule, function (row)
     if row.client == from then
       return nil

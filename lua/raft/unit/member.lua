@@ -20,7 +20,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field process Process runs the jobs
 ---@field job function? the one that has not ended
 ---@field results table those of the last job
----@field callers { client: Client, name: string, calls: Call[] }[]
+---@field callers { client: Client, calls: Call[] }[]
 local Member = {}
 Member.__index = Member
 
@@ -116,7 +116,7 @@ end
 ---@return integer? number in 'callers'; nil: all are busy under other names
 function Member:caller_for(name)
   for number, caller in ipairs(self.callers) do
-    if caller.name == name or not is_busy(caller) then
+    if caller.client.caller == name or not is_busy(caller) then
       return number
     end
   end
@@ -135,8 +135,7 @@ end
 function Member:send(number, name, verb, value, given)
   local caller = self.callers[number]
     or { client = self.cluster:client { session = false }, calls = {} }
-  self.callers[number], caller.name = caller, name
-  self.handle:name_client(caller.client.number, name)
+  self.callers[number], caller.client.caller = caller, name
   local call = caller.client:start(verb, value, given)
   table.insert(caller.calls, call)
   return call

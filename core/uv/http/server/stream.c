@@ -175,8 +175,17 @@ static int write_event (struct http_request *request,
              && http_put (out, "\n\n") ? RAFT_OK : RAFT_ENOMEM;
 }
 
+static bool has_reached (const struct http_stream *stream,
+                         struct wire_view answer) {
+  struct wire_view found = wire_map_find (answer, "position"), text;
+  struct wire_cursor cursor = { found.data, found.size, 0 };
+  return wire_cursor_string (&cursor, &text) != RAFT_OK
+         || (text.size == strlen (stream->position)
+             && memcmp (text.data, stream->position, text.size) == 0);
+}
+
 /* An id without data is no event. It is written if the answer has no events, or
-** if 'prefix' may have skipped the last ones. */
+** if 'prefix' or the service's rules may have skipped the last ones. */
 static int write_answer (struct http_request *request,
                          struct wire_view answer) {
   struct wire_view list = wire_map_find (answer, "events");
@@ -188,7 +197,9 @@ static int write_answer (struct http_request *request,
   for (uint32_t i = 0; i < count && status == RAFT_OK; i++) {
     status = write_event (request, &events);
   }
-  if (status != RAFT_OK || (count > 0 && request->stream->prefix[0] == '\0')) {
+  if (status != RAFT_OK
+      || (count > 0 && request->stream->prefix[0] == '\0'
+          && has_reached (request->stream, answer))) {
     return status;
   }
   status = write_id (request, answer);

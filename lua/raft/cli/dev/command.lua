@@ -37,7 +37,9 @@ local function serve(session)
   local terminal = session.terminal
   local ends = math.huge
   while not (session.has_quit or terminal.is_lost or posix.take_signal()) do
-    session.client:step()
+    for _, client in pairs(session.clients) do
+      client:step()
+    end
     session.members:look()
     local text = terminal:read()
     -- After the read, so that a line meets the code that was saved before it.

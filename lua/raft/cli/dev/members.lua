@@ -3,6 +3,7 @@
 -- members.lua - the three member processes of luaraft dev. The kernel kills
 -- them when this process ends (bindings/system/process.c).
 
+local certificates = require "raft.chaos.certificates"
 local chaos_process = require "raft.chaos.process"
 local chaos_records = require "raft.chaos.records"
 local core = require "raft.core"
@@ -17,6 +18,8 @@ local shell = require "raft.support.shell"
 ---@field [integer] MemberProcess
 ---@field dir string has the members' directories
 ---@field addresses string[]
+---@field scratch string
+---@field certificates ChaosCertificates? once a caller has been named
 ---@field records Records
 ---@field terminal raft.dev.Terminal
 local Members = {}
@@ -36,8 +39,8 @@ local ALL_STOPPED = "a command that stops the members stays in their log: mend"
 --- messages: raft.dev.Messages } the logs go to 'scratch'
 ---@return raft.dev.Members
 function Members.new(given)
-  local self = setmetatable({ dir = given.dir, terminal = given.terminal },
-    Members)
+  local self = setmetatable({ dir = given.dir, terminal = given.terminal,
+    scratch = given.scratch }, Members)
   for id = 1, COUNT do
     self[id] = chaos_process.new { id = id, dir = given.scratch, options = {} }
     self[id].dir = ("%s/%d"):format(given.dir, id)
@@ -212,6 +215,10 @@ function Members:start(list, options)
   for _, member in ipairs(list) do
     member.options = options or {}
     member.options.instructions = INSTRUCTIONS
+    if self.certificates then
+      member.options.tls = self.certificates.dir
+      member.options.tls_allow_plain = true
+    end
     member:start()
   end
   self:await(function()
@@ -228,6 +235,23 @@ end
 function Members:kill(member)
   member:kill()
   self.records:read(member.id) -- its last lines are not those of its next start
+end
+
+--- Returns the path of a caller's certificate. Members believe no other proof
+--- of a name, so the first call restarts them with TLS.
+---@param name string
+---@return string
+function Members:certify(name)
+  if not self.certificates then
+    self.certificates = certificates.new(self.scratch .. "/tls", COUNT, "dev")
+    local running = self:running()
+    for _, member in ipairs(running) do
+      self:kill(member)
+    end
+    self:start(running)
+    self:leader()
+  end
+  return self.certificates:client(name)
 end
 
 function Members:close()

@@ -14,7 +14,9 @@ local version = require "raft.upgrade.version"
 ---@field source raft.dev.Source
 ---@field messages raft.dev.Messages
 ---@field members raft.dev.Members
----@field client raft.Client
+---@field caller string the name under which lines are sent, or ""
+---@field client raft.Client that of 'caller'
+---@field clients table<string, raft.Client> by caller; their commands may wait
 ---@field in_force raft.upgrade.InForce
 ---@field handlers raft.machine.Description empty for a plain machine
 ---@field page MemberProcess? the member whose live page was announced
@@ -47,7 +49,7 @@ end
 function Session.new(given)
   local messages = Messages.new(given.terminal)
   return setmetatable({ terminal = given.terminal, source = given.source,
-    messages = messages, waiting = 0,
+    messages = messages, waiting = 0, caller = "", clients = {},
     members = Members.new { scratch = given.scratch, dir = given.dir,
       terminal = given.terminal, messages = messages } }, Session)
 end
@@ -112,6 +114,22 @@ local function have_code(members)
   return true
 end
 
+--- Chooses the caller of the next lines.
+---@param name string "": none
+function Session:call_as(name)
+  if not self.clients[name] then
+    local at = self.members.addresses
+    local given = { at[1], at[2], at[3], timeout = TIMEOUT }
+    if name ~= "" then
+      given.tls = self.members:certify(name)
+      self.terminal:say("other clients call as %s with --tls %s", name,
+        given.tls)
+    end
+    self.clients[name] = assert(client.new(given))
+  end
+  self.caller, self.client = name, self.clients[name]
+end
+
 --- Starts the cluster, with the state that its directory holds.
 ---@return true?
 ---@return string? message
@@ -140,8 +158,7 @@ function Session:start()
   elseif not self.in_force then
     return nil, "the cluster has not started"
   end
-  self.client = assert(client.new { members.addresses[1], members.addresses[2],
-    members.addresses[3], timeout = TIMEOUT })
+  self:call_as(self.caller)
   self.terminal:say("%s runs on three members%s", source.machine,
     self.in_force.index <= last and ", with the state in " .. members.dir or "")
   self.terminal:say("export LUARAFT_TO=%s",
@@ -150,11 +167,16 @@ function Session:start()
   return true
 end
 
---- Ends the commands that wait, and the members.
-function Session:close()
-  if self.client then
-    self.client:close()
+--- Ends the commands that wait.
+function Session:close_clients()
+  for name, one in pairs(self.clients) do
+    one:close()
+    self.clients[name] = nil
   end
+end
+
+function Session:close()
+  self:close_clients()
   self.members:close()
 end
 

@@ -3,6 +3,7 @@
 -- words.lua - the words that luaraft dev itself understands. Each is a function
 -- (session, argument), where 'argument' is the rest of the line.
 
+local names = require "raft.cert.names"
 local state = require "raft.state"
 local state_path = require "raft.state.path"
 local state_text = require "raft.state.text"
@@ -14,6 +15,7 @@ local words = {}
 local HELP = [[
 Arguments are words, numbers, "quoted texts" or JSON. ? before a line makes it
 a question, and ! a command. Saving a file upgrades the cluster.
+  as [NAME]     sends the next lines as this caller; default: without a name
   state [PATH]  shows the state, or a part of it
   status        shows the members
   kill [N]      kills a member; default: the leader
@@ -115,11 +117,19 @@ function words.reset(session)
     return session.terminal:say("error: %s\nthe state stays", message)
   end
   session.source.options = version.decode(code).options -- perhaps kept ones
-  session.client:close()
+  session:close_clients()
   session.members:erase()
   session.complaint = nil
   local ok, problem = session:start()
   session.has_quit, session.failure = not ok, problem
+end
+
+function words.as(session, name)
+  local _, problem = names.client(name)
+  if problem and name ~= "" then
+    return session.terminal:say("error: %s", problem)
+  end
+  session:call_as(name)
 end
 
 function words.quit(session)

@@ -71,13 +71,16 @@ local function check_result(watcher, call)
   end
 end
 
--- The library goes on after an error in a timer or in the guard of a waiter.
+-- The library goes on after an error in a timer, in the guard of a waiter, or
+-- in a rule of raft.callers.
 local function check_caught(watcher, caught)
   local text = watcher.host.error_text(caught.error)
   local origin = watcher.host.origin(caught.error)
   if caught.noun == "timer" then
     warn(watcher, "the timer " .. caught.name, text, origin,
       watcher.class.timer[caught.name])
+  elseif caught.noun == "rule" then
+    warn(watcher, "a rule for the topic " .. caught.name, text, origin)
   elseif not is_refusal(text, origin) then
     warn(watcher, "the guard of " .. caught.name, text, origin,
       watcher.class.ready[caught.name])

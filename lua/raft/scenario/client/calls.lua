@@ -32,8 +32,9 @@ local Call = { __metatable = "call" }
 ---@field index integer?
 ---@field sending Sending?
 
---- How a command is sent; see core/client/call.h.
----@alias Sending { key: string?, lane: string?, patience: integer? }
+--- How a call is sent; see core/client/call.h.
+---@alias Sending { key: string?, lane: string?, patience: integer?,
+--- caller: string? }
 
 local scenario_calls = { Call = Call }
 
@@ -166,6 +167,10 @@ function scenario_calls.start(client, where, request, is_background)
   if not (is_background and request.wait) then -- that would seem an outage
     call.counted = result_calls.begin(client.cluster, request.verb,
       request.value) or false
+  end
+  if client.caller ~= "" then
+    request.sending = request.sending or {}
+    request.sending.caller = client.caller
   end
   local number, message, code = client.handle:invoke(client.number,
     request.kind, bytes, request.timeout or client.deadline or nil,

@@ -1,0 +1,111 @@
+-- SPDX-License-Identifier: MIT
+--
+-- callers.lua - raft.callers: who may read the events of a service, and under
+-- which names tests call it. See docs/callers.md.
+--
+-- Events leave a member only through the question "events". A watch repeats
+-- that question, so the rules judge each of its answers anew.
+
+require "raft.semantics_4" -- for raft.log_error
+
+local classes = require "raft.service.classes"
+local dispatch = require "raft.service.dispatch"
+local running = require "raft.service.running"
+
+---@class raft.callers
+local callers = {}
+
+local topic_rules, event_rules, test_names = {}, {}, {} -- lists, by part
+
+local function add(lists, where, part, item, wanted)
+  if type(part) ~= "table" or not rawget(part, "_parts")
+     or type(item) ~= wanted then
+    error(where .. ": expected a service and a " .. wanted, 3)
+  elseif classes.is_closed then
+    error(where .. ": expected a call at the top of a file, got one in init or"
+      .. " in a handler", 3)
+  end
+  lists[part] = lists[part] or {}
+  table.insert(lists[part], item)
+end
+
+local function of_all_parts(lists, class)
+  local all = {}
+  for _, part in ipairs(class._parts or {}) do
+    for _, item in ipairs(lists[part] or {}) do
+      all[#all + 1] = item
+    end
+  end
+  return all
+end
+
+-- Returns whether all rules agree. If a rule has called self:refuse, the second
+-- result is that error. The text of other errors might quote a secret.
+local function allows(self, rules, topic, value)
+  for _, rule in ipairs(rules) do
+    local ok, result = pcall(rule, self, topic, value)
+    if not ok and type(result) == "string" and result:find "^refused%(" then
+      return false, result
+    elseif not ok then
+      running.note_caught("rule", topic, result)
+      running.warn("rule", "a rule of raft.callers has raised an error, so"
+        .. " events were hidden from a reader")
+      return false
+    elseif not result then
+      return false
+    end
+  end
+  return true
+end
+
+function dispatch.admit_reader(self, topic)
+  local ok, refusal = allows(self, of_all_parts(topic_rules, self), topic)
+  if refusal then
+    error(refusal, 0)
+  elseif not ok then
+    running.refuse("denied", "you may not read this topic")
+  end
+  local rules = of_all_parts(event_rules, self)
+  return function(value)
+    return (allows(self, rules, topic, value))
+  end
+end
+
+--- Refuses the readers of a topic with 'denied' unless a rule returns true.
+---@param part raft.Service
+---@param rule fun(self: raft.Service, topic: string): any
+function callers.restrict_topics(part, rule)
+  add(topic_rules, "callers.restrict_topics", part, rule, "function")
+end
+
+--- Hides each event from a reader unless a rule returns true.
+---@param part raft.Service
+---@param rule fun(self: raft.Service, topic: string, value: any): any
+function callers.restrict_events(part, rule)
+  add(event_rules, "callers.restrict_events", part, rule, "function")
+end
+
+--- Lists the names under which lint and the simulator call a service.
+---@param part raft.Service
+---@param names string[] "" is a client without a name
+function callers.test_as(part, names)
+  if type(names) ~= "table" or names[1] == nil then
+    error("callers.test_as: expected a service and a list of names", 2)
+  end
+  for _, name in ipairs(names) do
+    if type(name) ~= "string" or #name > 63 or name:find "%c" then
+      error("callers.test_as: expected names of at most 63 bytes, got "
+        .. tostring(name), 2)
+    end
+    add(test_names, "callers.test_as", part, name, "string")
+  end
+end
+
+--- Returns the names of test_as, for machine/generator.lua.
+---@param class raft.Service
+---@return string[]
+function callers.test_names(class)
+  return of_all_parts(test_names, class)
+end
+
+return callers

@@ -1,0 +1,19 @@
+-- SPDX-License-Identifier: MIT
+--
+-- bank.lua - the example of docs/callers.md.
+
+local input = require "raft.support.input"
+
+local PAGE = input.read "docs/callers.md"
+
+local bank = {
+  SOURCE = PAGE:match "\n```lua\n(.-)```",
+  DIALOGUE = PAGE:match "\n```text\n(.-)```",
+}
+
+--- Returns the bank's source with further code at its end.
+function bank.with(code)
+  return bank.SOURCE:match "^(.*)return Bank" .. code .. "\nreturn Bank\n"
+end
+
+return bank
