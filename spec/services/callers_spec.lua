@@ -199,26 +199,17 @@ describe("a running watch", function()
   end)
 
   it("passes hidden events that are then dropped, and rests", function()
-    run("", function(cluster, ann, bob)
+    local result = run("", function(cluster, ann, bob)
       local seen = watch(ann, "ledger")
       for _ = 1, 10 do
         bob:propose { "deposit", 2, 20 }
         cluster:sleep "200ms"
       end
-      local function count_reads()
-        local count = 0
-        for id = 1, 3 do
-          count = count + cluster:status(id).reads_follower
-        end
-        return count
-      end
-      local reads = count_reads()
       cluster:sleep "2s"
-      assert.is_true(reads >= 10)
-      assert.equal(reads, count_reads())
       ann:propose { "deposit", 1, 10 }
       cluster:sleep "1s"
       assert.same({ 10 }, cents_of(seen))
     end, { keep = { events = 2 } })
+    assert.is_true(result.invoked < 40) -- 13 commands, and a query for each
   end)
 end)

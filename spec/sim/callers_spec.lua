@@ -6,6 +6,7 @@ local bank = require "spec.services.bank"
 local files = require "spec.lua.unit.files"
 local lint = require "raft.lint"
 local raft = require "raft"
+local schedules = require "raft.schedule"
 local shrink_members = require "raft.shrink.members"
 local sim_command = require "spec.support.sim_command"
 
@@ -62,7 +63,7 @@ describe("generated calls", function()
     end)
   end
 
-  it("keep their callers in a shrunk run #slow", function()
+  it("keep their callers in a shrunk run #once #slow", function()
     local command = open_command()
     command:write("door.lua", DOOR:format(LISTED))
     assert_shrinks(command, "door.lua", "as bob: propose")
@@ -105,7 +106,7 @@ describe("generated calls", function()
       end]]).finding)
   end)
 
-  it("pass the manual's bank #slow", function()
+  it("pass the manual's bank #once #slow", function()
     assert.is_nil(check(bank.SOURCE, 60).finding)
     local command = open_command()
     command:write("bank.lua", bank.SOURCE)
@@ -129,9 +130,14 @@ describe("a scenario's client with a name", function()
   end
 
   it("has its own keys, and its name in a recording", function()
-    local result = run(open_two)
+    local scenario = raft.scenario { machine = files.machine(bank.SOURCE),
+      run = open_two }
+    local result = scenario:run { record = true }
     assert.is_nil(result.violation)
-    local again = raft.sim.replay(result.schedule)
+    local text = schedules.table_text(result.schedule, "")
+    local saved = assert((rawget(_G, "loadstring") or load)(text))()
+    local again = scenario:of_schedule(schedules.renamed(saved))
+      :run { record = true }
     assert.is_true(again.ok)
     assert.equal(assert(result.trace_hash), again.trace_hash)
   end)

@@ -164,7 +164,8 @@ describe("callers have names #once #slow", function()
         cluster:client { caller = "boss", timeout = "60s" }
           :propose { "appoint", "ann", true }
       end }
-    assert.is_true(chaos.run(scenario, { tls = true }).ok)
-    assert.matches("only with %-%-tls", chaos.run(scenario, {}).not_applicable)
+    assert.is_true(chaos.run(scenario, { dir = dir .. "/a", tls = true }).ok)
+    assert.matches("only with %-%-tls",
+      chaos.run(scenario, { dir = dir .. "/b" }).not_applicable)
   end)
 end)
