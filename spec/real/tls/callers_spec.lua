@@ -158,6 +158,14 @@ describe("callers have names #once #slow", function()
     assert.matches("you need a certificate", dev:type "open")
   end)
 
+  it("in luaraft dev, where a plain machine keeps the word", function()
+    local dev = Runner.start(dir, { Site.who { dir = dir } })
+    finally(function() dev.child:close() end)
+    assert.equal("null", dev:type "as ann")
+    dev:type ":as ann"
+    assert.equal('"ann"', dev:type "as bob")
+  end)
+
   it("in luaraft chaos, but only with TLS", function()
     local scenario = raft.scenario { machine = dir .. "/bank.lua", members = 1,
       run = function(cluster)
