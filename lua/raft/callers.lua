@@ -8,6 +8,7 @@
 
 require "raft.semantics_4" -- for raft.log_error
 
+local attempts = require "raft.service.attempts"
 local classes = require "raft.service.classes"
 local dispatch = require "raft.service.dispatch"
 local running = require "raft.service.running"
@@ -15,6 +16,7 @@ local running = require "raft.service.running"
 ---@class raft.callers
 local callers = {}
 
+local try_rule = attempts.protected "read"
 local topic_rules, event_rules, test_names = {}, {}, {} -- lists, by part
 
 local function add(lists, where, part, item, wanted)
@@ -39,18 +41,19 @@ local function of_all_parts(lists, class)
   return all
 end
 
--- Returns whether all rules agree. If a rule has called self:refuse, the second
--- result is that error. The text of other errors might quote a secret.
+---@return boolean is_allowed by all rules
+---@return boolean? is_spent a rule has run out of steps
+---@return string? refusal of self:refuse; other errors might quote a secret
 local function allows(self, rules, topic, value)
   for _, rule in ipairs(rules) do
-    local ok, result = pcall(rule, self, topic, value)
+    local ok, result, is_spent = try_rule(rule, self, topic, value)
     if not ok and type(result) == "string" and result:find "^refused%(" then
-      return false, result
+      return false, false, result
     elseif not ok then
       running.note_caught("rule", topic, result)
       running.warn("rule", "a rule of raft.callers has raised an error, so"
         .. " events were hidden from a reader")
-      return false
+      return false, is_spent
     elseif not result then
       return false
     end
@@ -59,7 +62,7 @@ local function allows(self, rules, topic, value)
 end
 
 function dispatch.admit_reader(self, topic)
-  local ok, refusal = allows(self, of_all_parts(topic_rules, self), topic)
+  local ok, _, refusal = allows(self, of_all_parts(topic_rules, self), topic)
   if refusal then
     error(refusal, 0)
   elseif not ok then
@@ -67,7 +70,7 @@ function dispatch.admit_reader(self, topic)
   end
   local rules = of_all_parts(event_rules, self)
   return function(value)
-    return (allows(self, rules, topic, value))
+    return allows(self, rules, topic, value)
   end
 end
 

@@ -120,6 +120,33 @@ describe("the rules of raft.callers", function()
     assert.matches("events were hidden", texts)
   end)
 
+  it("end an answer when they run out of steps #slow", function()
+    local source = 'require "raft.atomic"\n' .. bank.with [[
+      callers.restrict_events(Bank, function(self, _, value)
+        self.auditors.ann = true -- is undone
+        while value.cents == 13 do end
+        return true
+      end)]]
+    local result = raft.scenario { machine = files.machine(source),
+      run = function(cluster)
+        local ann = cluster:client(ANN)
+        ann:propose { "open" }
+        for cents = 12, 14 do
+          ann:propose { "deposit", 1, cents }
+        end
+        local first = ann:query { "events", "ledger", "0-0" }
+        assert.same({ { 12 }, true }, { cents_of(first.events), first.more })
+        assert.same({ 14 },
+          cents_of(ann:query { "events", "ledger", first.position }.events))
+        assert.is_nil((ann:try("query", { "events", "audit" })))
+        assert.equal("you need a certificate",
+          (select(2, cluster:client():try("query", { "events", "audit" }))))
+      end }:run { seed = 1 }
+    assert.is_nil(result.violation)
+    assert.matches("a rule for the topic ledger: [^\n]*steps",
+      table.concat(result.warnings, "\n"))
+  end)
+
   it("are checked where they are given", function()
     for code, message in pairs {
       ["callers.restrict_events(Bank)"] = "a service and a function",

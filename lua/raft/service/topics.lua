@@ -276,23 +276,28 @@ end
 ---@param topic string
 ---@param position string
 ---@param prefix string? selects the events whose field 'key' begins with it
----@param may_read (fun(value: any): boolean)?
+---@param may_read (fun(value: any): boolean, boolean?)? its second result
+--- ends the answer
 ---@return { events: table[], position: string, more: boolean }
 function topics.read(self, topic, position, prefix, may_read)
   local own, list, bytes = counters_of(self, topic), {}, 0
   local number, time = find(self, topic, own, position)
-  while number < own.last and bytes < ANSWER_BYTES do
+  local is_shown, is_spent = true, nil
+  while number < own.last and bytes < ANSWER_BYTES and not is_spent do
     number = number + 1
     local event = self.events[slot(topic, number)]
     time = event[1]
     if prefix and not has_prefix(event[4], prefix) then
       bytes = bytes + event[3] / SKIPPED_PER_SENT
-    elseif may_read and not may_read(event[4]) then
-      bytes = bytes + event[3] -- in full, to bound the calls of a user's rule
     else
-      bytes = bytes + event[3]
-      list[#list + 1] = { position = position_of(number, time),
-        index = event[2], value = event[4] }
+      bytes = bytes + event[3] -- hidden ones too, to bound the calls of rules
+      if may_read then
+        is_shown, is_spent = may_read(event[4])
+      end
+      if is_shown then
+        list[#list + 1] = { position = position_of(number, time),
+          index = event[2], value = event[4] }
+      end
     end
   end
   return { events = list, position = position_of(number, time),
