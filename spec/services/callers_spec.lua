@@ -120,7 +120,7 @@ describe("the rules of raft.callers", function()
     assert.matches("events were hidden", texts)
   end)
 
-  it("end an answer when they run out of steps #slow", function()
+  it("end an answer when they run out of steps #once #slow", function()
     local source = 'require "raft.atomic"\n' .. bank.with [[
       callers.restrict_events(Bank, function(self, _, value)
         self.auditors.ann = true -- is undone

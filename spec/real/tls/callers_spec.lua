@@ -51,7 +51,7 @@ function Bank.command:close()
   self:publish("ledger", { account = 1, cents = 99 })
 end
 callers.restrict_events(Bank, function(_, _, value)
-  return assert(value.cents ~= 13, "unlucky")
+  return value.cents ~= 13 or error "unlucky"
 end)]]
 
 describe("a member hides events #slow", function()
