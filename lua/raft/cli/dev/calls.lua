@@ -30,6 +30,11 @@ local function find_handler(session, name)
 end
 
 ---@param session raft.dev.Session
+local function is_plain(session)
+  return not (session.handlers.command[1] or session.handlers.question[1])
+end
+
+---@param session raft.dev.Session
 ---@param label string which command this answers, if it is not the last line
 local function show(session, label, ok, result, code, detail)
   local is_refused = detail and detail.refused
@@ -92,9 +97,7 @@ local function send(session, forced, text)
   end
   local name = type(value) == "table" and value[1]
   local noun, handler = find_handler(session, name)
-  local is_plain = not (session.handlers.command[1]
-    or session.handlers.question[1])
-  if not (forced or noun or is_plain) then
+  if not (forced or noun or is_plain(session)) then
     return unknown(session, type(name) == "string" and name or text)
   elseif not session.members:has_majority() then
     return session.terminal:say "failed: no majority runs; type start"
@@ -127,7 +130,7 @@ function calls.run(session, typed)
   elseif sign == ":" then
     words[word](session, argument)
   elseif not words[word] or word == "reset" or find_handler(session, word)
-     or word == "as" and not session.handlers.command[1] then
+     or word == "as" and is_plain(session) then
     send(session, nil, text) -- a plain machine may have these words itself
   else
     words[word](session, argument)
