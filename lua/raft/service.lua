@@ -175,6 +175,9 @@ local function new_instance(class, options)
   option.keep(class, options)
   local self = setmetatable({ _service = state.new(class, options) }, class)
   classes.close(self)
+  if running.declared then
+    running.declared.close(class)
+  end
   wrap_migrate(class)
   check_handlers(class, dispatch)
   for _, part in ipairs(class._parts) do

@@ -22,6 +22,7 @@ local running = {
   warnings = {}, ---@type table[] see running.warn
   caught = {}, ---@type { noun: string, name: string, error: any }[]
   fired = {}, ---@type string[] the kind of each timer that the entry has run
+  declared = nil, ---@type table? raft.arguments.declared, if it is loaded
   NO_TIME = "time: there is none yet in init",
 }
 
@@ -59,6 +60,9 @@ end
 ---@param list table
 ---@return any ...
 function running.call(self, handler, list)
+  if running.declared then
+    list = running.declared.check(self, handler, list)
+  end
   local a, b, c = list[2], list[3], list[4]
   running.name = list[1]
   if list[5] == nil and a ~= null and b ~= null and c ~= null then
