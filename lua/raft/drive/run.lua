@@ -15,7 +15,7 @@ local random = require "raft.support.random"
 local show = require("raft.lint.drive").show
 
 ---@class DriveReport
----@field is_guessed boolean the machine has no generator
+---@field is_guessed boolean the machine has no generator and no declarations
 ---@field counts table<string, integer> 'commands' and 'questions' that were
 --- sent, how many of each 'succeeded' and were 'answered', and how many of the
 --- successful commands have returned false ('declined')
@@ -48,7 +48,8 @@ function Run.new(cluster, read)
   local commands = Commands.new(path, { seed = 1, sandbox = read.sandbox })
   local self = setmetatable({ cluster = cluster, commands = commands, free = {},
     busy = 0, is_random = read.steps == nil,
-    report = { is_guessed = not commands.source, steps = {}, texts = {},
+    report = { steps = {}, texts = {},
+      is_guessed = not (commands.source or commands.handlers.is_declared),
       handlers = core.map {}, counts = { commands = 0, succeeded = 0,
         declined = 0, questions = 0, answered = 0 } } }, Run)
   for _, handler in ipairs(commands.handlers.command) do

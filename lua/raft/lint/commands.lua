@@ -31,6 +31,7 @@ Commands.__index = Commands
 local KEYS = { "a", "b", "c", "d" }
 local ASKED_MAX = 20
 local DRAWS_MAX = 1000 -- questions of a generator in a row
+local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
 
 -- Returns the source of the machine and of the modules that it requires. If a
 -- string literal in the machine's source names a module, this function assumes
@@ -169,7 +170,13 @@ function Commands:draw()
   local drawn, message = request(self, self:random_bits(), {})
   if not drawn then
     return nil, message
-  elseif drawn.is_question then
+  elseif drawn.value == nil and self.handlers.samples then
+    drawn.is_question = self.handlers.question[1] ~= nil
+      and self.generator:number(QUESTION_ODDS) == 1
+    drawn.value = self.handlers:guess(
+      drawn.is_question and "question" or "command", self.generator)
+  end
+  if drawn.is_question then
     self.asked = self.asked or {}
     table.insert(self.asked, 1, { drawn.value })
     self.asked[ASKED_MAX + 1] = nil

@@ -2,12 +2,17 @@
 --
 -- handlers.lua - guesses the commands and questions of a service from the names
 -- of its handlers' parameters, and from the commands that have succeeded.
+-- Declared arguments need no guess; see samples.lua.
+
+local Samples = require "raft.lint.samples"
 
 ---@class raft.lint.Handlers
 ---@field command raft.machine.Handler[]
 ---@field question raft.machine.Handler[]
 ---@field numbers number[] from the latest results: tokens and ids
 ---@field used table<string, any[]> the latest arguments, by parameter name
+---@field samples raft.lint.Samples? if any handler has declared its arguments
+---@field is_declared boolean so has each command that takes arguments
 local Handlers = {}
 Handlers.__index = Handlers
 
@@ -28,8 +33,20 @@ local GUESSES = {
 ---@return raft.lint.Handlers
 function Handlers.new(description)
   local known = description or { command = {}, question = {} }
-  return setmetatable({ command = known.command, question = known.question,
-    numbers = { 0 }, used = {} }, Handlers)
+  local self = setmetatable({ command = known.command,
+    question = known.question, numbers = { 0 }, used = {} }, Handlers)
+  local has_guesses = false
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(known[noun]) do
+      if handler.types then
+        self.samples = self.samples or Samples.new()
+      elseif noun == "command" and handler.parameters[1] then
+        has_guesses = true
+      end
+    end
+  end
+  self.is_declared = self.samples ~= nil and not has_guesses
+  return self
 end
 
 --- Returns the handler of a command, if the machine is a service that has it.
@@ -53,13 +70,16 @@ end
 ---@param command any
 ---@param result any
 function Handlers:note(command, result)
+  local handler = self:find(command)
+  if handler and self.samples then
+    self.samples:note(handler, command, result)
+  end
   if type(result) == "table" then
     result = result.token or result.id
   end
   if type(result) == "number" then
     keep(self.numbers, result)
   end
-  local handler = self:find(command)
   for i, name in ipairs(handler and handler.parameters or {}) do
     if command[i + 1] ~= nil then
       self.used[name] = self.used[name] or {}
@@ -92,6 +112,9 @@ function Handlers:guess(noun, generator)
     return nil
   end
   local handler = handlers[generator:number(#handlers)]
+  if handler.types then
+    return self.samples:call(handler, generator)
+  end
   local list = { handler.name }
   for i, parameter in ipairs(handler.parameters) do
     local values = candidates_of(self, noun, parameter)

@@ -29,6 +29,7 @@ local ANY = {} -- the key of the successes of all names
 ---@field name string
 ---@field parameters string[] their names, without self
 ---@field has_guard boolean
+---@field types raft.arguments.Type[]? of the parameters, if they are declared
 
 -- Lua 5.1 cannot name the parameters of a function, but it knows the line at
 -- which they are written.
@@ -64,6 +65,17 @@ local function handlers_of(class, noun, dispatch, sources)
   end
   sort(list, function(a, b) return a.name < b.name end)
   return list
+end
+
+local function add_types(handlers, lists)
+  for _, handler in ipairs(handlers) do
+    if lists[handler.name] then
+      handler.parameters, handler.types = {}, {}
+      for i, argument in ipairs(lists[handler.name]) do
+        handler.parameters[i], handler.types[i] = argument.name, argument.type
+      end
+    end
+  end
 end
 
 local function keep(successes, name, success)
@@ -111,9 +123,16 @@ function generator.of(class, loader)
     return draw(class, successes, entry.random)
   end
   local function describe()
-    return { has_commands = type(class.commands) == "function",
+    local made = { has_commands = type(class.commands) == "function",
       command = handlers_of(class, "command", dispatch, sources),
       question = handlers_of(class, "question", dispatch, sources) }
+    local declared = dispatch and loader.loaded["raft.arguments.declared"]
+    if declared and rawget(class, "_parts") then
+      local all = declared.of(class)
+      add_types(made.command, all.command)
+      add_types(made.question, all.question)
+    end
+    return made
   end
   return { new = function()
     return { apply = apply, query = describe }

@@ -17,12 +17,13 @@ local MEANT = { exit = "quit", reset = ":reset", restart = "start" }
 
 ---@param session raft.dev.Session
 ---@param name any
+---@param only string? "command" or "question"
 ---@return string? noun "command" or "question"
 ---@return raft.machine.Handler?
-local function find_handler(session, name)
+local function find_handler(session, name, only)
   for _, noun in ipairs { "command", "question" } do
     for _, handler in ipairs(session.handlers[noun]) do
-      if handler.name == name then
+      if handler.name == name and noun == (only or noun) then
         return noun, handler
       end
     end
@@ -91,7 +92,10 @@ local function send(session, forced, text)
     return session.terminal:say("error: %s", value)
   end
   local name = type(value) == "table" and value[1]
-  local noun, handler = find_handler(session, name)
+  local noun, handler = find_handler(session, name, forced)
+  if handler and handler.types then
+    value = select(2, line.parse(text, handler.types))
+  end
   local is_plain = not (session.handlers.command[1]
     or session.handlers.question[1])
   if not (forced or noun or is_plain) then

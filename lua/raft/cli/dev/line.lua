@@ -24,10 +24,30 @@ local function take_json(text)
   return nil, select(2, json.decode(text))
 end
 
+-- Returns what a word means as a declared type, or nil to read it as usual.
+---@param word string
+---@param wanted raft.arguments.Type
+local function read_as(word, wanted)
+  if word == "null" and wanted.is_optional then
+    return nil
+  elseif wanted.kind == "text" then
+    return word
+  elseif wanted.kind == "whole" or wanted.kind == "number" then
+    local ok, number = json.decode((word:gsub("^(%-?)0+(%d)", "%1%2")))
+    return ok and number or nil
+  end
+  for _, choice in ipairs(wanted.choices or {}) do
+    if choice == word then
+      return word
+    end
+  end
+end
+
 ---@param text string begins with a word
+---@param wanted raft.arguments.Type?
 ---@return string? rest nil: the word is wrong
 ---@return any value or the error message
-local function take(text)
+local function take(text, wanted)
   if text:find '^["%[{]' then
     return take_json(text)
   elseif text:find "^'" then
@@ -35,7 +55,10 @@ local function take(text)
     return rest, quoted or ("expected a second ' after " .. text)
   end
   local word, rest = text:match "^(%S+)(.*)$"
-  if WORDS[word] ~= nil then
+  local typed = wanted and read_as(word, wanted)
+  if typed then
+    return rest, typed
+  elseif WORDS[word] ~= nil then
     return rest, WORDS[word]
   elseif word:find "^%-?%d" and not word:find "^%-?0%d" then -- 007 is a text
     local ok, number = json.decode(word)
@@ -49,12 +72,13 @@ end
 --- Returns the list of a line's words. A line that is one JSON value stands for
 --- that value, because a plain machine may want no list.
 ---@param text string without spaces at its ends
+---@param types raft.arguments.Type[]? of the words after the first
 ---@return true?
 ---@return any value on failure: the error message
-function line.parse(text)
+function line.parse(text, types)
   local list, rest = {}, text
   while rest ~= "" do
-    local after, value = take(rest)
+    local after, value = take(rest, types and types[#list])
     if not after then
       return nil, value
     end

@@ -3,6 +3,7 @@
 -- words.lua - the words that luaraft dev itself understands. Each is a function
 -- (session, argument), where 'argument' is the rest of the line.
 
+local json = require "raft.support.json"
 local state = require "raft.state"
 local state_path = require "raft.state.path"
 local state_text = require "raft.state.text"
@@ -22,6 +23,23 @@ a question, and ! a command. Saving a file upgrades the cluster.
   quit          ends the cluster, as Ctrl-C does
 A handler of your own wins over these words; :state is always this one.]]
 
+---@param wanted raft.arguments.Type
+local function show_type(terminal, path, wanted)
+  local text = wanted.expected
+  if wanted.default ~= nil then
+    text = text .. "; default: " .. json.encode(wanted.default)
+  elseif wanted.is_optional then
+    text = text .. "; optional"
+  end
+  terminal:say("    %s: %s", path, text)
+  if wanted.item then
+    show_type(terminal, path .. "[]", wanted.item)
+  end
+  for _, name in ipairs(wanted.names or {}) do
+    show_type(terminal, path .. "." .. name, wanted.fields[name])
+  end
+end
+
 function words.help(session)
   for _, noun in ipairs { "command", "question" } do
     for i, handler in ipairs(session.handlers[noun]) do
@@ -31,6 +49,9 @@ function words.help(session)
       local parameters = table.concat(handler.parameters, " "):upper()
       session.terminal:say("  %s", (handler.name .. " " .. parameters)
         :match "^(.-) ?$")
+      for at, wanted in ipairs(handler.types or {}) do
+        show_type(session.terminal, handler.parameters[at], wanted)
+      end
     end
   end
   session.terminal:say("%s", HELP)

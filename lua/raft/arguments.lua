@@ -1,0 +1,244 @@
+-- SPDX-License-Identifier: MIT
+--
+-- arguments.lua - raft.arguments: declares what the handlers of a service take.
+-- See docs/arguments.md.
+--
+-- A version stores this text, so it has only what members need. A type is plain
+-- data, from which lint/samples.lua makes calls, and luaraft dev its help.
+
+require "raft.semantics_5"
+
+local check = require "raft.arguments.check"
+local declared = require "raft.arguments.declared"
+local ordered = require "raft.ordered"
+
+---@class raft.arguments
+local arguments = {}
+
+---@class raft.arguments.Options
+---@field min number|string|nil default: 0. Only a duration's may be a string
+---@field max number|string|nil
+---@field pattern string? must match all of a text
+---@field examples any[]? what generated calls mostly use
+---@field from string? the command whose answers generated calls mostly use
+
+--- Later builds read the types of stored versions: a field keeps its meaning.
+---@class raft.arguments.Type: raft.arguments.Options
+---@field kind string the function that has made it
+---@field expected string for messages and help
+---@field min number?
+---@field max number?
+---@field choices any[]?
+---@field item raft.arguments.Type? of a list
+---@field fields table<string, raft.arguments.Type>? of an object
+---@field names string[]? of those fields, sorted
+---@field is_optional boolean?
+---@field default any
+
+local EXACT_MAX = 9007199254740991 -- every Lua has all whole numbers up to this
+local SCALAR = { min = "number", max = "number", examples = "table",
+  from = "string" }
+
+-- The kinds that have bounds, with the Lua types of their options.
+local BOUNDED = {
+  whole = { "a whole number from %s to %s", max = EXACT_MAX, options = SCALAR },
+  number = { "a number from %s to %s", max = EXACT_MAX, options = SCALAR },
+  duration = { "a duration from %s to %s", min = "0s", max = "36500d",
+    options = SCALAR },
+  text = { "a text of %s to %s bytes", max = 1000, options = { min = "number",
+    max = "number", examples = "table", from = "string", pattern = "string" } },
+  list = { "a list of %s to %s items", max = 1000,
+    options = { min = "number", max = "number" } },
+}
+
+-- Raises an error at the user's line, which is 'depth' calls above the caller.
+local function expect(is_right, depth, expected, value)
+  if not is_right then
+    error("raft.arguments: expected " .. expected .. ", got "
+      .. check.show(value), depth + 2)
+  end
+end
+
+local function expect_type(value, depth, noun)
+  expect(type(value) == "table" and type(value.expected) == "string", depth + 1,
+    "a type such as args.text() for " .. noun, value)
+end
+
+-- Callers put the call in parentheses: a tail call would lose the user's line.
+local function bounded(kind, options)
+  local row, made = BOUNDED[kind], { kind = kind }
+  expect(options == nil or type(options) == "table", 2, "a table", options)
+  local given = { min = row.min or 0, max = row.max }
+  for name, value in pairs(options or {}) do
+    expect(row.options[name], 2, "one of the options "
+      .. table.concat(ordered.keys(row.options), ", "), name)
+    given[name] = value
+  end
+  for name, value in pairs(given) do
+    local wanted = row.options[name]
+    if wanted == "number" and kind == "duration" then
+      value = check.microseconds(value)
+    end
+    expect(type(value) == wanted, 2, "a " .. wanted .. " as " .. name, value)
+    if wanted == "number" then
+      expect(math.abs(value) <= EXACT_MAX, 2, "a bound below 2^53", value)
+      expect(kind == "number" or value % 1 == 0, 2, "a whole " .. name, value)
+      expect(kind == "number" or kind == "whole" or value >= 0, 2,
+        "a " .. name .. " from 0", value)
+    end
+    made[name] = value
+  end
+  expect(made.min <= made.max, 2, "a max of at least min", given.max)
+  made.expected = row[1]:format(tostring(given.min), tostring(given.max))
+  if made.pattern then
+    expect(made.examples, 2, "examples that match the pattern")
+    made.expected = made.expected .. " that matches " .. made.pattern
+    made.pattern = "^" .. made.pattern:gsub("^%^", ""):gsub("([^%%])%$$", "%1")
+      .. "$"
+  end
+  if made.examples then
+    for i = 1, math.max(1, #made.examples) do
+      expect(check.value(made, made.examples[i]), 2,
+        made.expected .. " as an example", made.examples[i])
+    end
+  end
+  return made
+end
+
+---@param options raft.arguments.Options? min and max count bytes
+---@return raft.arguments.Type
+function arguments.text(options)
+  return (bounded("text", options))
+end
+
+---@param options raft.arguments.Options?
+---@return raft.arguments.Type
+function arguments.whole(options)
+  return (bounded("whole", options))
+end
+
+---@param options raft.arguments.Options?
+---@return raft.arguments.Type
+function arguments.number(options)
+  return (bounded("number", options))
+end
+
+---@param options raft.arguments.Options?
+---@return raft.arguments.Type type whose values arrive as microseconds
+function arguments.duration(options)
+  return (bounded("duration", options))
+end
+
+---@param choices (string|number)[]
+---@return raft.arguments.Type
+function arguments.choice(choices)
+  expect(type(choices) == "table" and #choices > 0, 1, "a list of choices",
+    choices)
+  local shown = {}
+  for i, choice in ipairs(choices) do
+    expect(type(choice) == "string" or type(choice) == "number", 1,
+      "a text or a number", choice)
+    shown[i] = type(choice) == "string" and '"' .. choice .. '"'
+      or tostring(choice)
+  end
+  return { kind = "choice", choices = choices,
+    expected = table.concat(shown, " or ") }
+end
+
+---@return raft.arguments.Type
+function arguments.boolean()
+  return { kind = "boolean", expected = "true or false" }
+end
+
+---@return raft.arguments.Type
+function arguments.any()
+  return { kind = "any", expected = "a value" }
+end
+
+---@param item raft.arguments.Type
+---@param options { min: integer?, max: integer? }?
+---@return raft.arguments.Type
+function arguments.list(item, options)
+  expect_type(item, 1, "the items")
+  if item.is_optional then
+    error("raft.arguments: the items of a list cannot be optional", 2)
+  end
+  local made = bounded("list", options)
+  made.item = item
+  return made
+end
+
+---@param fields table<string, raft.arguments.Type>
+---@return raft.arguments.Type
+function arguments.object(fields)
+  expect(type(fields) == "table", 1, "a table of fields", fields)
+  for name, field in pairs(fields) do
+    expect(type(name) == "string", 1, "the name of a field", name)
+    expect_type(field, 1, name)
+  end
+  return { kind = "object", expected = "an object", fields = fields,
+    names = ordered.keys(fields) }
+end
+
+---@param inner raft.arguments.Type
+---@param default any stands for a value that is null or missing
+---@return raft.arguments.Type
+function arguments.optional(inner, default)
+  expect_type(inner, 1, "the optional value")
+  expect(default == nil or check.value(inner, default) ~= nil, 1,
+    inner.expected .. " as the default", default)
+  local made = {}
+  for name, value in pairs(inner) do
+    made[name] = value
+  end
+  made.is_optional, made.default = true, default
+  return made
+end
+
+--- Returns a value as a declared handler would get it, or refuses the call.
+---@param wanted raft.arguments.Type
+---@param value any
+---@param name string? begins the path in the message
+---@return any
+function arguments.check(wanted, value, name)
+  expect_type(wanted, 1, "the check")
+  return check.argument(wanted, value, name or "value")
+end
+
+local function declare(noun, part, name, ...)
+  expect(type(part) == "table" and rawget(part, "_parts"), 2, "a service", part)
+  expect(type(name) == "string", 2, "the name of a " .. noun, name)
+  local list, count = {}, select("#", ...)
+  expect(count <= declared.COUNT_MAX, 2, "at most 7 arguments", count)
+  for i = 1, count do
+    local pair = select(i, ...)
+    expect(type(pair) == "table" and ordered.count(pair) == 1
+      and type(next(pair)) == "string", 2,
+      "one { name = type } as argument " .. i .. " of " .. name, pair)
+    local label, wanted = next(pair)
+    expect_type(wanted, 2, label)
+    list[i] = { name = label, type = wanted }
+  end
+  if not declared.add(part, noun, name, list) then
+    error("raft.arguments: expected a declaration at the top of a file, got one"
+      .. " in init or in a handler", 3)
+  end
+end
+
+--- Declares the arguments of a command and of its guard.
+---@param part raft.Service
+---@param name string
+---@param ... table<string, raft.arguments.Type> { name = type } for each
+function arguments.command(part, name, ...)
+  declare("command", part, name, ...)
+end
+
+--- Declares the arguments of a question.
+---@param part raft.Service
+---@param name string
+---@param ... table<string, raft.arguments.Type> { name = type } for each
+function arguments.question(part, name, ...)
+  declare("question", part, name, ...)
+end
+
+return arguments

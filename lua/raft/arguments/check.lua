@@ -1,0 +1,200 @@
+-- SPDX-License-Identifier: MIT
+--
+-- check.lua - checks a value against its declared type, and copies it. The
+-- original must not change, because a waiting command is checked again.
+
+local ordered = require "raft.ordered"
+local raft = require "raft"
+local running = require "raft.service.running"
+local units = require "raft.service.units"
+local values = require "raft.service.values"
+
+local check = {}
+
+local null, type = raft.null, type
+
+local SHOWN_BYTES = 40
+
+local function escape(byte)
+  return ("\\x%02X"):format(byte:byte())
+end
+
+--- Describes a client's value in a few printable characters.
+---@param value any
+---@return string
+function check.show(value)
+  if value == nil or value == null then
+    return "nothing"
+  elseif type(value) == "string" and #value > SHOWN_BYTES then
+    return "a text of " .. #value .. " bytes"
+  elseif type(value) == "string" then
+    return '"' .. value:gsub('[%c"\\\128-\255]', escape) .. '"'
+  elseif type(value) ~= "table" then
+    return tostring(value)
+  end
+  local count = ordered.count(value)
+  if count == 0 and not getmetatable(value) or value[count] ~= nil then
+    return "a list of " .. count
+  end
+  return "an object"
+end
+
+local function step_to(key)
+  if type(key) == "string" and #key <= SHOWN_BYTES and key:find "^[%w_]+$" then
+    return "." .. key
+  end
+  return "[" .. check.show(key) .. "]"
+end
+
+---@param value any
+---@return any value converted, if it is a text such as "30s"
+function check.microseconds(value)
+  return units.read(value, units.DURATIONS) or value
+end
+
+local function is_within(wanted, number)
+  return type(number) == "number" and number >= wanted.min
+    and number <= wanted.max
+end
+
+-- Each returns the checked value. It returns nothing if the value itself is
+-- wrong, and nil and a problem if a value within it is.
+local KINDS = {}
+
+function KINDS.text(wanted, value)
+  if type(value) == "string" and is_within(wanted, #value)
+     and (not wanted.pattern or value:find(wanted.pattern)) then
+    return value
+  end
+end
+
+function KINDS.number(wanted, value)
+  if is_within(wanted, value) then
+    return value
+  end
+end
+
+function KINDS.whole(wanted, value)
+  if is_within(wanted, value) and value % 1 == 0 then
+    return math.floor(value)
+  end
+end
+
+function KINDS.duration(wanted, value)
+  if is_within(wanted, check.microseconds(value)) then
+    return values.duration(value) -- warns of a number that looks like seconds
+  end
+end
+
+function KINDS.boolean(_, value)
+  if type(value) == "boolean" then
+    return value
+  end
+end
+
+function KINDS.choice(wanted, value)
+  for _, choice in ipairs(wanted.choices) do
+    if value == choice then
+      return choice
+    end
+  end
+end
+
+function KINDS.list(wanted, value)
+  local count = type(value) == "table" and ordered.count(value)
+  if not is_within(wanted, count) or count > 0 and value[count] == nil then
+    return
+  end
+  local copy = {}
+  for i = 1, count do
+    local item, problem = check.value(wanted.item, value[i])
+    if problem then
+      return nil, step_to(i) .. problem
+    end
+    copy[i] = item
+  end
+  return copy
+end
+
+-- A surplus field is reported first: it is often the missing one, misspelt.
+function KINDS.object(wanted, value)
+  if type(value) ~= "table" or value[1] ~= nil then
+    return
+  end
+  for key, field in pairs(value) do
+    if not wanted.fields[key] and field ~= null then
+      return nil, step_to(key) .. ": expected one of the fields "
+        .. table.concat(wanted.names, ", ")
+    end
+  end
+  local copy = {}
+  for _, name in ipairs(wanted.names) do
+    local field, problem = check.value(wanted.fields[name], value[name])
+    if problem then
+      return nil, step_to(name) .. problem
+    end
+    copy[name] = field
+  end
+  return raft.map(copy)
+end
+
+local function without_nulls(value)
+  if type(value) ~= "table" then
+    return value
+  end
+  local copy, is_object = {}, getmetatable(value) ~= nil
+  for key, inner in pairs(value) do
+    if inner ~= null then
+      local kept, problem = without_nulls(inner)
+      if problem then
+        return nil, step_to(key) .. problem
+      end
+      copy[key] = kept
+    elseif type(key) == "number" then
+      return nil, step_to(key) .. ": expected a value, got nothing"
+    else
+      is_object = true
+    end
+  end
+  return is_object and raft.map(copy) or copy
+end
+
+function KINDS.any(_, value)
+  values.size(value) -- refuses what is nested too deeply
+  return without_nulls(value)
+end
+
+---@param wanted raft.arguments.Type
+---@param value any
+---@return any checked
+---@return string? problem begins with the path within the value: "[2].id: …"
+function check.value(wanted, value)
+  if value == nil or value == null then
+    value = wanted.default
+  end
+  local checked, problem
+  if value ~= nil then
+    checked, problem = KINDS[wanted.kind](wanted, value)
+  elseif wanted.is_optional then
+    return nil
+  end
+  if checked == nil and not problem then
+    problem = ": expected " .. wanted.expected .. ", got " .. check.show(value)
+  end
+  return checked, problem
+end
+
+--- Returns the checked value, or refuses the call.
+---@param wanted raft.arguments.Type
+---@param value any
+---@param name string
+---@return any
+function check.argument(wanted, value, name)
+  local checked, problem = check.value(wanted, value)
+  if problem then
+    running.refuse("invalid", name .. problem)
+  end
+  return checked
+end
+
+return check

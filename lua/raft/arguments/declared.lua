@@ -1,0 +1,94 @@
+-- SPDX-License-Identifier: MIT
+--
+-- declared.lua - finds the declaration of a call. Handlers are not wrapped, so
+-- warnings, service.default and service.retry_after see the user's functions.
+
+local check = require "raft.arguments.check"
+local null = require("raft").null
+local running = require "raft.service.running"
+
+local declared = { COUNT_MAX = 7 }
+
+---@alias raft.arguments.List { name: string, type: raft.arguments.Type }[]
+
+local of_part = {} -- lists of { noun, name, list }
+local of_class = {} -- results of declared.of, by the parts of a class
+
+---@param part raft.Service
+---@param noun "command"|"question"
+---@param name string
+---@param list raft.arguments.List
+---@return boolean is_added false: it is too late, since an instance exists
+function declared.add(part, noun, name, list)
+  if declared.is_closed then
+    return false
+  end
+  of_part[part] = of_part[part] or {}
+  table.insert(of_part[part], { noun = noun, name = name, list = list })
+  return true
+end
+
+--- Collects the declarations of all parts. Later builds call this function of a
+--- stored version (machine/generator.lua).
+---@param class raft.Service
+---@return table<string, table<string, raft.arguments.List>> by noun and name
+---@return string? mistake
+function declared.of(class)
+  local all = { command = {}, question = {} }
+  for _, part in ipairs(class._parts) do
+    for _, one in ipairs(of_part[part] or {}) do
+      local noun, name = one.noun, one.name
+      if not part[noun][name] then
+        return all, noun .. "." .. name .. " is declared, but has no handler"
+      elseif part[noun][name] == class[noun][name] then -- or it has given way
+        if all[noun][name] then
+          return all, noun .. "." .. name .. " is declared twice"
+        end
+        all[noun][name] = one.list
+      end
+    end
+  end
+  return all
+end
+
+--- Ends the declarations, before the init of a new instance.
+---@param class raft.Service
+function declared.close(class)
+  local all, mistake = declared.of(class)
+  if mistake then
+    error("raft.arguments: " .. mistake, 0)
+  end
+  of_class[class._parts], declared.is_closed = all, true
+end
+
+--- Returns a call with checked arguments, or refuses it.
+---@param self raft.Service
+---@param handler function a question, a command, its guard or its retry_after
+---@param call table
+---@return table call
+function declared.check(self, handler, call)
+  local name, noun = call[1], "command"
+  if running.view and self.question[name] == handler then
+    noun = "question"
+  end
+  local list = of_class[self._parts][noun][name]
+  if not list then
+    return call
+  end
+  local checked = { name }
+  for i, argument in ipairs(list) do
+    local value = check.argument(argument.type, call[i + 1], argument.name)
+    checked[i + 1] = value == nil and null or value
+  end
+  for i = #list + 1, declared.COUNT_MAX do
+    if call[i + 1] ~= nil and call[i + 1] ~= null then
+      running.refuse("invalid", "argument " .. i .. ": expected nothing, got "
+        .. check.show(call[i + 1]))
+    end
+  end
+  return checked
+end
+
+running.declared = declared
+
+return declared
