@@ -1,0 +1,261 @@
+-- SPDX-License-Identifier: MIT
+--
+-- expressions.lua - the half of the parser that reads tokens, scopes and
+-- expressions. parser.lua adds the statements.
+
+local set_of = require("raft.support.list").set_of
+
+---@class raft.syntax.Node an expression
+---@field kind "name"|"index"|"call"|"other"
+---@field line integer?
+---@field name string? of a variable, or of a field after a dot or a colon
+---@field variable table? the same for all uses of a local; nil: it is a global
+---@field base raft.syntax.Node? what is indexed or called
+---@field arguments raft.syntax.Node[]?
+---@field is_method boolean? an index with a colon
+---@field is_base boolean? it is indexed with a dot or brackets
+---@field is_set boolean? it is assigned to
+---@field is_tested boolean? it is a condition, or is compared
+---@field is_in_function boolean? of a name
+---@field scope "local"|"upvalue"|"global"|nil of a name
+---@field key raft.syntax.Node? what stands in the brackets of an index
+---@field first integer? the number of the first token of a name or an index
+---@field opens integer? of the dot, colon or bracket of an index
+---@field last integer?
+
+---@class raft.syntax.Write a statement that assigns to something that exists
+---@field kind "assignment"|"function"|"global"
+---@field targets raft.syntax.Node[]
+---@field first integer the number of its first token
+---@field last integer
+
+---@class raft.syntax.Syntax
+---@field names raft.syntax.Node[]
+---@field calls raft.syntax.Node[]
+---@field assignments { target: raft.syntax.Node, value: raft.syntax.Node? }[] also
+--- those of 'local' and 'function'
+---@field tokens raft.machine.Token[]
+---@field writes raft.syntax.Write[] each one after those inside it
+---@field bodies integer[] the tokens after which a loop or a function begins
+---@field jumps integer[] the tokens 'goto'
+
+---@class raft.syntax.Parser: raft.syntax.Syntax
+---@field at integer
+---@field scope table variables by name; its element 1 is the outer scope
+---@field depth integer of functions
+local Parser = {}
+Parser.__index = Parser
+
+local UNARY = set_of "not - # ~"
+local BINARY = set_of "+ - * / // % ^ .. & | ~ << >> < <= > >= == ~="
+
+Parser.UNKNOWN_SYNTAX = "luaraft does not know this syntax"
+
+-- ---- tokens and scopes ------------------------------------------------------
+
+function Parser:peek(ahead)
+  return self.tokens[math.min(self.at + (ahead or 0), #self.tokens)]
+end
+
+function Parser:accept(kind)
+  local token = self:peek()
+  if token.kind == kind then
+    self.at = self.at + 1
+    return token
+  end
+end
+
+function Parser:expect(kind)
+  return self:accept(kind) or error(Parser.UNKNOWN_SYNTAX, 0)
+end
+
+function Parser:accept_any(kinds)
+  return kinds[self:peek().kind] and self:accept(self:peek().kind)
+end
+
+-- Opens a scope, and returns the one to go back to.
+function Parser:enter()
+  local outer = self.scope
+  self.scope = { outer }
+  return outer
+end
+
+function Parser:find(name)
+  local scope = self.scope
+  while scope and scope[name] == nil do
+    scope = scope[1]
+  end
+  return scope and scope[name] or nil -- false: it is declared as a global
+end
+
+function Parser:declare(name)
+  self.scope[name] = { depth = self.depth }
+  return { kind = "name", name = name, variable = self.scope[name] }
+end
+
+function Parser:assign(targets, values)
+  for i, target in ipairs(targets) do
+    target.is_set = true
+    table.insert(self.assignments, { target = target, value = values[i] })
+  end
+end
+
+function Parser:add_write(kind, targets, first)
+  table.insert(self.writes,
+    { kind = kind, targets = targets, first = first, last = self.at - 1 })
+end
+
+function Parser:begin_body()
+  table.insert(self.bodies, self.at - 1)
+end
+
+-- ---- expressions ------------------------------------------------------------
+
+function Parser:name()
+  local token = self:expect "name"
+  local variable = self:find(token.text)
+  local node = { kind = "name", name = token.text, line = token.line,
+    variable = variable or self:find "_ENV", is_in_function = self.depth > 0,
+    scope = "global", first = self.at - 1, last = self.at - 1 }
+  if variable then
+    node.scope = variable.depth == self.depth and "local" or "upvalue"
+  end
+  table.insert(self.names, node)
+  return node
+end
+
+-- Reads .name, :name or [key], if one follows.
+function Parser:index(base, first)
+  local node = { kind = "index", base = base, line = self:peek().line,
+    first = first, opens = self.at }
+  if self:accept "[" then
+    node.key = self:expression()
+    self:expect "]"
+  elseif self:accept "." then
+    node.name = self:expect("name").text
+  elseif self:accept ":" then
+    node.name, node.is_method = self:expect("name").text, true
+  else
+    return nil
+  end
+  base.is_base, node.last = not node.is_method, self.at - 1
+  return node
+end
+
+-- Reads the arguments of a call, if they follow.
+function Parser:call(base)
+  local node = { kind = "call", base = base, line = self:peek().line,
+    arguments = {} }
+  if self:accept "(" then
+    if not self:accept ")" then
+      node.arguments = self:expressions()
+      self:expect ")"
+    end
+  elseif self:peek().kind == "{" or self:peek().kind == "literal" then
+    node.arguments[1] = self:operand()
+  else
+    return nil
+  end
+  table.insert(self.calls, node)
+  return node
+end
+
+function Parser:suffixed()
+  local first, node = self.at, nil
+  if self:accept "(" then
+    node = self:expression()
+    self:expect ")"
+  else
+    node = self:name()
+  end
+  while true do
+    local outer = self:index(node, first) or self:call(node)
+    if not outer then
+      return node
+    end
+    node = outer
+  end
+end
+
+function Parser:constructor()
+  while not self:accept "}" do
+    if self:accept "[" then
+      self:expression()
+      self:expect "]"
+      self:expect "="
+    elseif self:peek(1).kind == "=" then
+      self.at = self.at + 2
+    end
+    self:expression()
+    local _ = self:accept "," or self:accept ";"
+  end
+end
+
+function Parser:function_body(is_method)
+  local outer = self:enter()
+  self.depth = self.depth + 1
+  if is_method then
+    self:declare "self"
+  end
+  self:expect "("
+  while not self:accept ")" do
+    if not (self:accept "," or self:accept "...") then
+      self:declare(self:expect("name").text)
+    end
+  end
+  self:begin_body()
+  self:statements()
+  self:expect "end"
+  self.depth, self.scope = self.depth - 1, outer
+end
+
+function Parser:operand()
+  local operator = self:accept_any(UNARY)
+  if operator then
+    self:operand().is_tested = operator.kind == "not"
+  elseif self:accept "{" then
+    self:constructor()
+  elseif self:accept "function" then
+    self:function_body()
+  elseif not (self:accept "literal" or self:accept "...") then
+    return self:suffixed()
+  end
+  return { kind = "other" }
+end
+
+-- Reads the operators that bind tighter than 'and'. Their order is of no use.
+function Parser:comparison()
+  local node = self:operand()
+  while true do
+    local operator = self:accept_any(BINARY)
+    if not operator then
+      return node
+    end
+    local is_tested = operator.kind == "==" or operator.kind == "~="
+    node.is_tested, self:operand().is_tested = is_tested, is_tested
+    node = { kind = "other" }
+  end
+end
+
+-- 'a and b' stands for b, and 'a or b' for a.
+function Parser:expression()
+  local node = self:comparison()
+  while self:accept "and" do
+    node.is_tested = true
+    node = self:comparison()
+  end
+  if self:accept "or" then
+    self:expression()
+  end
+  return node
+end
+
+function Parser:expressions()
+  local list = {}
+  repeat
+    list[#list + 1] = self:expression()
+  until not self:accept ","
+  return list
+end
+
+return Parser
