@@ -91,6 +91,7 @@ local function send(session, forced, text)
   if not ok then
     return session.terminal:say("error: %s", value)
   end
+  session:ask_version() -- luaraft upgrade may have changed the handlers
   local name = type(value) == "table" and value[1]
   local noun, handler = find_handler(session, name, forced)
   if handler and handler.types then

@@ -70,7 +70,10 @@ end
 
 ---@param in_force raft.upgrade.InForce
 function Session:note_version(in_force)
-  self.in_force, self.handlers = in_force, handlers_of(in_force.code)
+  if not self.in_force or self.in_force.code ~= in_force.code then
+    self.handlers = handlers_of(in_force.code)
+  end
+  self.in_force = in_force
 end
 
 --- Asks the leader for the version in force, if there is a leader.

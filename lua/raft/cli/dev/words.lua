@@ -41,6 +41,7 @@ local function show_type(terminal, path, wanted)
 end
 
 function words.help(session)
+  session:ask_version()
   for _, noun in ipairs { "command", "question" } do
     for i, handler in ipairs(session.handlers[noun]) do
       if i == 1 then
