@@ -100,7 +100,7 @@ end
 
 -- Returns a value that the service may already know, or nil.
 local function known(self, wanted, name)
-  local own = self.own and self.own[name]
+  local own, model = self.own and self.own[name], self.model or {}
   if own and not self.used[name] and not one_in(self, 4) then
     return own
   elseif self.sources[wanted.from] then
@@ -110,12 +110,14 @@ local function known(self, wanted, name)
     return -self.used[name] -- amounts in a list often have to cancel out
   elseif self.used[name] and one_in(self, 2) then
     return self.used[name]
-  elseif one_in(self, 4) then
+  elseif model[name] and not one_in(self, 3) then
+    return model[name]
+  elseif model[ANSWER] and not wanted.examples and one_in(self, 4) then
+    return model[ANSWER]
+  elseif one_in(self, 3) then
     return nil
   elseif not wanted.examples and one_in(self, 8) then
     return earlier(self, wanted, ANSWER)
-  elseif self.model and self.model[name] and not one_in(self, 3) then
-    return self.model[name]
   end
   return earlier(self, wanted, name)
 end
