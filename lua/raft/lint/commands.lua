@@ -149,6 +149,13 @@ local function guess(self)
   return list(self, 0)
 end
 
+-- Makes a call without the machine's generator.
+local function invent(self, noun)
+  local call, caller = self.handlers:guess(noun, self.generator)
+  self.named = caller
+  return call or guess(self)
+end
+
 -- Passes a request to the machine's generator (machine/generator.lua).
 local function request(self, random_bits, value)
   self.given = self.given + 1
@@ -168,7 +175,7 @@ end
 ---@return boolean? is_question
 function Commands:draw()
   if not self.source then
-    return self.handlers:guess("command", self.generator) or guess(self)
+    return invent(self, "command")
   end
   local drawn, message = request(self, self:random_bits(), {})
   if not drawn then
@@ -176,8 +183,8 @@ function Commands:draw()
   elseif drawn.value == nil and self.handlers.samples then
     drawn.is_question = self.handlers.question[1] ~= nil
       and self.generator:number(QUESTION_ODDS) == 1
-    drawn.value = self.handlers:guess(
-      drawn.is_question and "question" or "command", self.generator)
+    drawn.value = invent(self, drawn.is_question and "question" or "command")
+    drawn.caller = drawn.caller or self.named
   end
   if drawn.is_question then
     self.asked = self.asked or {}
@@ -209,8 +216,7 @@ function Commands:question()
     self.named = asked[2]
     return asked[1]
   end
-  self.named = nil
-  return self.handlers:guess("question", self.generator) or guess(self)
+  return invent(self, "question")
 end
 
 --- Chooses the caller of the latest command or question.
@@ -232,7 +238,7 @@ function Commands:note(command, result, caller)
   if result == false then
     return
   end
-  self.handlers:note(command, result)
+  self.handlers:note(command, result, caller)
   if self.source then
     request(self, ("0"):rep(16), { noted = { command = command,
       answer = result, caller = caller } })

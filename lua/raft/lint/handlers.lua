@@ -69,10 +69,11 @@ end
 --- its result.
 ---@param command any
 ---@param result any
-function Handlers:note(command, result)
+---@param caller string?
+function Handlers:note(command, result, caller)
   local handler = self:find(command)
   if handler and self.samples then
-    self.samples:note(handler, command, result)
+    self.samples:note(handler, command, result, caller)
   end
   if type(result) == "table" then
     result = result.token or result.id
@@ -106,6 +107,7 @@ end
 ---@param noun "command"|"question"
 ---@param generator raft.support.Random
 ---@return table? list nil: the machine has no such handlers
+---@return string? caller see Samples:call
 function Handlers:guess(noun, generator)
   local handlers = self[noun]
   if not handlers[1] then

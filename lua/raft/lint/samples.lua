@@ -22,6 +22,7 @@ Samples.__index = Samples
 
 local KEPT = 6 -- successes of each command
 local ANSWER = {} -- the name of an answer that is no object
+local CALLER = {} -- the name under which a success has its caller
 local ROOM = 4000 -- keeps a call with nested lists far below the size limit
 local EDGE_ODDS = 24 -- a call with several edge values would hardly succeed
 local LETTERS = { "a", "b", "c", "d", "e", "f", "g", "h" }
@@ -49,8 +50,10 @@ end
 ---@param handler raft.machine.Handler
 ---@param command table
 ---@param answer any
-function Samples:note(handler, command, answer)
-  local success, list = {}, self.successes[handler.name] or {}
+---@param caller string?
+function Samples:note(handler, command, answer, caller)
+  local success = { [CALLER] = caller or "" }
+  local list = self.successes[handler.name] or {}
   for i, name in ipairs(handler.parameters) do
     collect(success, name, command[i + 1])
   end
@@ -105,6 +108,7 @@ local function known(self, wanted, name)
     return own
   elseif self.sources[wanted.from] then
     local success = self.sources[wanted.from]
+    self.model = self.model or success
     return success[ANSWER] or success[name] or success.id
   elseif type(self.used[name]) == "number" and wanted.min < 0 then
     return -self.used[name] -- amounts in a list often have to cancel out
@@ -204,7 +208,8 @@ end
 --- Returns a call of a handler that has declared its arguments.
 ---@param handler raft.machine.Handler
 ---@param random raft.support.Random
----@return table
+---@return table call
+---@return string? caller who is likely to have the right; nil: anyone
 function Samples:call(handler, random)
   self.random, self.used, self.model, self.room = random, {}, nil, ROOM
   self.sources = {}
@@ -218,6 +223,14 @@ function Samples:call(handler, random)
   local call = { handler.name }
   for i, wanted in ipairs(handler.types) do
     call[i + 1] = sample(self, wanted, handler.parameters[i])
+  end
+  -- A right may come with a role, as shown by the command, or with ownership.
+  local like = self.own or self.model
+  if not like or one_in(self, 3) then
+    like = self.sources[handler.name]
+  end
+  if like and not one_in(self, 4) then
+    return call, like[CALLER]
   end
   return call
 end

@@ -23,7 +23,7 @@ describe("luaraft dev with declared arguments", function()
     local page, dir = assert(input.read "docs/arguments.md"), Cluster.folder()
     local source = page:match "```lua\n(.-)```"
     Runner.save(dir .. "/cafe.lua", source)
-    local dev = Runner.start(dir)
+    local dev = Runner.start(dir, { "--keep", "data" })
     finally(function()
       dev.child:close()
       shell.run("rm -rf -- %s 2> /dev/null", dir)
@@ -41,7 +41,7 @@ describe("luaraft dev with declared arguments", function()
     shell.run("mkdir %s", dir .. "/first")
     Runner.save(dir .. "/first/cafe.lua", source)
     local code, _, err = command_line.run { "upgrade", dir .. "/first/cafe.lua",
-      "--to", dev.out:match "LUARAFT_TO=(%S+)" }
+      "--dir", dir .. "/data/1" }
     assert.equal(0, code, err)
     assert.matches("3$", dev:type(order))
   end)

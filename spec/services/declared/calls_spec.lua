@@ -17,16 +17,17 @@ local function drive(source, count)
   os.remove(path)
   for _ = 1, count do
     local call, _, is_question = commands:draw()
+    local caller = commands:caller()
     local answer, code
     if is_question then
       answer, code = rig:ask(call[1], call[2])
     else
-      answer, code = rig:apply { command = call }
+      answer, code = rig:apply { command = call, client = caller }
     end
     if code then
       refused[code] = (refused[code] or 0) + 1
     else
-      commands:note(call, answer)
+      commands:note(call, answer, caller)
       done[call[1]] = done[call[1]] or {}
       table.insert(done[call[1]], call)
     end
@@ -83,6 +84,30 @@ describe("generated calls", function()
       assert.is_true(refused.stale > 0)
     end)
   end
+
+  it("often come from the owner, and sometimes from others", function()
+    local done, refused = drive([[
+      require("raft.callers").test_as(S, { "a", "b", "c", "d", "e", "f", "g" })
+      function S:init() self.owners = {} end
+      function S.command:open()
+        table.insert(self.owners, self:caller())
+        return #self.owners
+      end
+      args.command(S, "use", { id = args.whole { from = "open" } })
+      function S.command:use(id)
+        if self.owners[id] ~= self:caller() then self:refuse "denied" end
+      end]], 300)
+    assert.is_true(#done.use > 45, #done.use)
+    assert.is_true(refused.denied > 20)
+  end)
+
+  it("are not made from a wrong declaration, whose line sim shows", function()
+    local folder = sim_command.open()
+    finally(function() folder:close() end)
+    folder:write("s.lua", ARGS .. "args.text { most = 1 }")
+    local _, out, err = folder:shell "luaraft sim s.lua"
+    assert.matches("s.lua:2: raft.arguments: expected", out .. err)
+  end)
 
   it("fill in for a generator, and guess what is not declared", function()
     local done, refused = drive([[
