@@ -97,7 +97,7 @@ local needs_machine = setmetatable({}, { __mode = "k" })
 local function is_for_machines(name)
   return semantics.ASKED[name] ~= nil or name == "raft.service"
     or (name .. "."):find "^raft%.services%." ~= nil
-    or name == "raft.callers"
+    or name == "raft.callers" or name == "raft.arguments"
 end
 
 local function new_require(env, folder)
