@@ -220,7 +220,7 @@ function Samples:call(handler, random)
   for _, wanted in ipairs(handler.types) do
     self.model = self.model or self.sources[wanted.from]
   end
-  local call = { handler.name }
+  local call = { handler.name } ---@type any[]
   for i, wanted in ipairs(handler.types) do
     call[i + 1] = sample(self, wanted, handler.parameters[i])
   end
