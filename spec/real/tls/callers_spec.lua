@@ -158,13 +158,22 @@ describe("callers have names #once #slow", function()
     assert.matches("you need a certificate", dev:type "open")
   end)
 
+  it("in luaraft dev, where a plain machine keeps the word", function()
+    local dev = Runner.start(dir, { Site.who { dir = dir } })
+    finally(function() dev.child:close() end)
+    assert.equal("null", dev:type "as ann")
+    dev:type ":as ann"
+    assert.equal('"ann"', dev:type "as bob")
+  end)
+
   it("in luaraft chaos, but only with TLS", function()
     local scenario = raft.scenario { machine = dir .. "/bank.lua", members = 1,
       run = function(cluster)
         cluster:client { caller = "boss", timeout = "60s" }
           :propose { "appoint", "ann", true }
       end }
-    assert.is_true(chaos.run(scenario, { tls = true }).ok)
-    assert.matches("only with %-%-tls", chaos.run(scenario, {}).not_applicable)
+    assert.is_true(chaos.run(scenario, { dir = dir .. "/a", tls = true }).ok)
+    assert.matches("only with %-%-tls",
+      chaos.run(scenario, { dir = dir .. "/b" }).not_applicable)
   end)
 end)
