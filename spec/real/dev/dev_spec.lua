@@ -117,6 +117,7 @@ describe("luaraft dev #long", function ()
 
   it("names the line of an endless loop, and the way out", function ()
     add "function Seats.command:spin() while true do end end"
+    Runner.edit(seats, 'require "raft.atomic"', "") -- it would end the loop
     local dev = start { "--keep", "data" }
     dev:type "book A3 ann"
     dev.child:write "spin\n"

@@ -13,9 +13,9 @@ local function open(source)
   return assert(Rig.new(ARGS .. source))
 end
 
-local function echo(wanted)
-  return open(([[args.question(S, "echo", { x = %s })
-    function S.question:echo(x) return x end]]):format(wanted))
+local function echo(wanted, head)
+  return open(([[%s args.question(S, "echo", { x = %s })
+    function S.question:echo(x) return x end]]):format(head or "", wanted))
 end
 
 -- Returns what the handler gets, as JSON, or the message of 'invalid'.
@@ -56,9 +56,11 @@ describe("the declared type", function()
       gives = '[{"a":{"b":null}}] [{"a":{}}]', refuses = 'null {"a":[null]}' },
   } do
     it(row[1] .. " takes only its values", function()
-      local rig = echo(row[1])
+      local rig, atomic = echo(row[1]), echo(row[1], 'require "raft.atomic"')
       local function send(text)
-        return ask(rig, (select(2, assert(json.decode(text)))))
+        local _, value = assert(json.decode(text))
+        assert.equal(ask(rig, value), ask(atomic, value))
+        return ask(rig, value)
       end
       for text in (row.takes or ""):gmatch "%S+" do
         assert.equal(text, send(text))
