@@ -32,6 +32,8 @@ local drive = {}
 ---@field name string?
 ---@field bug string? a known bug to switch on
 ---@field settings integer? see sim/settings.lua; default: those of real members
+---@field same_faults boolean? the faults of 'steps' last as long as in the run
+--- that has drawn these steps
 
 local SCHEMA = {
   machine = { "string", required = true },
@@ -41,6 +43,7 @@ local SCHEMA = {
   clients = { "whole", min = 1, max = 60, default = 4 },
   seed = { "whole" },
   steps = { "table" },
+  same_faults = { "boolean" },
   expect = { "table" },
   name = { "string" },
   bug = { "string" },
@@ -68,6 +71,9 @@ function drive.scenario(given)
     sim_options = { settings = read.settings },
     run = function(cluster)
       run = Run.new(cluster, read)
+      if read.steps and read.same_faults then
+        steps.draw(cluster) -- faults take the random numbers after these
+      end
       run:play(read.steps or steps.draw(cluster))
     end,
   }

@@ -103,7 +103,7 @@ end
 -- ---- the file --------------------------------------------------------------
 
 local FIELDS = { "name", "machine", "machine_options", "sandbox", "members",
-                 "clients", "seed", "settings", "bug", "expect" }
+                 "clients", "seed", "settings", "bug", "expect", "same_faults" }
 
 local function text_of(options, texts)
   local lines = { 'local raft = require "raft"', "",
@@ -161,7 +161,10 @@ function drive_shrink.run(given, new)
   local search, first = cut.shallow(given), given.first
   search.new, search.runs, search.events = new, 0, 0
   search.options = options_of(given)
-  if not (first.driven and try(search, { steps = first.driven.steps })) then
+  local steps = first.driven and first.driven.steps
+  if not steps or not (try(search, { steps = steps })
+                       or try(search, { steps = steps, same_faults = true }))
+  then
     return nil
   end
   local count
