@@ -131,7 +131,8 @@ describe("generated calls", function()
       args.command(S, "add", { n = args.optional(args.whole { max = 9 }) })
       function S.command:add(n) return n + 1 end
       return S]])
-    local code, out, err = folder:shell "luaraft sim s.lua --seed 1 --strict"
+    local code, out, err = folder:shell(
+      "luaraft sim s.lua --seed 1 --strict --no-shrink")
     assert.equal(1, code, out .. err)
     assert.matches("s.lua:4: Lua error in the command add", out .. err)
     assert.not_matches("guessed", out .. err)
