@@ -166,7 +166,7 @@ function machine.open(host, options)
   if opened.links then
     opened.links:start(opened.instance)
   end
-  if loader.origin.atomic then
+  if loader.origin.atomic and not (options.commands or options.describes) then
     require("raft.machine.atomic").start(loader, opened.instance)
   end
   opened.has_files = plain and opened.instance.opened ~= nil

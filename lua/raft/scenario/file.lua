@@ -107,7 +107,7 @@ local function new_require(env, folder)
     if type(name) ~= "string" then
       user_line.raise("require: "
         .. select(2, messages.expected("a module's name", name)))
-    elseif is_for_machines(name) then
+    elseif is_for_machines(name) or name == "raft.atomic" then
       needs_machine[env] = true
       user_line.raise(("require: '%s' runs only in a machine"):format(name))
     elseif name:find("^raft%.") then
