@@ -32,6 +32,7 @@ local string_sub, table_concat = string.sub, table.concat
 ---@field sandbox table? the result of sandbox.new
 ---@field wants_atomic boolean? a file has required raft.atomic
 ---@field start_units function? for atomic.lua
+---@field barrier function? a variable of each function that was rewritten
 ---@field frozen boolean? the machine is loaded; require refuses new modules
 ---@field compile (fun(source: string, name: string): function?, string)?
 ---@field tostring (fun(value: any): string)?
@@ -154,6 +155,9 @@ local function new_require(loader)
     then
       loader.wants_atomic = has_semantics(loader, "raft.semantics_5")
       error("require: the files are loaded again, for raft.atomic", 0)
+    elseif name == "raft.atomic" and not loader.frozen then
+      error("require: a repair cannot add raft.atomic, which would change what"
+        .. " earlier commands did; upgrade to it afterwards", 2)
     elseif loader.frozen then
       error("require: '" .. name .. "' was not loaded when the machine was;"
         .. " require it at the top of the file", 2)
