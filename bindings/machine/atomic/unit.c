@@ -10,6 +10,7 @@
 #include "bindings/machine/atomic/unit.h"
 
 #include "bindings/machine/call/call.h"
+#include "bindings/machine/common/slots.h"
 #include "bindings/machine/encode/answer.h"
 #include "bindings/machine/inside.h"
 
@@ -55,6 +56,27 @@ static void undo_to (lua_State *L, struct machine_journal *journal, int size) {
   }
 }
 
+/* Undoes a failed unit under the eyes of lua/raft/machine/watch/undos.lua, if
+** that runs. Its function may return another, for after the undo. */
+static void undo_watched (lua_State *L, struct lua_machine *self, int size,
+                          int raised, int text) {
+  if (self->given->notes == NULL || self->halted != RAFT_OK) {
+    return;
+  }
+  lua_getfield (L, LUA_REGISTRYINDEX, "raft.undoing");
+  lua_pushvalue (L, raised);
+  lua_pushvalue (L, text);
+  lua_pushnumber (L, machine_steps_are_spent (&self->steps)
+                       ? (lua_Number)self->steps.used : 0);
+  lua_pushboolean (L, self->journal.size > size);
+  machine_call_uncounted (L, self, 4);
+  if (lua_isfunction (L, -1)) {
+    undo_to (L, &self->journal, size);
+    machine_call_uncounted (L, self, 0);
+  }
+  lua_pop (L, 1);
+}
+
 /* ---- methods as units -------------------------------------------------- */
 
 /* The answer to a question may be made of what the question has written. So the
@@ -82,14 +104,16 @@ void machine_unit_finish (lua_State *L, struct lua_machine *self, bool keeps) {
 }
 
 static void body_abort (lua_State *L, struct machine_job *job) {
+  undo_watched (L, job->self, 0, MACHINE_SLOT_ERROR, MACHINE_SLOT_ERROR);
+  (void)machine_steps_count (&job->self->steps, false);
   machine_unit_finish (L, job->self, false);
 }
 
 void machine_unit_abort (struct machine_job *job) {
-  (void)machine_steps_count (&job->self->steps, false);
   if (job->self->journal.units > 0 && job->self->halted == RAFT_OK) {
     (void)machine_protected_call (job, body_abort);
   }
+  (void)machine_steps_count (&job->self->steps, false);
 }
 
 /* ---- handlers as units ------------------------------------------------- */
@@ -151,7 +175,7 @@ static int unit_call (lua_State *L) {
                                        NULL };
   struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
   int kind = luaL_checkoption (L, 1, NULL, kinds), size;
-  bool counts = !self->steps.is_counting && kind != UNIT_WATCH, ok;
+  bool counts = !self->steps.is_counting && kind != UNIT_WATCH, ok, has_writes;
   luaL_checkany (L, UNIT_AT_DESCRIBE + 1);
   lua_pushvalue (L, UNIT_HANDLER);
   lua_replace (L, UNIT_AT_HANDLER);
@@ -168,13 +192,19 @@ static int unit_call (lua_State *L) {
   luaL_checkstack (L, LUA_MINSTACK, "too many results");
   if (!ok) {
     note_caught (L, self);
+    lua_pushvalue (L, -1);
     describe_error (L, self);
+  }
+  has_writes = self->journal.size > size;
+  if (!ok) {
+    undo_watched (L, self, size, lua_gettop (L) - 1, lua_gettop (L));
+    lua_remove (L, -2);
     lua_pushboolean (L, machine_steps_are_spent (&self->steps));
   }
   if (counts) {
     (void)machine_steps_count (&self->steps, false);
   }
-  if ((!ok || kind >= UNIT_READ) && self->journal.size > size) {
+  if ((!ok || kind >= UNIT_READ) && has_writes) {
     undo_to (L, &self->journal, size);
     lua_pushvalue (L, UNIT_FORGET); /* 'next' may know keys that are gone */
     lua_call (L, 0, 0);

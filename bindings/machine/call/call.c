@@ -49,6 +49,9 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
   if (self->instructions > self->spent) {
     self->spent = self->instructions;
   }
+  if (self->steps.is_counting && self->steps.used > self->spent) {
+    self->spent = self->steps.used;
+  }
   binding_time_limit_check (L);
   if (self->cancelled != NULL && *self->cancelled) {
     machine_halt (self, RAFT_ECANCELLED, "the conversion was cancelled");
@@ -150,6 +153,15 @@ int machine_protected_call (struct machine_job *job,
     machine_halt_unhandled (L, self, MACHINE_SLOT_ERROR);
   }
   return self->halted != RAFT_OK ? self->halted : RAFT_EAPPLY_FAILED;
+}
+
+void machine_call_uncounted (lua_State *L, struct lua_machine *self,
+                             int count) {
+  bool was_counting = machine_steps_count (&self->steps, false);
+  lua_sethook (L, NULL, 0, 0);
+  (void)lua_pcall (L, count, 1, 0);
+  machine_reset_hook (L, self);
+  (void)machine_steps_count (&self->steps, was_counting);
 }
 
 void machine_report_error (struct lua_machine *self,

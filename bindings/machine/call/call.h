@@ -41,6 +41,9 @@ void machine_reset_hook (lua_State *L, const struct lua_machine *self);
 /* Makes later calls abort as soon as *cancelled is true. Passing NULL switches
 ** this off. */
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
+/* Calls a function with 'count' arguments in the middle of the machine's call,
+** without counting its work. Leaves its first result, or its error. */
+void machine_call_uncounted (lua_State *L, struct lua_machine *self, int count);
 
 RAFT_HIDDEN_END
 

@@ -16,6 +16,7 @@
 
 void machine_steps_start (struct machine_steps *steps, uint64_t allowed) {
   *steps = (struct machine_steps){ .is_counting = true, .allowed = allowed,
+                                   .earlier = steps->earlier + steps->used,
                                    .until_depth_check = DEPTH_CHECK_INTERVAL };
 }
 

@@ -23,6 +23,7 @@
 struct machine_steps {
   bool is_counting;
   uint64_t used, allowed;
+  uint64_t earlier; /* what all handlers before this one have used */
   int until_depth_check; /* calls of machine_steps_take */
   int outer_levels; /* of the coroutines that wait for the running one */
   bool is_too_deep;

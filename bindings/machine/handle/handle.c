@@ -41,6 +41,7 @@
 ** the highest memory use. 'instructions' is the instruction count of the
 ** longest call of the machine's code since the previous status (). The count
 ** grows in steps of 1000, and is 0 if the machine has no instruction limit.
+** In an atomic machine it counts steps, and 'steps' is the sum of all calls.
 ** 'has_second_result' says whether apply () has ever returned two values,
 ** and 'has_migrate' whether a version after the first has that method.
 ** warnings () returns the list of the warnings that a member would log, or nil.
@@ -426,6 +427,10 @@ static int machine_status (lua_State *L) {
   field_set_number (L, "bytes", bytes);
   field_set_number (L, "peak", peak);
   field_set_number (L, "instructions", spent);
+  if (self->is_lua && machine_running (self->machine)->units.limit > 0) {
+    const struct machine_steps *steps = &machine_running (self->machine)->steps;
+    field_set_number (L, "steps", steps->earlier + steps->used);
+  }
   field_set_boolean (L, "has_ticks", self->request.signals.has_ticks);
   field_set_boolean (L, "has_second_result",
                      self->is_lua

@@ -194,6 +194,8 @@ static void body_start (lua_State *L, struct machine_job *job) {
     lua_setfield (L, -2, one->name);
   }
   field_set_boolean (L, "has_files", self->has_files);
+  field_set_boolean (L, "is_sandboxed", self->options.sandbox);
+  field_set_boolean (L, "is_atomic", self->units.limit > 0);
   lua_pushvalue (L, MACHINE_SLOT_TEXT);
   lua_setfield (L, -2, "error_text");
   lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
@@ -385,6 +387,11 @@ void machine_watch_perform (struct lua_machine *self,
     request->entries = &entries[i];
     request->results = &results[i];
     perform_one (self, request);
+  }
+  if (request->status == RAFT_EMACHINE && self->options.sandbox
+      && self->units.limit == 0) { /* out of instructions or stack */
+    (void)snprintf (request->message, sizeof request->message, "%.180s With"
+                    " require \"raft.atomic\", only the call fails", self->why);
   }
   request->entries = entries;
   request->results = results;

@@ -13,6 +13,7 @@ local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
 local show = require("raft.lint.drive").show
+local warnings = require "raft.sim.warnings"
 
 ---@class DriveReport
 ---@field is_guessed boolean the machine has no generator
@@ -64,10 +65,19 @@ local function pick(generator, list)
   return list[generator:number(#list)]
 end
 
+-- Each member would spend the whole limit of steps on each further such call.
+local function check_runaway(cluster)
+  local text = cluster.handle.notes and warnings.runaway(cluster.handle:notes())
+  if text then
+    error(text, 0)
+  end
+end
+
 local function in_background(self, body)
   self.busy = self.busy + 1
   self.cluster:spawn(function()
     body()
+    check_runaway(self.cluster)
     self.busy = self.busy - 1
   end)
 end
@@ -210,6 +220,7 @@ local function sleep(self, us)
     local slice = math.min(us - slept, slept + 1000000, SLICE_MAX_US)
     cluster:sleep(("%.0fus"):format(slice))
     slept = slept + slice
+    check_runaway(cluster)
     local status = leader_status(cluster)
     if (status.commit or 0) - first > TICKS_MAX
        or slept >= IDLE_MAX_US and not status.next_tick_us then

@@ -13,6 +13,7 @@ local explain = require "raft.lint.explain"
 local json = require "raft.support.json"
 local refusal = require "raft.support.refusal"
 local shorten = require "raft.support.shorten"
+local warnings = require "raft.sim.warnings"
 
 ---@class raft.lint.Drive
 ---@field path string the machine's file
@@ -31,6 +32,7 @@ local shorten = require "raft.support.shorten"
 ---@field worst { instructions: integer, index: integer? } the most expensive
 --- command
 ---@field has_second_result boolean? apply has returned two values
+---@field is_atomic boolean?
 ---@field watchers raft.lint.Watchers
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots
@@ -148,7 +150,7 @@ function Drive:found_broken(text, traceback, index)
   return nil
 end
 
---- Checks that a watched instance has not broken an invariant.
+--- Checks that a watched instance has not broken an invariant, nor run away.
 ---@param handle raft.core.Machine
 ---@param index integer of the latest command
 ---@return true? ok
@@ -156,6 +158,10 @@ function Drive:check_invariants(handle, index)
   local text, traceback = Watchers.broken(handle)
   if text then
     return self:found_broken(text, traceback, index)
+  end
+  text = warnings.runaway(handle:notes())
+  if text then
+    return self:found("runaway", text)
   end
   return true
 end
@@ -186,6 +192,7 @@ end
 local function note_instructions(self, index, handle)
   local status = handle:status()
   local spent = status.instructions
+  self.is_atomic = status.steps ~= nil
   self.has_second_result = self.has_second_result or status.has_second_result
   if spent > self.worst.instructions then
     self.worst = { instructions = spent, index = index }
@@ -340,8 +347,9 @@ function Drive:check_commands()
       .. self.first_error.text .. "; give the machine a function"
       .. " commands(random)", self.first_error.index)
   elseif self.worst.instructions > SLOW then
-    return self:found("slow", ("a command takes %.1f million instructions")
-      :format(self.worst.instructions / 1e6), self.worst.index)
+    return self:found("slow", ("a command takes %.1f million %s"):format(
+      self.worst.instructions / 1e6,
+      self.is_atomic and "steps" or "instructions"), self.worst.index)
   end
   return true
 end

@@ -141,6 +141,30 @@ local function restore(drive, handle, pieces, middle, instance_name)
   return true
 end
 
+local function steps_of(handle, entry)
+  local before = handle:status().steps
+  handle:apply { entry }
+  return handle:status().steps - before
+end
+
+-- This finds a cache wherever it is, also in a field that snapshot() omits.
+local function compare_steps(drive, pieces, middle)
+  local original, restored = original_at(drive, middle), assert(drive:open())
+  assert(restored:restore(pieces))
+  for index = middle + 1, #drive.entries do
+    local entry = drive.entries[index]
+    local warm, cold = steps_of(original, entry), steps_of(restored, entry)
+    if warm ~= cold then
+      drive.watchers:note { { kind = "cache", key = "cache", count = 0,
+        index = index, call = drive.show(entry.command), text = ("a command"
+          .. " takes %.0f steps, but %.0f after a restart; keep caches in the"
+          .. " state that snapshots have"):format(warm, cold) } }
+      break
+    end
+  end
+  return true
+end
+
 --- Restores a snapshot into a new instance, and into an instance that has
 -- already applied commands.
 ---@param drive raft.lint.Drive
@@ -160,6 +184,7 @@ function replay.test_snapshots(drive)
   return restore(drive, new, pieces, middle, "a restored machine")
     and apply_again(drive, used, 1, math.floor(middle / 2) + 1, 5, "a replay")
     and restore(drive, used, pieces, middle, "a used machine, restored,")
+    and (not drive.is_atomic or compare_steps(drive, pieces, middle))
 end
 
 -- ---- checking queries -------------------------------------------------------

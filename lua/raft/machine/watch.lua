@@ -21,8 +21,8 @@
 -- string.find(s) instead of s:find(), because those belong to the machine.
 
 -- Modules of raft.machine.watch, in the order in which they run.
-local CHECKS = { "errors", "handlers", "changes", "scans", "holes", "lengths",
-  "restores", "variables", "invariants" }
+local CHECKS = { "undos", "errors", "handlers", "changes", "scans", "holes",
+  "lengths", "restores", "variables", "invariants" }
 
 local error_text = require "raft.machine.error_text"
 
@@ -61,6 +61,8 @@ local LIBRARY = "raft/service/"
 ---@field class table? of a service
 ---@field library table? its field "service.library" (service.lua)
 ---@field has_hole boolean? a table of the state had one when last examined
+---@field raised_as table<any, any[]> the errors of this call, by the texts that
+--- raft.atomic has made of them
 ---@field checks table[]
 ---@field call raft.watch.Call
 local Watcher = {}

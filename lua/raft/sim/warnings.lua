@@ -25,7 +25,8 @@ local warnings = {}
 ---@field key string the same for the same warning in another run
 
 local SHOWN_MAX = 50
-local NO_WARNINGS = { calls = true, invariant = true, suspect = true }
+local NO_WARNINGS = { calls = true, invariant = true, suspect = true,
+  undone = true, cut = true, runaway = true } -- these three: watch/undos.lua
 
 -- A machine's texts may quote any bytes that a client has sent.
 local function printable_copy(note)
@@ -96,6 +97,19 @@ function warnings.broken(notes)
   for _, note in ipairs(notes) do
     if note.kind == "invariant" then
       return printable_copy(note)
+    end
+  end
+end
+
+--- Describes a handler that raft.atomic has cut off after a long time, if any.
+---@param notes table[]
+---@return string?
+function warnings.runaway(notes)
+  for _, note in ipairs(notes) do
+    if note.kind == "runaway" then
+      local copy = printable_copy(note)
+      copy.count = 0
+      return warnings.headline(copy)
     end
   end
 end

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- changes.lua - warns of a command that changes the state and then fails, and
--- of a question that changes the state. Nothing is rolled back, so the client
--- of such a command believes in vain that nothing has happened.
+-- of a question that changes the state. Without raft.atomic the change stays,
+-- although the client of such a command believes that nothing has happened.
 
 local Survey = require "raft.machine.watch.survey"
 
@@ -28,9 +28,10 @@ local function warn_of_command(watcher, call, names)
   local origin = watcher.host.origin(call.raised)
   watcher:warn { kind = "changed", file = origin.file, line = origin.line,
     traceback = origin.traceback, subject = call.name,
-    text = format("%s changed %s and then %s; the change stays",
+    text = format("%s changed %s and then %s; the change stays%s",
       call.name and "the command " .. call.name or "a command", names,
-      call.is_refused and "refused" or "raised an error") }
+      call.is_refused and "refused" or "raised an error",
+      watcher.host.is_sandboxed and ' without require "raft.atomic"' or "") }
 end
 
 local function warn_of_question(watcher, call, names)

@@ -17,12 +17,10 @@ local function begins(text, prefix)
   return sub(text, 1, #prefix) == prefix
 end
 
--- dispatch.lua only objects to what a client has sent, and attempts.lua raises
--- the text of a table that a handler has raised.
+-- dispatch.lua only objects to what a client has sent.
 local function is_library(file)
   return (begins(file, "raft/service/") or file == "raft/service.lua")
     and file ~= "raft/service/dispatch.lua"
-    and file ~= "raft/service/attempts.lua"
 end
 
 -- Splits the text of an error that begins with a position. "at 12:30: no" has
@@ -63,8 +61,12 @@ local function name_of(call)
   return "a " .. call.kind
 end
 
+local function origin_of(watcher, raised)
+  return watcher.host.origin((watcher.raised_as[raised] or { raised })[1])
+end
+
 local function check_result(watcher, call)
-  local origin = watcher.host.origin(call.raised)
+  local origin = origin_of(watcher, call.raised)
   if call.kind ~= "tick" then
     call.is_refused = not call.handler or is_refusal(call.result, origin)
   end
@@ -76,7 +78,7 @@ end
 -- The library goes on after an error in a timer or in the guard of a waiter.
 local function check_caught(watcher, caught)
   local text = watcher.host.error_text(caught.error)
-  local origin = watcher.host.origin(caught.error)
+  local origin = origin_of(watcher, caught.error)
   if caught.noun == "timer" then
     warn(watcher, "the timer " .. caught.name, text, origin,
       watcher.class.timer[caught.name])

@@ -7,11 +7,16 @@
 local holes = {}
 
 local NAMES = { "ipairs", "table.insert", "table.remove" }
-local ipairs, insert, remove = ipairs, table.insert, table.remove
+local ipairs = ipairs
 
 ---@param watcher raft.watch.Watcher
 ---@return table check
 function holes.new(watcher)
+  local insert, remove = table.insert, table.remove
+  if watcher.host.is_atomic then
+    local own = debug.getregistry()["raft.links"].loader.sandbox.globals.table
+    insert, remove = own.insert, own.remove
+  end
   local function before()
     watcher.host.watch_holes(ipairs, insert, remove)
   end

@@ -7,6 +7,9 @@
 -- noted as a suspect, which becomes a warning if members come to differ
 -- (sim/warnings.lua). Two cases in a service are warnings at once: a number
 -- that changes, and a variable that gets a table of the state.
+--
+-- Under raft.atomic no cache is harmless, because it changes counts of steps.
+-- So there the search has no bound, and every change is a warning.
 
 local walk = require "raft.machine.links.walk"
 
@@ -18,6 +21,7 @@ local format, sub = string.format, string.sub
 local VALUES_MAX = 10000 -- the search for variables ends after so many
 local VALUES_PER_CALL = 50 -- on average, so many are compared after a call
 local FIRST_VALUES = 50000
+local ATOMIC_CALLS = 20 -- under raft.atomic, all are compared within so many
 
 ---@class raft.watch.Variable an upvalue, or a table that the files have made
 ---@field name string
@@ -65,12 +69,17 @@ local function search_table(search, item)
   for i = 1, #keys do
     add(search, copy[keys[i]], item.name .. walk.step(keys[i]), item.user)
   end
+  if search.is_full then
+    add(search, debug.getmetatable(item.value), item.name .. "(metatable)",
+      item.user)
+  end
 end
 
 -- Returns the variables that the machine's functions reach, and how many values
 -- they have. The tables of the state are left out, unless they are constants.
 local function find(watcher, instance, constants)
   local search = { found = {}, queue = {}, count = 0, next = watcher.host.next,
+    is_full = watcher.host.is_atomic,
     seen = { [instance] = true, [watcher.library or instance] = true } }
   for _, value in search.next, instance do
     if type(value) == "table" and not constants[value] then
@@ -79,7 +88,7 @@ local function find(watcher, instance, constants)
   end
   add(search, debug.getmetatable(instance), "(machine)")
   local at = 1
-  while search.queue[at] and search.count < VALUES_MAX do
+  while search.queue[at] and (search.is_full or search.count < VALUES_MAX) do
     local item = search.queue[at]
     if type(item.value) == "function" then
       search_function(search, item.value)
@@ -141,6 +150,9 @@ local function report(watcher, instance, variable, value, key, constants)
     warn(watcher, "variable", name, variable, "holds " .. path)
   elseif watcher.class and type(variable.value) == "number" then
     warn(watcher, "variable", name, variable, "has changed")
+  elseif watcher.host.is_atomic then
+    warn(watcher, "cache", name, variable, "has changed, which can change the"
+      .. " steps that raft.atomic counts")
   else
     warn(watcher, "suspect", name, variable, "has changed")
   end
@@ -169,11 +181,15 @@ function variables.new(watcher, first)
   local constants = links and links.constant_names or {}
   local found, count = find(watcher, first, constants)
   local credit = FIRST_VALUES
+  local earned = VALUES_PER_CALL
+  if watcher.host.is_atomic then
+    earned = math.max(earned, count / ATOMIC_CALLS)
+  end
   if links and links.is_on then
     check_init(watcher, first, found, constants)
   end
   local function after(instance)
-    credit = credit + VALUES_PER_CALL
+    credit = credit + earned
     if credit < count then
       return
     end
