@@ -151,6 +151,18 @@ local function reruns_text(reruns)
   return text
 end
 
+---@param one raft.upgrade.Undone
+---@return string
+local function undone_text(one)
+  local entries = table.concat(one.indexes, ", ", 1, math.min(#one.indexes, 10))
+  if one.command ~= nil then
+    entries = entries .. "; the first: "
+      .. shorten.keep_first(json.encode(one.command), 200)
+  end
+  return ("would be undone: %s\n  entries: %s\n"):format(
+    require("raft.sim.warnings").headline(one --[[@as raft.Warning]]), entries)
+end
+
 ---@param report raft.upgrade.Report
 ---@return string
 local function report_text(report)
@@ -166,6 +178,9 @@ local function report_text(report)
       one.index, shorten.keep_first(json.encode(one.command), 200),
       report.version, answer_text(one.old), report.machine,
       answer_text(one.new))
+  end
+  for _, one in ipairs(report.undone or {}) do
+    lines[#lines + 1] = undone_text(one)
   end
   local skipped = report.skipped
   if skipped then

@@ -29,6 +29,7 @@ local player = require "raft.upgrade.player"
 local reruns = require "raft.upgrade.reruns"
 local settings = require "raft.upgrade.settings"
 local trial = require "raft.upgrade.trial"
+local undone = require "raft.upgrade.undone"
 local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
 
@@ -62,6 +63,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field kept_fields string[]? likewise
 ---@field left_fields string[]? likewise
 ---@field reruns raft.upgrade.Reruns? failed timers that run again
+---@field undone raft.upgrade.Undone[]? see undone.lua
 ---@field shared_differences string[]? see unshared.lua
 ---@field shared_unchecked string? likewise
 ---@field migrate_repeats boolean? only with the option repeats_migrate
@@ -325,7 +327,8 @@ local function compare_versions(run)
     local again = replay_to(run, last)
     return again, save(again.machine)
   end)
-  unshared.note(report, { old = stored.code, new = code }, fields, function()
+  local codes = { old = stored.code, new = code }
+  unshared.note(report, codes, fields, function()
     return replay_to(run, last)
   end)
   if has_migrate and run.given.repeats_migrate then
@@ -333,10 +336,12 @@ local function compare_versions(run)
   end
   local new = find_fork(run, code, commands, report)
   if new then
+    local note_undone = undone.follow(report, codes, new.machine)
     each_entry(run, new.index, last, function(entry)
       local result = new:apply(entry)
       if result and answers[entry.index] then
         compare(report, entry, answers[entry.index], result)
+        note_undone(entry)
       end
     end)
   end
