@@ -19,6 +19,8 @@ raft.backup.sav {} -- slip
 raft.ordered.kyes {} -- slip
 raft.unit("shop.lua"):advnce "1s" -- slip
 service.invarient() -- slip
+require("raft.atomic").limit(1000)
+require("raft.atomic").limt(1000) -- slip
 raft.scenario {
   members = "three", -- slip
   nemesis = nemesis.partiton {}, -- slip

@@ -3,9 +3,9 @@
 -- firing.lua - runs the handlers of timers, and keeps the timers that fail.
 --
 -- A failed timer runs again at an operator's command. It never does so by
--- itself: its first half may have had effects. One with a Lua error also runs
--- once after each upgrade, which may have mended it. A refusal is the handler's
--- decision about the state of that time, so an upgrade leaves it alone.
+-- itself: it would fail again, or repeat effects that were not undone. One with
+-- a Lua error also runs once after each upgrade, which may have mended it. A
+-- refusal is the handler's decision of that time, so an upgrade leaves it be.
 
 local attempts = require "raft.service.attempts"
 local running = require "raft.service.running"

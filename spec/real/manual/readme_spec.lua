@@ -36,9 +36,9 @@ describe("the README's first service #once", function()
     check(table.concat(shell, " && "))
   end)
 
-  it("has ten lines, which answer alike and pass the simulator", function()
+  it("has eleven lines, which answer alike and pass the simulator", function()
     local source = page:match "```lua\n(.-)```"
-    assert.equal(10, select(2, source:gsub("\n", "")))
+    assert.equal(11, select(2, source:gsub("\n", "")))
     folder:write("seats.lua", source)
     check "luaraft dev"
     local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`")

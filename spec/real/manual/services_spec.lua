@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Builds the bakery of docs/services.md block by block, as its reader does, and
--- checks what the page says after each. Also runs the lease of machines.md.
+-- checks what the page says after each. Also runs the lease of machines.md,
+-- and the bank of atomic.md.
 
 local input = require "raft.support.input"
 local raft = require "raft"
@@ -26,20 +27,28 @@ describe("the examples of #once", function()
     return folder:write("bakery.lua", table.concat(blocks) .. "return Bakery\n")
   end
 
-  it("docs/services.md answer in luaraft dev as shown", function()
-    bakery_before "Timers"
+  local function check_dev(text, file)
     local shown, typed = "", ""
-    for block in page:gmatch "```\n(> .-)```" do
+    for block in text:gmatch "```\n(> .-)```" do
       shown = shown .. block
     end
     for line in shown:gmatch "> ([^\n]*\n)" do
       typed = typed .. line
     end
     folder:write("typed", typed)
-    local code, out, err = folder:shell "luaraft dev bakery.lua < typed"
+    local code, out, err = folder:shell("luaraft dev " .. file .. " < typed")
     assert.equal(0, code, out .. err)
-    assert.matches("sold_out", shown)
+    assert.matches("refused", shown)
     assert.matches(shown, out, 1, true)
+  end
+
+  it("docs/services.md answer in luaraft dev as shown", function()
+    check_dev(page, bakery_before "Timers")
+  end)
+
+  it("docs/atomic.md answer in luaraft dev as shown", function()
+    local text = assert(input.read "docs/atomic.md")
+    check_dev(text, folder:write("bank.lua", text:match "```lua\n(.-)```"))
   end)
 
   it("docs/services.md discard after the last batch", function()
