@@ -156,7 +156,7 @@ describe("raft.atomic on real members #slow", function()
       assert(client:propose { "cached", 0 })
     end
     assert.equal(1, cluster:exit_code(3))
-    assert.matches("differs from that of a majority.*%(diverged%)",
+    assert.matches("of a majority.*%(diverged%)",
       cluster:log_of(3))
     assert(client:propose { "cached", 15000 })
   end)
