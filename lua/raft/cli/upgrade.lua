@@ -159,8 +159,9 @@ local function undone_text(one)
     entries = entries .. "; the first: "
       .. shorten.keep_first(json.encode(one.command), 200)
   end
-  return ("would be undone: %s\n  entries: %s\n"):format(
-    require("raft.sim.warnings").headline(one --[[@as raft.Warning]]), entries)
+  local place = one.file and ("%s:%d: "):format(one.file, one.line) or ""
+  return ("would be undone: %s%s (%s)\n  entries: %s\n"):format(place, one.text,
+    one.count == 1 and "once" or one.count .. " times", entries)
 end
 
 ---@param report raft.upgrade.Report

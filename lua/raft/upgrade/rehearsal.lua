@@ -67,8 +67,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field shared_differences string[]? see unshared.lua
 ---@field shared_unchecked string? likewise
 ---@field migrate_repeats boolean? only with the option repeats_migrate
----@field pause_us integer? how long the new code took to convert the final
---- state
+---@field pause_us integer? how long the conversion of the final state took
 ---@field bytes integer? memory of the converted state
 ---@field takes_snapshots boolean? whether the new code has snapshot and restore
 ---@field matches boolean? for a log that stores no machine code: whether the
