@@ -32,7 +32,6 @@ local string_sub, table_concat = string.sub, table.concat
 ---@field sandbox table? the result of sandbox.new
 ---@field wants_atomic boolean? a file has required raft.atomic
 ---@field start_units function? for atomic.lua
----@field barrier function? a variable of each function that was rewritten
 ---@field frozen boolean? the machine is loaded; require refuses new modules
 ---@field compile (fun(source: string, name: string): function?, string)?
 ---@field tostring (fun(value: any): string)?

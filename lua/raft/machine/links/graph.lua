@@ -112,8 +112,7 @@ local function search_function(search, node, fn)
   end
   for i = 1, info.nups do
     local name, value = getupvalue(fn, i)
-    if IS_NODE[type(value)] and not rawequal(value, search.env)
-       and not rawequal(value, search.barrier) then
+    if IS_NODE[type(value)] and not rawequal(value, search.env) then
       values[":" .. name] = value
       add_variable(search, (prefix or "(load):") .. name, value)
     end
@@ -228,8 +227,7 @@ function graph.of(loader, class, options)
   local search = { roots = {}, edges = {}, names = {}, uses = {}, nodes = {},
     values = {}, searched = 0, variables = {}, new_variables = {}, aliases = {},
     waiting = {}, -- by key without a name: the tables that have this key
-    prefixes = { [loading.chunk_of(loader, "")] = "" }, env = sandbox.env,
-    barrier = loader.barrier }
+    prefixes = { [loading.chunk_of(loader, "")] = "" }, env = sandbox.env }
   local roots = { options = options, ["(machine)"] = class,
     ["(classes)"] = loader.loaded["raft.service.classes"].by_name }
   for name in next, loader.sources do
