@@ -126,7 +126,14 @@ describe("raft.atomic in #slow", function()
       report.warnings[1].text)
   end)
 
-  it("luaraft sim may stand first, and spares the generator", function()
+  it("luaraft sim is not blamed if the file fails to load", function()
+    folder:write("m.lua", ATOMIC .. "error 'a typo'")
+    local _, out, err = folder:sim "m.lua"
+    assert.matches("m.lua:1: a typo", out .. err)
+    assert.not_matches("raft.atomic", out .. err)
+  end)
+
+  it("luaraft sim spares the generator", function()
     folder:write("m.lua", ATOMIC .. watched.service [[
       function S.command:run() end
       function S.commands() for _ = 1, 5000 do end return { "run" } end]])
