@@ -156,6 +156,9 @@ local function new_require(loader)
     then
       loader.wants_atomic = has_semantics(loader, "raft.semantics_5")
       error("require: the files are loaded again, for raft.atomic", 0)
+    elseif name == "raft.atomic" and not loader.frozen then
+      error("require: a repair cannot add raft.atomic, which would change what"
+        .. " earlier commands did; upgrade to it afterwards", 2)
     elseif loader.frozen then
       error("require: '" .. name .. "' was not loaded when the machine was;"
         .. " require it at the top of the file", 2)
