@@ -10,6 +10,7 @@
 -- One timer is set while removals are under way. They take turns, so that a
 -- large one does not delay the events of the others.
 
+local attempts = require "raft.service.attempts"
 local items = require "raft.services.store.items"
 local pages = require "raft.services.store.pages"
 local service = require "raft.service"
@@ -107,12 +108,7 @@ function removals.begin(self, removal, cause, count)
   return seen
 end
 
---- The timer's handler: removes one page of keys. It can fail at an item that
--- a user's handler has written, and an operator can then drop it. But a page is
--- safe to repeat, and the keys must not stay for ever; so it tries again.
----@param self raft.Service
-function removals.go_on(self)
-  self:after(AGAIN_AFTER, removals.TIMER, AGAIN)
+local take_turns = attempts.around("write", function(self)
   local turn = service.map(self, removals.TURN)
   local all, revision = service.map(self, removals.MAP), self:token "revisions"
   local left = { count = FULL.count, bytes = FULL.bytes }
@@ -136,7 +132,18 @@ function removals.go_on(self)
     self:cancel(removals.TIMER) -- which may have failed
   end
   self:cancel(removals.TIMER, AGAIN)
+end)
+
+--- The timer's handler: removes one page of keys. It can fail at an item that
+-- a user's handler has written, and an operator can then drop it. But a page is
+-- safe to repeat, and the keys must not stay for ever; so it tries again.
+---@param self raft.Service
+function removals.go_on(self)
+  self:after(AGAIN_AFTER, removals.TIMER, AGAIN)
+  take_turns(self)
 end
+-- raft.atomic undoes a page that fails, but must leave the second timer.
+attempts.own[removals.go_on] = true
 
 local function concerns(self, removal, prefix)
   if removal.lease then
