@@ -77,6 +77,23 @@ static void undo_watched (lua_State *L, struct lua_machine *self, int size,
   lua_pop (L, 1);
 }
 
+/* Raises an error if a unit that has returned must fail all the same. The
+** search of metatables.c would come too late for an undo. */
+static void check_returned (lua_State *L, struct lua_machine *self) {
+  machine_steps_take (L, &self->steps, 0);
+  if (self->journal.has_metafield) {
+    machine_push_slots (L);
+    lua_rawgeti (L, -1, MACHINE_SLOT_CHECK); /* nil while the machine opens */
+    if (lua_isfunction (L, -1)) {
+      lua_call (L, 0, 1);
+    }
+    if (!lua_isnil (L, -1)) {
+      (void)lua_error (L);
+    }
+    lua_pop (L, 2);
+  }
+}
+
 /* ---- methods as units -------------------------------------------------- */
 
 /* The answer to a question may be made of what the question has written. So the
@@ -95,7 +112,7 @@ void machine_unit_finish (lua_State *L, struct lua_machine *self, bool keeps) {
   if (self->journal.units == 0) {
     return;
   }
-  machine_steps_take (L, &self->steps, 0);
+  check_returned (L, self);
   (void)machine_steps_count (&self->steps, false);
   if (!keeps) {
     undo_to (L, &self->journal, 0);
@@ -105,8 +122,8 @@ void machine_unit_finish (lua_State *L, struct lua_machine *self, bool keeps) {
 
 static void body_abort (lua_State *L, struct machine_job *job) {
   undo_watched (L, job->self, 0, MACHINE_SLOT_ERROR, MACHINE_SLOT_ERROR);
-  (void)machine_steps_count (&job->self->steps, false);
-  machine_unit_finish (L, job->self, false);
+  undo_to (L, &job->self->journal, 0);
+  machine_journal_leave (L, &job->self->journal);
 }
 
 void machine_unit_abort (struct machine_job *job) {
@@ -133,7 +150,7 @@ static int run_unit (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
   lua_call (L, lua_gettop (L) - 2, LUA_MULTRET);
   luaL_checkstack (L, LUA_MINSTACK, "too many results");
-  machine_steps_take (L, &self->steps, 0);
+  check_returned (L, self);
   if (lua_toboolean (L, 1) && self->in_apply) {
     struct machine_job trial = *self->job;
     lua_settop (L, 2);

@@ -4,6 +4,8 @@
 
 #include "bindings/machine/call/journal.h"
 
+#include <string.h>
+
 #include "bindings/machine/inside.h"
 
 /* A longer list is replaced after use, to free its memory. */
@@ -28,6 +30,7 @@ void machine_journal_leave (lua_State *L, struct machine_journal *journal) {
     return;
   }
   journal->size = journal->peak = 0;
+  journal->has_metafield = false;
   if (used > JOURNAL_KEPT_VALUES) {
     lua_createtable (L, JOURNAL_KEPT_VALUES, 0);
     lua_rawseti (L, LUA_REGISTRYINDEX, journal->list);
@@ -81,6 +84,12 @@ void machine_journal_note_metatable (lua_State *L, struct lua_machine *self,
   }
 }
 
+static bool is_refused_name (const char *name) {
+  return name[0] == '_'
+         && (strcmp (name, "__gc") == 0 || strcmp (name, "__mode") == 0
+             || strcmp (name, "__close") == 0);
+}
+
 /* Returns whether the table has the key. */
 static bool note_raw (lua_State *L, struct lua_machine *self, int table,
                       int key) {
@@ -89,6 +98,10 @@ static bool note_raw (lua_State *L, struct lua_machine *self, int table,
   lua_pushvalue (L, key);
   lua_pushvalue (L, key);
   has_key = binding_raw_get (L, table);
+  if (!has_key && lua_type (L, key) == LUA_TSTRING
+      && is_refused_name (lua_tostring (L, key))) {
+    self->journal.has_metafield = true;
+  }
   if (has_key || (!lua_isnil (L, key) && lua_rawequal (L, key, key))) {
     machine_journal_add (L, self);
   } else {

@@ -30,6 +30,7 @@ struct machine_journal {
   int units; /* that are open, one inside the other */
   int size;  /* values in the list */
   int peak;  /* of that size, in the outermost unit */
+  bool has_metafield; /* a table has got a key such as __gc */
   int list;  /* its key in the registry */
 };
 

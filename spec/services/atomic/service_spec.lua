@@ -19,6 +19,7 @@ local function work(self, how)
   if how == "refuse" then self:refuse "no" end
   if how == "typo" then self.takne[1] = 1 end
   if how == "table" then local e = {} e.code = "late" error(e) end
+  if how == "weak" then getmetatable(setmetatable({}, {})).__mode = "k" end
   if how == "function" then return print end
   if how == "caught" then resume(create(spin)) end
   while how == "loop" do end
@@ -65,6 +66,7 @@ describe("an atomic service", function()
   for _, case in ipairs { { "refuse", "^no$" }, { "typo", ":15: .*'takne'" },
     { "table", '{code="late"}' }, { "function", "cannot be encoded" },
     { "loop", "20000 steps" }, { "caught", "20000 steps" },
+    { "weak", "__mode" },
   } do
     local how, message = case[1], case[2]
     it("keeps nothing of a command that fails: " .. how, function()
@@ -147,5 +149,25 @@ describe("an atomic service", function()
     wrapped:run("work", "refuse")
     wrapped:run("work", "fine")
     assert.same({ "around", "fine" }, wrapped:ask "done")
+  end)
+end)
+
+describe("the store as a part of an atomic service", function()
+  it("finishes a removal whose failed timer was dropped", function()
+    local rig = assert(Rig.new [[require "raft.atomic"
+      S = service.new(require "raft.services.store")
+      function S.command:write(key, item) self.items[key] = item end
+      function S.question:stored() return (next(self.items)) end]])
+    local id = rig:run("lease.grant", "1s")
+    rig:run("transact", { set = { a = 1, b = 2, c = 3 }, lease = id })
+    local item = rig:ask("get", "b")
+    rig:pass(1e6)
+    rig:run("write", "b", 7) -- which is no item
+    rig:pass(0)
+    assert.equal(1, rig:run("timers.drop").count)
+    rig:run("write", "b", item)
+    rig:pass(60e6)
+    rig:pass(0)
+    assert.same({}, { rig:ask "stored", rig.next_tick })
   end)
 end)

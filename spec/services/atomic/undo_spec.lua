@@ -29,6 +29,7 @@ end
 function M:apply(how)
   write(self)
   if how == "raise" then error "no" end
+  if how == "weak" then Class.__mode = "k" end
   if how == "function" then return print end
   if how == "large" then return ("x"):rep(2 ^ 20 + 1) end
 end
@@ -73,7 +74,7 @@ describe("raft.atomic undoes", function()
       local after = { plain:query() }
       assert.equal("ok", after[1])
       assert.not_same(before, after)
-      for _, how in ipairs { "raise", "function", "large" } do
+      for _, how in ipairs { "raise", "function", "large", "weak" } do
         assert.is_string(select(2, rig:apply { command = how }))
         assert.same(before, { machine:query() }, how)
       end
