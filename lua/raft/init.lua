@@ -14,6 +14,7 @@ local core = require "raft.core"
 ---@field core table not public: the C module, which luaraft's modules call
 ---@field log_error function? not public: only in the sandbox, for raft.service
 ---@field size_of function? likewise
+---@field atomic table? likewise, if the machine requires raft.atomic
 ---@field errors table<string, raft.ErrorCode> describes each error code, such
 --- as errors.not_leader
 ---@field null userdata a nil that tables can hold: { 1, raft.null, 3 }

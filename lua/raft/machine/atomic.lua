@@ -184,7 +184,7 @@ end
 --- Makes a sandbox atomic, before the machine's files are loaded.
 ---@param loader raft.machine.Loader
 function atomic.install(loader)
-  local made, in_c = loader.sandbox, loader.host.atomic(loader.host)
+  local made, in_c = assert(loader.sandbox), loader.host.atomic(loader.host)
   if jit then
     jit.off() -- compiled code would have to leave for C at each step
     jit.flush()

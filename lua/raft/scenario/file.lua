@@ -94,11 +94,12 @@ local LOADING = {} -- marks a module that is still loading
 -- The globals of the files that have required a module of machines.
 local needs_machine = setmetatable({}, { __mode = "k" })
 
+local FOR_MACHINES = { ["raft.arguments"] = true, ["raft.atomic"] = true,
+  ["raft.callers"] = true, ["raft.records"] = true, ["raft.service"] = true }
+
 local function is_for_machines(name)
-  return semantics.ASKED[name] ~= nil or name == "raft.service"
-    or name == "raft.records"
+  return semantics.ASKED[name] ~= nil or FOR_MACHINES[name]
     or (name .. "."):find "^raft%.services%." ~= nil
-    or name == "raft.callers" or name == "raft.arguments"
 end
 
 local function new_require(env, folder)
@@ -109,7 +110,7 @@ local function new_require(env, folder)
     if type(name) ~= "string" then
       user_line.raise("require: "
         .. select(2, messages.expected("a module's name", name)))
-    elseif is_for_machines(name) or name == "raft.atomic" then
+    elseif is_for_machines(name) then
       needs_machine[env] = true
       user_line.raise(("require: '%s' runs only in a machine"):format(name))
     elseif name:find("^raft%.") then
