@@ -5,7 +5,8 @@
 ** limits the number of upvalues. Its arguments say what is about to happen:
 **
 **   ()                  a call, or a round of a loop
-**   (value)             this value may be new; it is returned
+**   (value)             this value may be a new string; it is returned
+**   (true, steps)       a statement makes tables or functions
 **   (name, value)       the caller's upvalue loses this value
 **   (table, key, name)  a field is set; 'name' is for Lua's error, or nil */
 
@@ -17,9 +18,7 @@
 
 static void on_value (lua_State *L, struct lua_machine *self) {
   if (lua_type (L, 1) == LUA_TSTRING) {
-    machine_steps_take (L, &self->steps, lua_rawlen (L, 1) / STEP_COPIED_BYTES);
-  } else if (lua_istable (L, 1)) {
-    machine_steps_take (L, &self->steps, STEPS_PER_WRITE);
+    machine_steps_take (L, &self->steps, machine_steps_of_text (L, 1));
   }
 }
 
@@ -69,7 +68,13 @@ static int barrier (lua_State *L) {
   switch (lua_gettop (L)) {
     case 0: machine_steps_take (L, &self->steps, 1); break;
     case 1: on_value (L, self); return 1;
-    case 2: on_upvalue (L, self); break;
+    case 2:
+      if (lua_isboolean (L, 1)) {
+        machine_steps_add (&self->steps, (uint64_t)lua_tointeger (L, 2));
+      } else {
+        on_upvalue (L, self);
+      }
+      break;
     default: on_field (L, self); break;
   }
   return 0;

@@ -105,7 +105,8 @@ static int charged (lua_State *L) {
     steps = searched_bytes (L, part, results) / STEP_SCANNED_BYTES;
   }
   for (int at = -results; at < 0; at++) {
-    steps += 1 + bytes_at (L, at) / STEP_COPIED_BYTES;
+    steps += lua_isthread (L, at) ? STEPS_PER_COROUTINE
+                                  : 1 + bytes_at (L, at) / STEP_COPIED_BYTES;
   }
   machine_steps_take (L, &self->steps, steps);
   return results;

@@ -17,8 +17,10 @@
 #define STEPS_PER_WRITE 8
 #define STEPS_PER_SORTED_KEY 4
 #define STEPS_PER_CAUGHT_ERROR 32
+#define STEPS_PER_COROUTINE 40
 #define STEP_COPIED_BYTES 64 /* of a string that is copied as a whole */
 #define STEP_SCANNED_BYTES 8 /* of one that is read byte by byte */
+#define STEPS_LONG_TEXT_BYTES (1024 * 1024)
 
 struct machine_steps {
   bool is_counting;
@@ -57,6 +59,22 @@ static inline void machine_steps_take (lua_State *L,
       machine_steps_check (L, steps);
     }
   }
+}
+
+/* Leaves it to the next machine_steps_take to check the limits. */
+static inline void machine_steps_add (struct machine_steps *steps,
+                                      uint64_t count) {
+  if (steps->is_counting) {
+    steps->used += count;
+  }
+}
+
+/* Returns the steps for making the string at 'index'. A long one costs more, so
+** that a loop which multiplies its length ends while the next one fits. */
+static inline uint64_t machine_steps_of_text (lua_State *L, int index) {
+  size_t bytes = lua_rawlen (L, index);
+  return bytes > STEPS_LONG_TEXT_BYTES ? bytes / STEP_SCANNED_BYTES
+                                       : bytes / STEP_COPIED_BYTES;
 }
 
 /* Returns whether the running handler has exceeded a limit. */

@@ -201,6 +201,9 @@ static int text_rep (lua_State *L) {
   (void)lua_tolstring (L, 3, &separator);
   if (lua_tonumber (L, 2) * (double)(size + separator) > TEXT_MAX) {
     return luaL_error (L, "resulting string too large");
+  } else if (size + separator == 0 && lua_tointeger (L, 2) > 0) {
+    /* Lua goes through all the rounds, even for an empty result. */
+    take_text_steps (L, (uint64_t)lua_tointeger (L, 2) / STEP_SCANNED_BYTES);
   }
   return call_original (L, "rep");
 }
@@ -248,7 +251,7 @@ static int text_concat (lua_State *L) {
   luaL_pushresult (&buffer);
   if (first <= last) {
     take_text_steps (L, (uint64_t)(last - first) + 1
-                          + lua_rawlen (L, -1) / STEP_COPIED_BYTES);
+                          + machine_steps_of_text (L, -1));
   }
   return 1;
 }

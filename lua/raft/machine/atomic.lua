@@ -29,6 +29,7 @@ local UNCOUNTED = "@raft/service/running.lua"
 -- bindings/machine/atomic/charges.c, names.
 local CHARGED = {
   { "_G", "results", "unpack" },
+  { "coroutine", "results", "create" },
   { "ordered", "keys", "count" },
   { "raft", "marker", "map" },
   { "string", "results", "byte char sub" },

@@ -42,7 +42,7 @@ describe("raft.atomic ends the loop", function()
     "local s = 'x' while true do s = s .. s end",
     "local function f(s) return f(s .. s) end f 'x'",
     "local s = 'x' while true do local t = s .. s s = t end",
-    "while true do atomic.limit(50000) end",
+    "while true do atomic.limit(50000) end", "string.rep('', 1e8)",
   }
   if _VERSION ~= "Lua 5.1" or rawget(_G, "jit") then
     loops[#loops + 1] = "::again:: goto again"
@@ -52,6 +52,33 @@ describe("raft.atomic ends the loop", function()
       fails_with(LOOP, body, { memory = 32e6 })
     end)
   end
+
+  -- The defaults allow about 100 bytes for a step.
+  for _, body in ipairs {
+    "local node = { a = last, b = 1, c = 2 } last = node",
+    "last = select(1, { last" .. (", 0"):rep(100) .. " })",
+    "local a, b = last, 1 last = function() return a, b end",
+    "last = { last, coroutine.create(function() end) }",
+    "last = { last, coroutine.wrap(type) }",
+  } do
+    it("before it fills the memory with " .. body:sub(1, 50), function()
+      local rig = Rig.of(assert(workshop.open(workshop.around(
+        "local last while true do " .. body .. " end",
+        'require("raft.atomic").limit(2e5)'), { memory = 12e6 })))
+      assert.matches("200000 steps", (select(2, rig:run())))
+      rig.machine:close()
+    end)
+  end
+
+  it("before a growing string fills the memory #slow", function()
+    for _, longer in ipairs { "s .. s .. s", "table.concat { s, s, s }" } do
+      local rig = Rig.of(assert(workshop.open(workshop.around(
+        "local s = 'x' while true do s = " .. longer .. " end",
+        'require("raft.atomic").limit(4e5)'), { memory = 43e6 })))
+      assert.matches("400000 steps", (select(2, rig:run())))
+      rig.machine:close()
+    end
+  end)
 
   it("before the simulator's limit of instructions does", function()
     local rig = Rig.of(assert(workshop.open(workshop.around("while true do end",
@@ -114,7 +141,7 @@ describe("raft.atomic counts by size", function()
     "TEXT:match 'y'", "TEXT:gsub('x', '')", "TEXT:gmatch 'y'", "TEXT:rep(1)",
     "string.format('%s', TEXT)", "local _ = MAP.text", "local _ = MAP.list",
     "MAP.new = TEXT", "MAP.text = nil", "load((' '):rep(100))",
-    "local x for _ = 1, 120 do x = { x } end",
+    "local x for _ = 1, 200 do x = { x } end",
     "for _ = 1, 40 do pcall(error) end",
   } do
     it(body, function()

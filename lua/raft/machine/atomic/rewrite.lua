@@ -6,7 +6,7 @@
 --   while c do      while c do B();       also for, repeat, goto and functions
 --   a.b[f()] = v    do local t,k,x=a.b,f(),v; B(t,k,"field 'b'") t[k]=x end
 --   upvalue = v     do local x=v; B("upvalue",upvalue) upvalue=x end
---   a = { a }       do local x={ a }; B(x) a=x end
+--   return { a }    B(true,5); return { a }       any statement that makes objects
 --   s .. v          B(s .. v)
 --
 -- Lua itself still does each write, so metamethods and their errors are as
@@ -22,6 +22,9 @@ local concat, insert = table.concat, table.insert
 
 local HAS_ENV = _VERSION ~= "Lua 5.1" -- globals are fields of _ENV
 local IS_LUAJIT = rawget(_G, "jit") ~= nil
+-- For a new table or function. If they were free, a loop that chains them would
+-- run out of memory before it runs out of steps.
+local OBJECT_STEPS = 4
 
 ---@class raft.atomic.Draft
 ---@field tokens raft.machine.Token[]
@@ -58,15 +61,6 @@ local function take(draft, first, last)
     draft.texts[at] = " "
   end
   return text
-end
-
-local function contains(draft, first, last, kind)
-  for at = first, last do
-    if draft.tokens[at].kind == kind then
-      return true
-    end
-  end
-  return false
 end
 
 -- ---- calls of the barrier ---------------------------------------------------
@@ -150,16 +144,10 @@ end
 
 local REWRITERS = {}
 
--- A table that may grow with each round of a loop is counted too. Otherwise the
--- memory would run out before the steps do.
---
 -- Lua assigns from right to left. One write may decide where the next one goes,
 -- so each is noted just before it. Globals still belong to the old _ENV.
 function REWRITERS.assignment(draft, write)
-  local equals = write.targets[#write.targets].last + 1
-  local is_local = has_only_locals(write)
-  local may_grow = is_local and contains(draft, equals, write.last, "{")
-  if is_local and not may_grow then
+  if has_only_locals(write) then
     return
   end
   local parts = { locals = {}, is_single = #write.targets == 1 }
@@ -169,11 +157,7 @@ function REWRITERS.assignment(draft, write)
     take(draft, target.last + 1, target.last + 1) -- a comma, or =
   end
   for i, target in ipairs(write.targets) do
-    local value = new_local(draft, parts)
-    local text = targets[i] .. "=" .. value
-    if may_grow then
-      text = format("%s(%s)%s", draft.barrier, value, text)
-    end
+    local text = targets[i] .. "=" .. new_local(draft, parts)
     insert(writes, target.name == "_ENV" and i or 1, text)
   end
   prepend(draft, write.first, "do local " .. concat(parts.locals, ",") .. "=")
@@ -237,6 +221,10 @@ function rewrite.source(source)
   end
   for _, write in ipairs(syntax.writes) do
     REWRITERS[write.kind](draft, write)
+  end
+  for _, maker in ipairs(syntax.makers) do
+    prepend(draft, maker.first, format("%s(true,%d);", barrier,
+      OBJECT_STEPS * maker.objects + maker.fields))
   end
   -- Lua 5.1 gives a function the table 'arg' unless that function uses '...'.
   return format("local %s,%s=... return function(...) do local _=... end %s",

@@ -39,11 +39,19 @@ local set_of = require("raft.support.list").set_of
 ---@field bodies integer[] the tokens after which a loop or a function begins
 ---@field jumps integer[] the tokens 'goto'
 ---@field joins { first: integer, last: integer }[] the expressions with '..'
+---@field makers raft.syntax.Maker[]
+
+---@class raft.syntax.Maker a statement that makes tables or functions; those of
+--- the statements inside it do not count
+---@field first integer the number of its first token
+---@field objects integer
+---@field fields integer of all its table constructors
 
 ---@class raft.syntax.Parser: raft.syntax.Syntax
 ---@field at integer
 ---@field scope table variables by name; its element 1 is the outer scope
 ---@field depth integer of functions
+---@field maker raft.syntax.Maker of the current statement
 local Parser = {}
 Parser.__index = Parser
 
@@ -180,7 +188,9 @@ function Parser:suffixed()
 end
 
 function Parser:constructor()
+  self.maker.objects = self.maker.objects + 1
   while not self:accept "}" do
+    self.maker.fields = self.maker.fields + 1
     if self:accept "[" then
       self:expression()
       self:expect "]"
@@ -196,6 +206,7 @@ end
 function Parser:function_body(is_method)
   local outer = self:enter()
   self.depth = self.depth + 1
+  self.maker.objects = self.maker.objects + 1
   if is_method then
     self:declare "self"
   end

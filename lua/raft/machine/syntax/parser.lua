@@ -158,7 +158,9 @@ local STATEMENTS = {
 }
 
 function Parser:statements()
+  local outer = self.maker
   while not ENDS_BLOCK[self:peek().kind] do
+    self.maker = { first = self.at, objects = 0, fields = 0 }
     local keyword = self:accept_any(STATEMENTS)
     if keyword then
       STATEMENTS[keyword.kind](self)
@@ -172,7 +174,11 @@ function Parser:statements()
     elseif not (self:accept ";" or self:accept "break") then
       self:call_or_assignment()
     end
+    if self.maker.objects > 0 then
+      table.insert(self.makers, self.maker)
+    end
   end
+  self.maker = outer
 end
 
 --- Raises an error if the file has syntax of a newer Lua.
@@ -181,7 +187,7 @@ end
 function parser.parse(text)
   local self = setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
     depth = 0, names = {}, calls = {}, assignments = {}, writes = {},
-    bodies = {}, jumps = {}, joins = {} }, Parser)
+    bodies = {}, jumps = {}, joins = {}, makers = {} }, Parser)
   self:statements()
   self:expect "eof"
   return self
