@@ -131,15 +131,30 @@ local function replace_compile(loader, in_c)
   end
 end
 
+-- From Lua 5.4 on, a text that nests too deeply overflows the C stack, and the
+-- machine's message handler would halt the member. pcall keeps that handler
+-- away. Older versions of Lua return an ordinary error themselves.
+local function compile_text(source, name, env)
+  local ok, chunk, message = pcall(compile, source, name, env)
+  if chunk == "not enough memory" then
+    return nil, chunk -- the sandbox's load then halts
+  elseif not ok then
+    error(chunk, 0)
+  elseif message == "C stack overflow" then
+    return nil, "chunk has too many syntax levels"
+  end
+  return chunk, message
+end
+
 -- The sandbox's load is frozen, and compiles with guard.compile.
 local function replace_load(in_c)
   rawset(guard, "compile", function(source, name, env)
     in_c.take(LOAD_STEPS + LOAD_STEPS_PER_BYTE * #source)
-    local chunk, message = compile(source, name, env)
+    local chunk, message = compile_text(source, name, env)
     if not chunk then
       return nil, message
     end
-    return bind(in_c, env, compile(rewrite.source(source), name, env))
+    return bind(in_c, env, compile_text(rewrite.source(source), name, env))
   end)
 end
 

@@ -58,6 +58,24 @@ describe("require 'raft.atomic'", function()
   end)
 end)
 
+describe("load in an atomic machine", function()
+  local function load_text(text)
+    local rig = Rig.new [[require "raft.atomic"
+      function S.command:load(text) return select(2, load(text)) or true end]]
+    local result = rig:run("load", text)
+    rig.machine:close()
+    return result
+  end
+
+  it("returns an error for a text that nests too deeply", function()
+    assert.matches("levels", load_text("return " .. ("("):rep(300)))
+    assert.matches("levels", load_text("return a" .. (" ^ a"):rep(300)))
+    -- Only the rewritten text is too deep.
+    assert.matches("levels", load_text(("a = function() "):rep(80)
+      .. ("end "):rep(80)))
+  end)
+end)
+
 describe("an atomic machine has Lua's own result for", function()
   local function result_of(body, top)
     local rig = Rig.of(assert(workshop.open(workshop.around(body, top))))
