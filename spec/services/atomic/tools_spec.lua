@@ -68,6 +68,14 @@ describe("the watcher of an atomic machine #slow", function()
       (warned(ATOMIC, "command", "table.remove { 1, nil, 3 }")))
   end)
 
+  it("does not look into the sandbox's functions that a file keeps", function()
+    local top = "local kept = {} for name, value in pairs(_G) do"
+      .. " kept[name] = value end "
+    for _, line in ipairs { ATOMIC, "" } do
+      assert.equal("", (warned(line .. top, "command", "kept.type(1)")))
+    end
+  end)
+
   it("finds a cache behind a large table and a metatable", function()
     local top = "local big, memo = {}, {} for i = 1, 10000 do big[i] = i end"
       .. " setmetatable(big, { __call = function() memo.a = true end }) "

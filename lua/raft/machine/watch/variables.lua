@@ -11,6 +11,7 @@
 -- Under raft.atomic no cache is harmless, because it changes counts of steps.
 -- So there the search has no bound, and every change is a warning.
 
+local loading = require "raft.machine.loading"
 local walk = require "raft.machine.links.walk"
 
 local variables = {}
@@ -22,6 +23,8 @@ local VALUES_MAX = 10000 -- the search for variables ends after so many
 local VALUES_PER_CALL = 50 -- on average, so many are compared after a call
 local FIRST_VALUES = 50000
 local ATOMIC_CALLS = 20 -- under raft.atomic, all are compared within so many
+-- The file of the sandbox's require. It is loaded before files get short names.
+local LOADING = getinfo(loading.run, "S").source
 
 ---@class raft.watch.Variable an upvalue, or a table that the files have made
 ---@field name string
@@ -47,7 +50,8 @@ end
 
 local function search_function(search, user)
   local info = getinfo(user, "Su")
-  if info.what == "C" or sub(info.source, 1, 6) == "@raft/" then
+  if info.what == "C" or sub(info.source, 1, 6) == "@raft/"
+     or info.source == LOADING then
     return
   end
   for number = 1, info.nups do
