@@ -111,7 +111,7 @@ local function as_text(console, report, given)
     .. " with crashes; the longest took about %d thousand instructions%s\n")
     :format(report.machine, verdict(report),
       report.commands, report.cluster_commands,
-      report.instructions / 1000, counts(report)))
+      math.floor(report.instructions / 1000), counts(report)))
 end
 
 local function as_json(console, report)

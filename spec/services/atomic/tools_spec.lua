@@ -126,6 +126,14 @@ describe("raft.atomic in #slow", function()
       lint.run { machine = path, commands = 1 }.finding.text)
   end)
 
+  it("luaraft lint rounds the cost of the longest command", function()
+    file('require "raft.atomic" '
+      .. HANDLERS.command:format "string.rep('x', 8 * 54321)")
+    local code, out, err = folder:shell "luaraft lint m.lua --commands 3"
+    assert.equal(0, code, err)
+    assert.matches("about 54 thousand", out)
+  end)
+
   it("lint shows a cache that snapshot() omits", function()
     local report = linted(folder:write("m.lua", workshop.around(
       "if not self.memo then self.memo = 1 end end function M:restore()",
