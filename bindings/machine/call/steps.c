@@ -60,7 +60,6 @@ void machine_steps_check (lua_State *L, struct machine_steps *steps) {
   if (steps->is_too_deep
       || is_deeper (L, STEPS_LEVELS_MAX - steps->outer_levels)) {
     steps->is_too_deep = true;
-    steps->until_depth_check = 0;
     raise_spent (L, steps, "too many nested calls: a recursion without end?");
   } else if (steps->used > steps->allowed) {
     (void)snprintf (text, sizeof text,
