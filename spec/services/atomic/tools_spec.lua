@@ -44,7 +44,9 @@ describe("the watcher of an atomic machine #slow", function()
   for noun in raft.ordered.pairs(HANDLERS) do
     it("names the line at which a " .. noun .. " exceeds a limit", function()
       for _, body in ipairs { "while true do end",
-                              "local function f() f() end f()" } do
+        "local function f() f() end f()",
+        "coroutine.wrap(function() while true do end end)()",
+      } do
         local kinds, text = warned(ATOMIC, noun, body)
         assert.equal("error 2", kinds)
         assert.matches(noun .. ".*without end", text)
@@ -128,7 +130,7 @@ describe("raft.atomic in #slow", function()
 
   it("luaraft lint rounds the cost of the longest command", function()
     file('require "raft.atomic" '
-      .. HANDLERS.command:format "string.rep('x', 8 * 54321)")
+      .. HANDLERS.command:format "('x'):rep(8 * 54100) for _ = 1, 500 do end")
     local code, out, err = folder:shell "luaraft lint m.lua --commands 3"
     assert.equal(0, code, err)
     assert.matches("about 54 thousand", out)
