@@ -1,0 +1,97 @@
+-- SPDX-License-Identifier: MIT
+-- A limit order book: the best price trades first, and then the oldest order.
+local records = require "raft.records"
+local Book = require("raft.service").new(require "ledger")
+
+local OTHER = { buy = "sell", sell = "buy" }
+local MAX_FILLS = 50 -- bounds the work of one command
+
+records.define(Book, "markets", { key = { "name" } })
+records.define(Book, "orders", {
+  indexes = {
+    buy = { "market", "-price", where = { state = "open", side = "buy" } },
+    sell = { "market", "price", where = { state = "open", side = "sell" } },
+    open = { "account", where = { state = "open" } },
+    account = { "account", "-time", "-id" },
+  },
+})
+
+-- Returns the asset and the amount that an order holds for so many units.
+function Book:cover(order, units)
+  local market = self.markets:get(order.market)
+    or self:refuse("no_market", "no market " .. order.market)
+  if order.side == "buy" then return market.quote, units * order.price end
+  return market.base, units
+end
+
+function Book:finish(order, state)
+  self:add("held", order.account, self:cover(order, -order.left))
+  self:cancel("expire", order.id)
+  self:wake("order/" .. order.id)
+  self:publish("orders", { key = order.account .. "/",
+    account = order.account, id = order.id, state = state })
+  return self.orders:update(order.id, { state = state })
+end
+
+function Book.timer:expire(id) self:finish(self.orders:get(id), "expired") end
+
+function Book:fill(order, units)
+  self:add("held", order.account, self:cover(order, -units))
+  order.left = order.left - units
+  self.orders:put(order)
+end
+
+function Book:trade(taker, maker)
+  local market = self.markets:get(taker.market)
+  local units = math.min(taker.left, maker.left)
+  local cost = units * maker.price
+  local fee = math.floor(cost * market.fee_bp / 10000)
+  local buyer, seller = taker.account, maker.account
+  if taker.side == "sell" then buyer, seller = seller, buyer end
+  local legs = {
+    { account = buyer, asset = market.quote, amount = -cost },
+    { account = seller, asset = market.quote, amount = cost - fee },
+    { account = seller, asset = market.base, amount = -units },
+    { account = buyer, asset = market.base, amount = units },
+  }
+  if fee > 0 then
+    legs[5] = { account = "@fees", asset = market.quote, amount = fee }
+  end
+  self:fill(taker, units)
+  self:fill(maker, units)
+  self:post("trade", legs)
+  if maker.left == 0 then self:finish(maker, "filled") end
+  self:publish("trades",
+    { key = market.name, price = maker.price, units = units })
+end
+
+-- A refusal also undoes the trades that the order has made until then.
+function Book:place(order)
+  self:check_not_frozen(order.account)
+  self:add("held", order.account, self:cover(order, order.units))
+  order.left, order.time, order.state = order.units, self:time(), "open"
+  order = self.orders:put(order)
+  local fills, prices = 0, { max = order.price }
+  if order.side == "sell" then prices = { min = order.price } end
+  for maker in self.orders:by(OTHER[order.side], order.market):range(prices) do
+    fills = fills + 1
+    if order.mode == "post" then
+      self:refuse("would_trade", "the order would trade at once")
+    elseif fills > MAX_FILLS then
+      self:refuse("too_deep", "the order would meet too many others")
+    elseif maker.account == order.account then
+      self:finish(maker, "self_trade")
+    else
+      self:trade(order, maker)
+    end
+    if order.left == 0 then return self:finish(order, "filled") end
+  end
+  if order.mode == "fok" then
+    self:refuse("killed", "the order cannot be filled")
+  end
+  if order.mode == "ioc" then return self:finish(order, "cancelled") end
+  if order.expires then self:at(order.expires, "expire", order.id) end
+  return order
+end
+
+return Book

@@ -1,0 +1,167 @@
+-- SPDX-License-Identifier: MIT
+-- An exchange: what clients may call, and who may call it.
+require "raft.atomic"
+local args = require "raft.arguments"
+local callers = require "raft.callers"
+local service = require "raft.service"
+local Book, Checks = require "book", require "checks"
+local Exchange = service.new(Book, Checks)
+Exchange.commands = Checks.commands -- a part's generator is not inherited
+
+local NAME = args.text { max = 32, pattern = "[%w_@-]+", from = "open",
+  examples = { "ann", "bob", "eve" } }
+local ASSET = args.text { max = 15, pattern = "[%w_]+",
+  examples = { "BTC", "EUR" } }
+local MARKET = args.text { max = 32, from = "market" }
+local ID = args.whole { min = 1, from = "place" }
+local SIDE = args.choice { "buy", "sell" }
+local PRICE = args.whole { min = 1, max = 1e6 }
+local LEG = args.object { account = NAME, asset = ASSET,
+  amount = args.whole { min = -1e12, max = 1e12 } }
+local ORDER = args.object { account = NAME, market = MARKET, side = SIDE,
+  price = PRICE, units = args.whole { min = 1, max = 1e6 },
+  ttl = args.optional(args.duration { max = "365d" }),
+  mode = args.optional(args.choice { "ioc", "fok", "post" }) }
+local PAGE = args.optional(args.object { cursor = args.optional(args.text()),
+  limit = args.optional(args.whole { min = 1, max = 200 }),
+  below = args.optional(args.whole()) })
+
+local function who(self)
+  return self:caller() or self:refuse("denied", "you need a certificate")
+end
+
+local function is_operator(self)
+  return who(self) == (service.option(self, "operator") or "operator")
+end
+
+local function check_operator(self)
+  if not is_operator(self) then self:refuse("denied", "only the operator") end
+end
+
+local function own_account(self, name)
+  local account = self:account(name)
+  if account.owner == who(self) or is_operator(self) then return account end
+  self:refuse("denied", name .. " is not yours")
+end
+
+local function own_order(self, id)
+  local order = self.orders:get(id)
+    or self:refuse("no_order", "no order " .. id)
+  own_account(self, order.account)
+  return order
+end
+
+callers.restrict_events(Exchange, function(self, topic, event)
+  return topic == "trades" or own_account(self, event.account)
+end)
+
+args.command(Exchange, "market", { base = ASSET }, { quote = ASSET },
+  { fee_bp = args.whole { max = 1000 } })
+function Exchange.command:market(base, quote, fee_bp)
+  check_operator(self)
+  local name = base .. "-" .. quote
+  self.markets:put { name = name, base = base, quote = quote, fee_bp = fee_bp }
+  return name
+end
+
+args.command(Exchange, "open", { account = NAME })
+function Exchange.command:open(name)
+  if self.accounts:get(name) then self:refuse("exists", name .. " exists") end
+  self.accounts:put { name = name, owner = who(self) }
+  return name
+end
+
+args.command(Exchange, "deposit", { account = NAME }, { asset = ASSET },
+  { amount = args.whole { min = 1, max = 1e12 } })
+function Exchange.command:deposit(account, asset, amount)
+  check_operator(self)
+  return self:post("deposit", {
+    { account = "@bank", asset = asset, amount = -amount },
+    { account = account, asset = asset, amount = amount },
+  })
+end
+
+args.command(Exchange, "transfer",
+  { legs = args.list(LEG, { min = 2, max = 20 }) })
+function Exchange.command:transfer(legs)
+  for _, leg in ipairs(legs) do
+    if leg.amount <= 0 then own_account(self, leg.account) end
+  end
+  return self:post("transfer", legs)
+end
+
+args.command(Exchange, "place", { order = ORDER })
+function Exchange.command:place(order)
+  own_account(self, order.account)
+  if order.ttl then order.expires = self:time() + order.ttl end
+  return self:place(order)
+end
+
+args.command(Exchange, "cancel", { id = ID })
+function Exchange.command:cancel(id)
+  local order = own_order(self, id)
+  if order.state == "open" then return self:finish(order, "cancelled") end
+  self:refuse("closed", "the order is " .. order.state)
+end
+
+-- If the new order is refused, the old one keeps its place in the book.
+args.command(Exchange, "replace", { id = ID }, { price = PRICE })
+function Exchange.command:replace(id, price)
+  local old = Exchange.command.cancel(self, id)
+  return self:place { account = old.account, market = old.market,
+    side = old.side, price = price, units = old.left, expires = old.expires }
+end
+
+args.command(Exchange, "freeze", { account = NAME }, { on = args.boolean() })
+function Exchange.command:freeze(account, on)
+  check_operator(self)
+  self:account(account) -- must exist
+  self.accounts:update(account, { frozen = on })
+  if on then
+    for order in self.orders:by("open", account):range() do
+      self:finish(order, "cancelled")
+    end
+  end
+  return true
+end
+
+args.question(Exchange, "balance", { account = NAME }, { asset = ASSET })
+function Exchange.question:balance(account, asset)
+  own_account(self, account)
+  local balance = self:balance(account, asset)
+  return { total = balance.total, held = balance.held }
+end
+
+args.question(Exchange, "order", { id = ID })
+function Exchange.question:order(id)
+  local order = own_order(self, id)
+  if order.state == "open" then self:wait("order/" .. id) end
+  return order
+end
+
+args.question(Exchange, "orders", { account = NAME }, { page = PAGE })
+function Exchange.question:orders(account, page)
+  own_account(self, account)
+  return self.orders:by("account", account):page(page)
+end
+
+args.question(Exchange, "statement", { account = NAME }, { page = PAGE })
+function Exchange.question:statement(account, page)
+  own_account(self, account)
+  return self.legs:by("account", account):page(page)
+end
+
+args.question(Exchange, "depth", { market = MARKET }, { side = SIDE })
+function Exchange.question:depth(market, side)
+  local levels = {}
+  for order in self.orders:by(side, market):range() do
+    if #levels == 0 or levels[#levels].price ~= order.price then
+      if #levels == 10 then break end
+      table.insert(levels, { price = order.price, units = 0 })
+    end
+    levels[#levels].units = levels[#levels].units + order.left
+  end
+  return levels
+end
+
+return Exchange
