@@ -19,7 +19,7 @@ records.define(Book, "orders", {
 -- Returns the asset and the amount that an order holds for so many units.
 function Book:cover(order, units)
   local market = self.markets:get(order.market)
-    or self:refuse("no_market", "no market " .. order.market)
+  if not market then self:refuse("no_market", "no market " .. order.market) end
   if order.side == "buy" then return market.quote, units * order.price end
   return market.base, units
 end

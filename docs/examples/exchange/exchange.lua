@@ -46,7 +46,7 @@ end
 
 local function own_order(self, id)
   local order = self.orders:get(id)
-    or self:refuse("no_order", "no order " .. id)
+  if not order then self:refuse("no_order", "no order " .. id) end
   own_account(self, order.account)
   return order
 end
@@ -100,8 +100,10 @@ end
 args.command(Exchange, "cancel", { id = ID })
 function Exchange.command:cancel(id)
   local order = own_order(self, id)
-  if order.state == "open" then return self:finish(order, "cancelled") end
-  self:refuse("closed", "the order is " .. order.state)
+  if order.state ~= "open" then
+    self:refuse("closed", "the order is " .. order.state)
+  end
+  return self:finish(order, "cancelled")
 end
 
 -- If the new order is refused, the old one keeps its place in the book.

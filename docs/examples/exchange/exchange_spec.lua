@@ -1,35 +1,37 @@
 -- SPDX-License-Identifier: MIT
 local raft = require "raft"
 
-describe("the exchange", function()
-  local exchange
+local exchange
 
-  -- These two return the answer, or the code of a refusal.
-  local function as(caller, command)
-    local _, answer, code = exchange:propose(command, { caller = caller })
-    return code or answer
+-- These two return the answer, or the code of a refusal.
+local function as(caller, command)
+  local _, answer, code = exchange:propose(command, { caller = caller })
+  return code or answer
+end
+
+local function ask(caller, question)
+  local _, answer, code = exchange:query(question, { caller = caller })
+  return code or answer
+end
+
+local function place(who, side, price, units, more)
+  more = more or {}
+  return as(who, { "place", { account = who, market = "BTC-EUR", side = side,
+    price = price, units = units, ttl = more.ttl, mode = more.mode } })
+end
+
+local function start()
+  exchange = raft.unit "exchange.lua"
+  assert.equal("BTC-EUR", as("operator", { "market", "BTC", "EUR", 25 }))
+  for _, who in ipairs { "ann", "bob", "eve" } do
+    as(who, { "open", who })
+    as("operator", { "deposit", who, "EUR", 10000 })
+    as("operator", { "deposit", who, "BTC", 100 })
   end
+end
 
-  local function ask(caller, question)
-    local _, answer, code = exchange:query(question, { caller = caller })
-    return code or answer
-  end
-
-  local function place(who, side, price, units, more)
-    more = more or {}
-    return as(who, { "place", { account = who, market = "BTC-EUR", side = side,
-      price = price, units = units, ttl = more.ttl, mode = more.mode } })
-  end
-
-  before_each(function()
-    exchange = raft.unit "exchange.lua"
-    assert.equal("BTC-EUR", as("operator", { "market", "BTC", "EUR", 25 }))
-    for _, who in ipairs { "ann", "bob", "eve" } do
-      as(who, { "open", who })
-      as("operator", { "deposit", who, "EUR", 10000 })
-      as("operator", { "deposit", who, "BTC", 100 })
-    end
-  end)
+describe("the exchange's book", function()
+  before_each(start)
 
   it("matches by price, then time", function()
     place("ann", "sell", 101, 5)
@@ -64,6 +66,10 @@ describe("the exchange", function()
     exchange:advance "10min"
     assert.equal("expired", ask("ann", { "order", order.id }).state)
   end)
+end)
+
+describe("the exchange's accounting", function()
+  before_each(start)
 
   it("moves several legs, for the owner only", function()
     local legs = {

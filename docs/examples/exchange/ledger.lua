@@ -16,8 +16,9 @@ function Ledger:init()
 end
 
 function Ledger:account(name)
-  return self.accounts:get(name)
-    or self:refuse("no_account", "no account " .. name)
+  local account = self.accounts:get(name)
+  if not account then self:refuse("no_account", "no account " .. name) end
+  return account
 end
 
 function Ledger:check_not_frozen(name)
