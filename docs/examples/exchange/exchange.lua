@@ -109,7 +109,8 @@ end
 -- If the new order is refused, the old one keeps its place in the book.
 args.command(Exchange, "replace", { id = ID }, { price = PRICE })
 function Exchange.command:replace(id, price)
-  local old = Exchange.command.cancel(self, id)
+  local old = own_order(self, id)
+  Exchange.command.cancel(self, id)
   return self:place { account = old.account, market = old.market,
     side = old.side, price = price, units = old.left, expires = old.expires }
 end
