@@ -115,7 +115,8 @@ end
 local function run_tests(drive, path, given, commands)
   local ends = os.clock() + given.time / 1e6
   local function has_time()
-    return os.clock() < ends
+    drive.is_late = os.clock() >= ends
+    return not drive.is_late
   end
   return drive:members(commands, given.commands, has_time)
     and drive:check_commands()
@@ -157,6 +158,10 @@ local function remarks_of(path, given, drive, commands)
     remarks[#remarks + 1] = { place = path, text = ("%d of %d commands fail;"
       .. " the first at entry %d: %s"):format(drive.errors, #drive.entries,
       drive.first_error.index, drive.first_error.text) }
+  end
+  if drive.is_late then
+    remarks[#remarks + 1] = { place = path, text = "the time ran out, so some"
+      .. " calls were not tried; raise --limit-time, or lower --commands" }
   end
   if commands.refusal then
     remarks[#remarks + 1] = { place = path, text = "no question was answered;"

@@ -33,6 +33,7 @@ local warnings = require "raft.sim.warnings"
 --- command
 ---@field has_second_result boolean? apply has returned two values
 ---@field is_atomic boolean?
+---@field is_late boolean? the time limit has cut a test short
 ---@field watchers raft.lint.Watchers
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots

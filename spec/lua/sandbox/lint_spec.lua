@@ -202,7 +202,9 @@ describe("lint: commands #long", function()
 
   it("respect the requested count and time limit", function()
     assert.equal(10, run("order", { commands = 10 }).commands)
-    assert.equal(1, run("order", { time = "1us" }).commands)
+    local late = run("order", { time = "1us" })
+    assert.equal(1, late.commands)
+    assert.matches("the time ran out", json.encode(late.remarks))
   end)
 end)
 
