@@ -43,7 +43,7 @@ local SCALAR = { min = "number", max = "number", examples = "table",
 local BOUNDED = {
   whole = { "a whole number from %s to %s", max = EXACT_MAX, options = SCALAR },
   number = { "a number from %s to %s", max = EXACT_MAX, options = SCALAR },
-  duration = { "a duration from %s to %s", min = "0s", max = "36500d",
+  duration = { "a duration from %s to %s", min = "0s", max = "3650d",
     options = SCALAR },
   text = { "a text of %s to %s bytes", max = 1000, options = { min = "number",
     max = "number", examples = "table", from = "string", pattern = "string" } },

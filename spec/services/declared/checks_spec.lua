@@ -28,6 +28,15 @@ local function ask(rig, ...)
 end
 
 describe("the declared type", function()
+  it("duration has a default bound that self:at accepts", function()
+    assert.is_true(open([[local LONGEST = args.duration().max
+      function S.timer:ring() end
+      function S.command:set()
+        self:at(self:time(LONGEST), "ring")
+        return true
+      end]]):run "set")
+  end)
+
   -- 'gives' has pairs of what is sent and what arrives.
   for _, row in ipairs {
     { "args.text { min = 1, max = 3 }", takes = '"a" "007"',
