@@ -17,7 +17,11 @@ local attempts = {
 ---@alias raft.service.UnitKind "answer"|"write"|"read"|"watch"
 
 local own = attempts.own
-local call_unit, describe = atomic and atomic._call, atomic and atomic._describe
+local call_unit ---@type function
+local describe ---@type function
+if atomic then
+  call_unit, describe = atomic._call, atomic._describe
+end
 
 local function results(woken, ok, ...)
   if not ok then
