@@ -95,6 +95,18 @@ describe("the rules of raft.callers", function()
     assert.same({ 10, 11 }, cents_of(unit:events("ledger", ANN)))
   end)
 
+  it("let no prefix find out the keys of hidden events", function()
+    local unit = open_bank [[
+      function Bank.command:flood()
+        for _ = 1, 5 do
+          self:publish("ledger", { account = 2, key = "a", ("x"):rep(100000) })
+        end
+      end]]
+    assert(unit:propose { "flood" })
+    assert.same({ assert(unit:query({ "events", "ledger", "0-0", "a" }, ANN)) },
+      { unit:query({ "events", "ledger", "0-0", "b" }, ANN) })
+  end)
+
   it("hide what they fail at, and warn", function()
     local result = run([[
       callers.restrict_events(Bank, function(_, _, value)

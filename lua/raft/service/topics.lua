@@ -283,12 +283,14 @@ function topics.read(self, topic, position, prefix, may_read)
   local own, list, bytes = counters_of(self, topic), {}, 0
   local number, time = find(self, topic, own, position)
   local is_shown, is_spent = true, nil
+  -- Where an answer ends must not tell whether hidden events have the prefix.
+  local skipped_per_sent = may_read and 1 or SKIPPED_PER_SENT
   while number < own.last and bytes < ANSWER_BYTES and not is_spent do
     number = number + 1
     local event = self.events[slot(topic, number)]
     time = event[1]
     if prefix and not has_prefix(event[4], prefix) then
-      bytes = bytes + event[3] / SKIPPED_PER_SENT
+      bytes = bytes + event[3] / skipped_per_sent
     else
       bytes = bytes + event[3] -- hidden ones too, to bound the calls of rules
       if may_read then
