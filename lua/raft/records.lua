@@ -37,6 +37,15 @@ function hooks.init(fields, part)
   end
 end
 
+-- A restore takes the compact maps of a collection from what init has made.
+function hooks.check_init(fields, part)
+  for name in pairs(definitions_of[part] or {}) do
+    if not hooks.is_collection(fields[name]) then
+      error("init: " .. name .. " is a collection; do not assign to it", 0)
+    end
+  end
+end
+
 -- Gives the collections of an older version the definitions of this one.
 -- Returns the set of their names.
 function hooks.convert(self)

@@ -134,6 +134,7 @@ local function init(self, part, options)
   call_records(self, "init", made, part)
   if part.init then
     part.init(made, options)
+    call_records(self, "check_init", made, part)
   end
   for name, value in pairs(made) do
     if self[name] ~= nil then

@@ -68,6 +68,12 @@ describe("an upgrade of a collection", function()
     assert.same({ 0, 0, "nil" }, empty:ask "sizes")
   end)
 
+  it("fails if init replaces it", function()
+    local source = shop.source(BY_N, "function S:init() self.items = {} end")
+    assert.matches("init: items is a collection", (select(2, Rig.new(source))))
+    check_refused(shop.open(BY_N, ITEMS), source, "init: items is a collection")
+  end)
+
   it("renames it", function()
     local rig = shop.open(BY_N, ITEMS)
     rig:upgrade(OTHER .. migrate [[
