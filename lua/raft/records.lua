@@ -19,8 +19,10 @@ local records = {}
 
 local definitions_of = {} -- by part, then by name
 
--- What raft/service.lua calls, through the field "service.records" of a class.
+-- What raft/service.lua calls, even if no definition is left. Tools find it in
+-- the field "service.records" of a class.
 local hooks = {}
+state.records = hooks
 
 local function new_collection(name, given)
   return setmetatable(store.new(name, definition.read(given)), Collection)
@@ -49,16 +51,19 @@ end
 -- Gives the collections of an older version the definitions of this one.
 -- Returns the set of their names.
 function hooks.convert(self)
-  local is_defined = {}
+  local is_defined, name_of = {}, {}
   for _, part in ipairs(self._parts) do
     for name, given in pairs(definitions_of[part] or {}) do
       self[name] = self[name] or new_collection(name, given)
       if not hooks.is_collection(self[name]) then
         error("the field " .. name .. " is no collection yet; in migrate, take"
           .. " it out of the image, restore, and put its records", 0)
+      elseif name_of[self[name]] then
+        error(name_of[self[name]] .. " and " .. name .. " are the same"
+          .. " collection; to copy it, restore, and put its records", 0)
       end
       store.redefine(self[name], name, definition.read(given))
-      is_defined[name] = true
+      is_defined[name], name_of[self[name]] = true, name
     end
   end
   return is_defined
@@ -68,7 +73,10 @@ function hooks.upgraded(self)
   local is_defined = hooks.convert(self)
   for name, value in pairs(self) do
     if hooks.is_collection(value) and not is_defined[name] then
-      if value:count() > 0 then
+      if self._service.fields[name] then
+        error("the field " .. name .. " is still a collection; in migrate, give"
+          .. " image." .. name .. " its new value", 0)
+      elseif value:count() > 0 then
         error("the collection " .. name .. " has records, but no definition;"
           .. " to drop it, set image." .. name .. " = nil in migrate", 0)
       end

@@ -56,11 +56,10 @@ local Machine = { apply = dispatch.apply, query = dispatch.query,
 local migrate_of = {}
 local is_migrating = false
 
--- Calls a hook of raft/records.lua, if the service has collections.
-local function call_records(self, hook, ...)
-  local hooks = self["service.records"]
-  if hooks then
-    hooks[hook](...)
+-- Calls a hook of raft/records.lua, if the service has loaded it.
+local function call_records(hook, ...)
+  if state.records then
+    return state.records[hook](...)
   end
 end
 
@@ -76,7 +75,7 @@ end
 -- bindings/machine/versions/migrate.c calls this at the end of an upgrade.
 Machine["service.upgraded"] = function(self)
   timers.retry_errors(self._service.timers)
-  call_records(self, "upgraded", self)
+  call_records("upgraded", self)
 end
 
 function Machine:snapshot()
@@ -88,7 +87,8 @@ end
 local function like(fresh, value, done)
   if type(value) ~= "table" or fresh == null then
     return value
-  elseif type(fresh) == "userdata" then
+  elseif type(fresh) == "userdata" and not call_records("is_collection", value)
+  then
     return ordered.compact(value)
   elseif type(fresh) == "table" and not rawequal(done[fresh], value) then
     done[fresh] = value
@@ -116,7 +116,7 @@ function Machine:restore(image)
     self[name] = like(rawget(self, name), value, {})
   end
   if is_migrating then
-    call_records(self, "convert", self)
+    call_records("convert", self)
   end
   state.adopt(self, fresh)
   for kind in pairs(self._service.timers.kinds) do
@@ -131,10 +131,10 @@ classes.standard = { snapshot = Machine.snapshot, restore = Machine.restore }
 -- Runs a part's init, and adds the fields that it makes to the instance.
 local function init(self, part, options)
   local made = setmetatable({}, { __index = self })
-  call_records(self, "init", made, part)
+  call_records("init", made, part)
   if part.init then
     part.init(made, options)
-    call_records(self, "check_init", made, part)
+    call_records("check_init", made, part)
   end
   for name, value in pairs(made) do
     if self[name] ~= nil then

@@ -18,7 +18,9 @@ local topics = require "raft.service.topics"
 local turns = require "raft.service.turns"
 local values = require "raft.service.values"
 
-local state = {}
+local state = {
+  records = nil, ---@type table? the hooks of raft.records, if it is loaded
+}
 
 -- Grows when a library keeps further counts. Up to 1.0.0 it was not stored.
 local LAYOUT = 3

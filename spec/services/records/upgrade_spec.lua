@@ -74,6 +74,27 @@ describe("an upgrade of a collection", function()
     check_refused(shop.open(BY_N, ITEMS), source, "init: items is a collection")
   end)
 
+  it("fails if migrate gives it two names", function()
+    check_refused(shop.open(BY_N, ITEMS), shop.source(BY_N, OTHER .. migrate [[
+      image.other = image.items
+      self:restore(image)]]), "items and other are the same collection")
+  end)
+
+  it("fails if the last definition goes, and the module stays", function()
+    check_refused(shop.open(BY_N, ITEMS), 'require "raft.records"',
+      "items has records, but no definition")
+  end)
+
+  it("makes a plain field of it only in migrate", function()
+    local plain = OTHER .. "function S:init() self.items = service.compact()"
+      .. " end "
+    local rig = shop.open(BY_N, ITEMS)
+    check_refused(rig, plain, "items is still a collection")
+    check_refused(shop.open(BY_N), plain, "items is still a collection")
+    rig:upgrade(plain .. migrate "image.items = {} self:restore(image)")
+    assert.same({ 0, 0, "userdata" }, rig:ask "sizes")
+  end)
+
   it("renames it", function()
     local rig = shop.open(BY_N, ITEMS)
     rig:upgrade(OTHER .. migrate [[
