@@ -3,7 +3,7 @@
 -- selection.lua - reads a part of an index: ranges, counts and pages.
 --
 -- Each step searches from the last position, so writes disturb no loop. A
--- cursor is such a position in hexadecimal.
+-- cursor is the collection's name and such a position, in hexadecimal.
 
 local LAST = require("raft.records.sortable").LAST
 local ordered = require "raft.ordered"
@@ -46,13 +46,14 @@ for code = 0, 255 do
 end
 
 local function read_cursor(self, cursor)
-  local position = type(cursor) == "string" and cursor:gsub("..", BYTES)
-  if not position or #position * 2 ~= #cursor
-     or position:sub(1, #self.prefix) ~= self.prefix then
+  local bytes = type(cursor) == "string" and cursor:gsub("..", BYTES)
+  local head = self.store.name .. " "
+  if not bytes or #bytes * 2 ~= #cursor
+     or bytes:sub(1, #head + #self.prefix) ~= head .. self.prefix then
     running.refuse("invalid_cursor", "expected a cursor of this list of "
       .. self.store.name .. "; begin again without a cursor")
   end
-  return position
+  return bytes:sub(#head + 1)
 end
 
 -- Returns low and high, such that low <= position < high.
@@ -160,7 +161,8 @@ function Selection:page(options)
     local record = record_at(self, position, value)
     bytes = bytes + values.size(record)
     if #list == limit or bytes > store.RECORD_BYTES then
-      return { records = list, cursor = (last:gsub(".", HEX)) }
+      local cursor = (self.store.name .. " " .. last):gsub(".", HEX)
+      return { records = list, cursor = cursor }
     end
     list[#list + 1], last = record, position
   end

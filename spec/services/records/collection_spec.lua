@@ -207,6 +207,14 @@ describe("a page", function()
     assert.same({ 3 }, shop.column(page.records))
   end)
 
+  it("refuses the cursor of another collection", function()
+    local rig = shop.open({}, { {}, {} }, [[records.define(S, "other")
+      function S.question:other(options) return self.other:page(options) end]])
+    local cursor = rig:ask("page", { "key" }, { limit = 1 }).cursor
+    assert.same({ nil, "invalid_cursor" },
+      { rig:ask("other", { cursor = cursor }) })
+  end)
+
   it("checks the options of a client, and stays in its range", function()
     local rig = shop.open(BY_N, { { n = 1 }, { n = 1 }, { n = 2 }, { n = 2 } })
     local cursor = rig:ask("page", { "up" }, { limit = 1, cursor = null })
