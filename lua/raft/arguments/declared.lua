@@ -28,6 +28,16 @@ function declared.add(part, noun, name, list)
   return true
 end
 
+local function check_from(class, wanted, where)
+  if wanted.from and not class.command[wanted.from] then
+    error("raft.arguments: " .. where .. ": expected a command as from, got "
+      .. check.show(wanted.from), 0)
+  end
+  for _, inner in pairs(wanted.fields or { wanted.item }) do
+    check_from(class, inner, where)
+  end
+end
+
 --- Collects the declarations of all parts. Later builds call this function of a
 --- stored version (machine/generator.lua).
 ---@param class raft.Service
@@ -57,6 +67,13 @@ function declared.close(class)
   local all, mistake = declared.of(class)
   if mistake then
     error("raft.arguments: " .. mistake, 0)
+  end
+  for noun, lists in pairs(all) do
+    for name, list in pairs(lists) do
+      for _, argument in ipairs(list) do
+        check_from(class, argument.type, noun .. "." .. name)
+      end
+    end
   end
   of_class[class._parts], declared.is_closed = all, true
 end

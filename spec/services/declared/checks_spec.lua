@@ -194,6 +194,9 @@ describe("a declaration", function()
     { 'function S.init() args.command(S, "x") end', ":4: .*top of a file" },
     { 'args.command(S, "x", args.text())', ":4: .*one { name = type }" },
     { 'args.command(S, "x", { a = args.text })', ":4: .*a type such as" },
+    { 'function S.command.x() end args.command(S, "x", { a = args.list('
+      .. 'args.object { id = args.whole { from = "y" } }) })',
+      'command.x: expected a command as from, got "y"' },
     { "args.text { maximum = 1 }", ":4: .*one of the options" },
     { 'args.text { pattern = "a" }', ":4: .*examples" },
     { "args.whole { min = 2, max = 1 }", ":4: .*a max of at least min" },
