@@ -78,6 +78,14 @@ function declared.close(class)
   of_class[class._parts], declared.is_closed = all, true
 end
 
+---@param self raft.Service
+---@param noun "command"|"question"
+---@param name string
+---@return raft.arguments.List?
+function declared.find(self, noun, name)
+  return of_class[self._parts][noun][name]
+end
+
 --- Returns a call with checked arguments, or refuses it.
 ---@param self raft.Service
 ---@param handler function a question, a command, its guard or its retry_after
@@ -88,7 +96,7 @@ function declared.check(self, handler, call)
   if running.view and self.question[name] == handler then
     noun = "question"
   end
-  local list = of_class[self._parts][noun][name]
+  local list = declared.find(self, noun, name)
   if not list then
     return call
   end

@@ -50,7 +50,11 @@ local function handler_of(self, noun, list)
     error("expected a list that begins with the name of a " .. noun .. ": "
       .. table.concat(ordered.keys(self[noun]), ", "), 0)
   elseif list[9] ~= nil then
-    error(verb .. ": expected at most 7 arguments", 0)
+    local message = verb .. ": expected at most 7 arguments"
+    if running.declared and running.declared.find(self, noun, verb) then
+      running.refuse("invalid", message)
+    end
+    error(message, 0)
   end
   return handler
 end

@@ -87,6 +87,11 @@ describe("the refusal of a declared handler", function()
       ask(rig, {}, core.null, false))
   end)
 
+  it("covers more arguments than any handler can take", function()
+    assert.equal("echo: expected at most 7 arguments",
+      ask(echo "args.whole()", 1, 2, 3, 4, 5, 6, 7, 8))
+  end)
+
   it("is short and printable for any value or key", function()
     local rig = echo "args.object { n = args.whole() }"
     for _, text in ipairs { ("x"):rep(500000), '\27[2J\n"\0\255%s' } do
