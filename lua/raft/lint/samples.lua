@@ -130,8 +130,6 @@ local function edge(self, wanted)
   local bound = one_in(self, 2) and wanted.min or wanted.max
   if wanted.kind == "text" then
     return ("z"):rep(clamp(wanted, math.min(bound, self.room)))
-  elseif wanted.kind == "duration" and bound > 0 then
-    return math.max(bound, DURATIONS[1]) -- less is taken for seconds
   end
   return bound
 end
@@ -174,6 +172,10 @@ local function scalar(self, wanted, name)
     self.room = self.room - #value
   end
   self.used[name] = value
+  if wanted.kind == "duration" and fits(wanted, value) and value < DURATIONS[1]
+  then
+    return ("%.0fus"):format(value) -- the number would be taken for seconds
+  end
   return value
 end
 

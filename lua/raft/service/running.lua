@@ -100,6 +100,23 @@ function running.warn(subject, text)
     count = 1, is_of_init = not (running.entry or running.view) }
 end
 
+local had_unit = {} -- by microseconds; it decides only about warnings
+
+--- Notes a short duration that came as a text. Handlers may pass on its number.
+---@param us integer
+function running.trust_duration(us)
+  had_unit[us] = true
+end
+
+--- Warns of a number that looks like seconds, unless it stems from a text.
+---@param us number
+---@param text string
+function running.doubt_duration(us, text)
+  if not had_unit[us] then
+    running.warn("duration", text)
+  end
+end
+
 --- Notes an error after which the call goes on, for the log, lint and the
 --- simulator.
 ---@param noun "timer"|"ready"|"rule"

@@ -48,8 +48,10 @@ function values.duration(duration)
   if type(us) ~= "number" or not (us >= 0 and us < TIME_MAX) then
     invalid('a duration such as "30s", or microseconds', duration)
   elseif us == duration and us >= 1 and us <= SECONDS_MAX then
-    running.warn("duration", "the duration " .. tostring(us) .. " is in"
+    running.doubt_duration(us, "the duration " .. tostring(us) .. " is in"
       .. ' microseconds; for seconds, write "' .. tostring(us) .. 's"')
+  elseif us ~= duration and us <= SECONDS_MAX then
+    running.trust_duration(us)
   elseif may_cache and type(duration) == "string" then
     last_text, last_us = duration, us
   end

@@ -4,6 +4,7 @@
 
 local Commands = require "raft.lint.commands"
 local Rig = require "spec.services.rig"
+local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 local workshop = require "spec.support.workshop"
 
@@ -54,7 +55,7 @@ describe("generated calls", function()
       seen[call[2]], seen[call[3]], seen[call[4]] = true, true, true
     end
     for _, edge in ipairs { -7e9, 1e15, "", "zzzzzzzzz", true, false,
-      require("raft").null } do
+      raft.null } do
       assert.is_true(seen[edge], tostring(edge))
     end
     assert.same(done.all[30], drive(source, 30).all[30])
@@ -99,6 +100,23 @@ describe("generated calls", function()
       end]], 300)
     assert.is_true(#done.use > 45, #done.use)
     assert.is_true(refused.denied > 20)
+  end)
+
+  it("have short durations that cause no warning #slow", function()
+    local source = [[require "raft.atomic"
+      args.command(S, "set", { ttl = args.duration { max = "5ms" } })
+      function S.command:set(ttl) self:after(ttl, "ring") end
+      function S.timer.ring() end]]
+    local path = workshop.write(Rig.file_of(ARGS .. source))
+    finally(function() os.remove(path) end)
+    local unit = raft.unit(path)
+    assert(unit:propose { "set", "3ms" })
+    for _, call in ipairs(drive(source, 5).set) do
+      assert(unit:propose(call))
+    end
+    assert.error_matches(function() unit:propose { "set", 30 } end,
+      "30 is in microseconds")
+    unit:close()
   end)
 
   it("are not made from a wrong declaration, whose line sim shows", function()
