@@ -79,6 +79,7 @@ end
 ---@param rule fun(self: raft.Service, topic: string): any
 function callers.restrict_topics(part, rule)
   add(topic_rules, "callers.restrict_topics", part, rule, "function")
+  running.has_rules = true
 end
 
 --- Hides each event from a reader unless a rule returns true.
@@ -86,6 +87,7 @@ end
 ---@param rule fun(self: raft.Service, topic: string, value: any): any
 function callers.restrict_events(part, rule)
   add(event_rules, "callers.restrict_events", part, rule, "function")
+  running.has_rules = true
 end
 
 --- Lists the names under which lint and the simulator call a service.

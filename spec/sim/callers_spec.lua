@@ -106,6 +106,18 @@ describe("generated calls", function()
       end]]).finding)
   end)
 
+  it("read the events that rules judge #once #slow", function()
+    local source = DOOR:format(LISTED .. [[
+      function S.command:close() self:publish("to " .. who(self), {}) end
+      callers.restrict_events(S, function(_, _, value) return value.a.b end)]])
+    local command = open_command()
+    command:write("door.lua", source)
+    assert.matches("Lua error in a rule for the topic to ",
+      check(source).warnings[1].text)
+    local _, out, err = command:sim "door.lua --seed 1"
+    assert.matches("Lua error in a rule for the topic to ", out .. err)
+  end)
+
   it("pass the manual's bank #once #slow", function()
     assert.is_nil(check(bank.SOURCE, 60).finding)
     local command = open_command()

@@ -145,10 +145,7 @@ local function await_client(self, generator)
   self.commands.generator = generator
 end
 
-local STEPS = {}
-
-function STEPS.call(self, generator)
-  await_client(self, generator)
+local function send_drawn(self, generator)
   local value, message, is_question = self.commands:draw()
   if message then
     error("commands() raised: " .. message, 0)
@@ -156,14 +153,25 @@ function STEPS.call(self, generator)
   send(self, generator, is_question and "query" or "propose", value)
 end
 
+local STEPS = {}
+
+function STEPS.call(self, generator)
+  await_client(self, generator)
+  send_drawn(self, generator)
+end
+
 function STEPS.ask(self, generator)
   local commands = self.commands
-  local handlers = commands.handlers
-  if commands.asked or handlers.command[1] and not handlers.question[1] then
-    return STEPS.call(self, generator)
-  end
+  local handlers, handle = commands.handlers, self.cluster.handle
   await_client(self, generator)
-  send(self, generator, "query", commands:question())
+  local reading = handle.notes and commands:reading(handle:notes())
+  if reading then
+    send(self, generator, "query", reading)
+  elseif commands.asked or handlers.command[1] and not handlers.question[1] then
+    send_drawn(self, generator)
+  else
+    send(self, generator, "query", commands:question())
+  end
 end
 
 -- ---- faults ----------------------------------------------------------------

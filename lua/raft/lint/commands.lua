@@ -219,6 +219,23 @@ function Commands:question()
   return invent(self, "question")
 end
 
+--- Half of the time, returns a question that runs the rules of raft.callers.
+---@param notes table[] of a watched machine; without rules they have no topics
+---@return table? question
+function Commands:reading(notes)
+  local found = {}
+  for _, note in ipairs(notes) do
+    if note.kind == "topic" then
+      found[#found + 1] = note
+    end
+  end
+  if found[1] and self.generator:number(2) == 1 then
+    local note = self:pick(found)
+    self.named = self.generator:number(2) == 1 and note.caller or nil
+    return { "events", note.topic, "0-0" }
+  end
+end
+
 --- Chooses the caller of the latest command or question.
 ---@return string? name nil: a client without a name
 function Commands:caller()

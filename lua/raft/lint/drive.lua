@@ -283,7 +283,7 @@ end
 -- Runs a query on one instance, and checks that the query does not change the
 -- instance's state.
 local function ask(self, commands, handle, index)
-  local question = commands:question()
+  local question = commands:reading(handle:notes()) or commands:question()
   local status, message = handle:query(question, { client = commands:caller() })
   if not status then
     return self:found("halts", "asked " .. Drive.show(question) .. ": "

@@ -25,6 +25,7 @@ local running = {
   caught = {}, ---@type { noun: string, name: string, error: any }[]
   fired = {}, ---@type string[] the kind of each timer that the entry has run
   declared = nil, ---@type table? raft.arguments.declared, if it is loaded
+  has_rules = false, -- of raft.callers; tests then read events
   NO_TIME = "time: there is none yet in init",
 }
 

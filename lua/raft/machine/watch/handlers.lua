@@ -10,6 +10,7 @@ local handlers = {}
 
 local NOUNS = { "command", "question", "timer" }
 local SHOWN_BYTES = 200
+local TOPICS_MAX = 4 -- of one handler
 
 local function count(watcher, noun, name, handler, outcome)
   local call = watcher.call
@@ -55,6 +56,17 @@ end
 local function count_timers(watcher)
   for _, kind in ipairs(watcher.library.running.fired or {}) do
     count(watcher, "timer", kind, watcher.class.timer[kind], "ok")
+  end
+end
+
+-- Notes the first topics that each handler wakes, for Commands:reading.
+local function note_topics(watcher, call)
+  local running = watcher.library.running
+  for i = 1, math.min(#running.woken, TOPICS_MAX) do
+    local key = string.format("topic %d %s", i,
+      call.name or running.fired[1] or "")
+    watcher.host.note(key, { kind = "topic", key = key,
+      topic = running.woken[i], caller = running.caller }, 0)
   end
 end
 
@@ -111,6 +123,9 @@ function handlers.new(watcher)
     if counts then
       count_timers(watcher)
       pass_on(watcher, counts)
+      if watcher.library.running.has_rules then
+        note_topics(watcher, call)
+      end
     end
   end
   return check
