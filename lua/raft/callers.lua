@@ -29,6 +29,7 @@ local function add(lists, where, part, item, wanted)
   end
   lists[part] = lists[part] or {}
   table.insert(lists[part], item)
+  running.has_rules = running.has_rules or lists ~= test_names
 end
 
 local function of_all_parts(lists, class)
@@ -79,7 +80,6 @@ end
 ---@param rule fun(self: raft.Service, topic: string): any
 function callers.restrict_topics(part, rule)
   add(topic_rules, "callers.restrict_topics", part, rule, "function")
-  running.has_rules = true
 end
 
 --- Hides each event from a reader unless a rule returns true.
@@ -87,7 +87,6 @@ end
 ---@param rule fun(self: raft.Service, topic: string, value: any): any
 function callers.restrict_events(part, rule)
   add(event_rules, "callers.restrict_events", part, rule, "function")
-  running.has_rules = true
 end
 
 --- Lists the names under which lint and the simulator call a service.

@@ -55,6 +55,9 @@ function declared.of(class)
           return all, noun .. "." .. name .. " is declared twice"
         end
         all[noun][name] = one.list
+        for _, argument in ipairs(one.list) do
+          check_from(class, argument.type, noun .. "." .. name)
+        end
       end
     end
   end
@@ -67,13 +70,6 @@ function declared.close(class)
   local all, mistake = declared.of(class)
   if mistake then
     error("raft.arguments: " .. mistake, 0)
-  end
-  for noun, lists in pairs(all) do
-    for name, list in pairs(lists) do
-      for _, argument in ipairs(list) do
-        check_from(class, argument.type, noun .. "." .. name)
-      end
-    end
   end
   of_class[class._parts], declared.is_closed = all, true
 end

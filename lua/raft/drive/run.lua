@@ -145,7 +145,10 @@ local function await_client(self, generator)
   self.commands.generator = generator
 end
 
-local function send_drawn(self, generator)
+local STEPS = {}
+
+function STEPS.call(self, generator)
+  await_client(self, generator)
   local value, message, is_question = self.commands:draw()
   if message then
     error("commands() raised: " .. message, 0)
@@ -153,25 +156,17 @@ local function send_drawn(self, generator)
   send(self, generator, is_question and "query" or "propose", value)
 end
 
-local STEPS = {}
-
-function STEPS.call(self, generator)
-  await_client(self, generator)
-  send_drawn(self, generator)
-end
-
 function STEPS.ask(self, generator)
   local commands = self.commands
   local handlers, handle = commands.handlers, self.cluster.handle
-  await_client(self, generator)
+  commands.generator = generator
   local reading = handle.notes and commands:reading(handle:notes())
-  if reading then
-    send(self, generator, "query", reading)
-  elseif commands.asked or handlers.command[1] and not handlers.question[1] then
-    send_drawn(self, generator)
-  else
-    send(self, generator, "query", commands:question())
+  local has_none = handlers.command[1] and not handlers.question[1]
+  if not reading and (commands.asked or has_none) then
+    return STEPS.call(self, generator)
   end
+  await_client(self, generator)
+  send(self, generator, "query", reading or commands:question())
 end
 
 -- ---- faults ----------------------------------------------------------------
