@@ -50,8 +50,8 @@ describe("luaraft dev #long", function ()
     dev:expect "version 2 runs"
     add "function Seats.question:word() return { extra.word, self.added } end"
     Runner.edit(seats, "self.owners = {}", "self.added, self.owners = 7, {}")
-    assert.matches("runs, with the state kept", dev:type "#")
-    assert.equal('["one",7]', dev:type "word")
+    dev.child:write "word\n" -- its echo may come before or after the reload
+    dev:expect 'runs, with the state kept.-\n%["one",7%]\n'
     Runner.edit(dir .. "/extra.lua", "one", "two")
     dev:expect "runs, with the state kept"
     assert.equal('["two",7]', dev:type "word")
