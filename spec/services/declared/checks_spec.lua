@@ -92,6 +92,15 @@ describe("the refusal of a declared handler", function()
       ask(echo "args.whole()", 1, 2, 3, 4, 5, 6, 7, 8))
   end)
 
+  it("comes for any value with over 32 nested tables", function()
+    local rig, value = echo "args.any()", {}
+    for _ = 2, 32 do
+      value = { value }
+    end
+    assert.same(value, (rig:ask("echo", value)))
+    assert.same({ nil, "too_large" }, { rig:ask("echo", { value }) })
+  end)
+
   it("is short and printable for any value or key", function()
     local rig = echo "args.object { n = args.whole() }"
     for _, text in ipairs { ("x"):rep(500000), '\27[2J\n"\0\255%s' } do
@@ -139,6 +148,15 @@ describe("a declaration", function()
     rig:upgrade(ARGS .. GATE:gsub("duration%(%)", 'duration { max = "1s" }'))
     assert.is_true(rig:ask("line.turn", ticket))
     assert.same({ nil, "invalid" }, { rig:run("line.try", PASS, ticket) })
+  end)
+
+  it("takes equal steps whatever durations it has seen", function()
+    local rig = open [[local atomic = require "raft.atomic"
+      args.command(S, "set", { ttl = args.duration() })
+      function S.command:set() return atomic.steps() end]]
+    local steps = assert(rig:run("set", 3000))
+    assert.equal(assert(rig:run("set", "3ms")), rig:run("set", "3ms"))
+    assert.equal(steps, rig:run("set", 3000))
   end)
 
   it("leaves other handlers and direct calls alone", function()

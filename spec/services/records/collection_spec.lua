@@ -124,6 +124,17 @@ describe("a collection", function()
     assert.equal(before, rig.machine:digest())
   end)
 
+  it("cannot be written by a question", function()
+    local rig = shop.open({}, { {} }, [[function S.question:try(name, a, b)
+      self.items[name](self.items, unpack { a, b })
+    end]])
+    local writes = { put = { {} }, update = { 1, {} }, delete = { 1 } }
+    for name, given in pairs(writes) do
+      assert.matches(name .. ": expected a command",
+        (select(2, rig:ask("try", name, given[1], given[2]))))
+    end
+  end)
+
   it("lets a loop move and delete records", function()
     local rig = shop.open(BY_N, { { n = 1 }, { n = 2 }, { n = 3 } }, [[
       function S.command:raise()

@@ -95,6 +95,30 @@ describe("an upgrade of a collection", function()
     assert.same({ 0, 0, "userdata" }, rig:ask "sizes")
   end)
 
+  it("numbers new records after those that had their own ids", function()
+    local rig = shop.open({ key = { "id" } }, { { id = 1 }, { id = 7 } })
+    rig:upgrade(shop.source {})
+    assert.same({ id = 8 }, (rig:run("put", {})))
+  end)
+
+  it("rebuilds an index of which only 'where' differs", function()
+    local function only(n)
+      return { indexes = { some = { "id", where = { n = n } } } }
+    end
+    local rig = shop.open(only(5), ITEMS)
+    rig:upgrade(shop.source(only(4)))
+    assert.same({ 2 }, shop.column(rig:ask("range", { "some" })))
+  end)
+
+  it("frees the old rows while it changes the key", function()
+    local rig = shop.open({}, ITEMS)
+    assert(rig:upgrade(shop.source({ key = { "n", "id" } }, migrate [[
+      local old = image.items.rows
+      self:restore(image)
+      assert(require("raft.ordered").count(old) == 0)]])))
+    assert.same({ 2, 1, 3 }, shop.column(rig:ask("range", { "key" })))
+  end)
+
   it("renames it", function()
     local rig = shop.open(BY_N, ITEMS)
     rig:upgrade(OTHER .. migrate [[
