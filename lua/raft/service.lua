@@ -87,8 +87,9 @@ end
 local function like(fresh, value, done)
   if type(value) ~= "table" or fresh == null then
     return value
-  elseif type(fresh) == "userdata" then
-    return call_records("is_collection", value) and value or ordered.compact(value)
+  elseif type(fresh) == "userdata"
+     and not call_records("is_collection", value) then
+    return ordered.compact(value)
   elseif type(fresh) == "table" and not rawequal(done[fresh], value) then
     done[fresh] = value
     for _, key in ipairs(ordered.keys(fresh)) do
