@@ -25,6 +25,7 @@ local running = {
   caught = {}, ---@type { noun: string, name: string, error: any }[]
   fired = {}, ---@type string[] the kind of each timer that the entry has run
   declared = nil, ---@type table? raft.arguments.declared, if it is loaded
+  has_rules = false, -- of raft.callers; tests then read events
   NO_TIME = "time: there is none yet in init",
 }
 
@@ -98,6 +99,23 @@ function running.warn(subject, text)
   end
   running.warnings[#running.warnings + 1] = { subject = subject, text = text,
     count = 1, is_of_init = not (running.entry or running.view) }
+end
+
+local had_unit = {} -- by microseconds; it decides only about warnings
+
+--- Notes a short duration that came as a text. Handlers may pass on its number.
+---@param us integer
+function running.trust_duration(us)
+  had_unit[us] = true
+end
+
+--- Warns of a number that looks like seconds, unless it stems from a text.
+---@param us number
+---@param text string
+function running.doubt_duration(us, text)
+  if not had_unit[us] then
+    running.warn("duration", text)
+  end
 end
 
 --- Notes an error after which the call goes on, for the log, lint and the

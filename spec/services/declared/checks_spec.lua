@@ -96,6 +96,20 @@ describe("the refusal of a declared handler", function()
       ask(rig, {}, core.null, false))
   end)
 
+  it("covers more arguments than any handler can take", function()
+    assert.equal("echo: expected at most 7 arguments",
+      ask(echo "args.whole()", 1, 2, 3, 4, 5, 6, 7, 8))
+  end)
+
+  it("comes for any value with over 32 nested tables", function()
+    local rig, value = echo "args.any()", {}
+    for _ = 2, 32 do
+      value = { value }
+    end
+    assert.same(value, (rig:ask("echo", value)))
+    assert.same({ nil, "too_large" }, { rig:ask("echo", { value }) })
+  end)
+
   it("is short and printable for any value or key", function()
     local rig = echo "args.object { n = args.whole() }"
     for _, text in ipairs { ("x"):rep(500000), '\27[2J\n"\0\255%s' } do
@@ -143,6 +157,15 @@ describe("a declaration", function()
     rig:upgrade(ARGS .. GATE:gsub("duration%(%)", 'duration { max = "1s" }'))
     assert.is_true(rig:ask("line.turn", ticket))
     assert.same({ nil, "invalid" }, { rig:run("line.try", PASS, ticket) })
+  end)
+
+  it("takes equal steps whatever durations it has seen", function()
+    local rig = open [[local atomic = require "raft.atomic"
+      args.command(S, "set", { ttl = args.duration() })
+      function S.command:set() return atomic.steps() end]]
+    local steps = assert(rig:run("set", 3000))
+    assert.equal(assert(rig:run("set", "3ms")), rig:run("set", "3ms"))
+    assert.equal(steps, rig:run("set", 3000))
   end)
 
   it("leaves other handlers and direct calls alone", function()
@@ -203,6 +226,9 @@ describe("a declaration", function()
     { 'function S.init() args.command(S, "x") end', ":4: .*top of a file" },
     { 'args.command(S, "x", args.text())', ":4: .*one { name = type }" },
     { 'args.command(S, "x", { a = args.text })', ":4: .*a type such as" },
+    { 'function S.command.x() end args.command(S, "x", { a = args.list('
+      .. 'args.object { id = args.whole { from = "y" } }) })',
+      'command.x: expected a command as from, got "y"' },
     { "args.text { maximum = 1 }", ":4: .*one of the options" },
     { 'args.text { pattern = "a" }', ":4: .*examples" },
     { "args.whole { min = 2, max = 1 }", ":4: .*a max of at least min" },

@@ -124,6 +124,17 @@ describe("a collection", function()
     assert.equal(before, rig.machine:digest())
   end)
 
+  it("cannot be written by a question", function()
+    local rig = shop.open({}, { {} }, [[function S.question:try(name, a, b)
+      self.items[name](self.items, unpack { a, b })
+    end]])
+    local writes = { put = { {} }, update = { 1, {} }, delete = { 1 } }
+    for name, given in pairs(writes) do
+      assert.matches(name .. ": expected a command",
+        (select(2, rig:ask("try", name, given[1], given[2]))))
+    end
+  end)
+
   it("lets a loop move and delete records", function()
     local rig = shop.open(BY_N, { { n = 1 }, { n = 2 }, { n = 3 } }, [[
       function S.command:raise()
@@ -205,6 +216,14 @@ describe("a page", function()
     assert.same({ 1, 2 }, shop.column(page.records))
     page = rig:ask("page", { "key" }, { cursor = page.cursor })
     assert.same({ 3 }, shop.column(page.records))
+  end)
+
+  it("refuses the cursor of another collection", function()
+    local rig = shop.open({}, { {}, {} }, [[records.define(S, "other")
+      function S.question:other(options) return self.other:page(options) end]])
+    local cursor = rig:ask("page", { "key" }, { limit = 1 }).cursor
+    assert.same({ nil, "invalid_cursor" },
+      { rig:ask("other", { cursor = cursor }) })
   end)
 
   it("checks the options of a client, and stays in its range", function()

@@ -68,6 +68,57 @@ describe("an upgrade of a collection", function()
     assert.same({ 0, 0, "nil" }, empty:ask "sizes")
   end)
 
+  it("fails if init replaces it", function()
+    local source = shop.source(BY_N, "function S:init() self.items = {} end")
+    assert.matches("init: items is a collection", (select(2, Rig.new(source))))
+    check_refused(shop.open(BY_N, ITEMS), source, "init: items is a collection")
+  end)
+
+  it("fails if migrate gives it two names", function()
+    check_refused(shop.open(BY_N, ITEMS), shop.source(BY_N, OTHER .. migrate [[
+      image.other = image.items
+      self:restore(image)]]), "items and other are the same collection")
+  end)
+
+  it("fails if the last definition goes, and the module stays", function()
+    check_refused(shop.open(BY_N, ITEMS), 'require "raft.records"',
+      "items has records, but no definition")
+  end)
+
+  it("makes a plain field of it only in migrate", function()
+    local plain = OTHER .. "function S:init() self.items = service.compact()"
+      .. " end "
+    local rig = shop.open(BY_N, ITEMS)
+    check_refused(rig, plain, "items is still a collection")
+    check_refused(shop.open(BY_N), plain, "items is still a collection")
+    rig:upgrade(plain .. migrate "image.items = {} self:restore(image)")
+    assert.same({ 0, 0, "userdata" }, rig:ask "sizes")
+  end)
+
+  it("numbers new records after those that had their own ids", function()
+    local rig = shop.open({ key = { "id" } }, { { id = 1 }, { id = 7 } })
+    rig:upgrade(shop.source {})
+    assert.same({ id = 8 }, (rig:run("put", {})))
+  end)
+
+  it("rebuilds an index of which only 'where' differs", function()
+    local function only(n)
+      return { indexes = { some = { "id", where = { n = n } } } }
+    end
+    local rig = shop.open(only(5), ITEMS)
+    rig:upgrade(shop.source(only(4)))
+    assert.same({ 2 }, shop.column(rig:ask("range", { "some" })))
+  end)
+
+  it("frees the old rows while it changes the key", function()
+    local rig = shop.open({}, ITEMS)
+    assert(rig:upgrade(shop.source({ key = { "n", "id" } }, migrate [[
+      local old = image.items.rows
+      self:restore(image)
+      assert(require("raft.ordered").count(old) == 0)]])))
+    assert.same({ 2, 1, 3 }, shop.column(rig:ask("range", { "key" })))
+  end)
+
   it("renames it", function()
     local rig = shop.open(BY_N, ITEMS)
     rig:upgrade(OTHER .. migrate [[
