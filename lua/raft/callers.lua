@@ -29,6 +29,7 @@ local function add(lists, where, part, item, wanted)
   end
   lists[part] = lists[part] or {}
   table.insert(lists[part], item)
+  running.has_rules = running.has_rules or lists ~= test_names
 end
 
 local function of_all_parts(lists, class)

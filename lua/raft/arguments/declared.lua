@@ -28,6 +28,16 @@ function declared.add(part, noun, name, list)
   return true
 end
 
+local function check_from(class, wanted, where)
+  if wanted.from and not class.command[wanted.from] then
+    error("raft.arguments: " .. where .. ": expected a command as from, got "
+      .. check.show(wanted.from), 0)
+  end
+  for _, inner in pairs(wanted.fields or { wanted.item }) do
+    check_from(class, inner, where)
+  end
+end
+
 --- Collects the declarations of all parts. Later builds call this function of a
 --- stored version (machine/generator.lua).
 ---@param class raft.Service
@@ -45,6 +55,9 @@ function declared.of(class)
           return all, noun .. "." .. name .. " is declared twice"
         end
         all[noun][name] = one.list
+        for _, argument in ipairs(one.list) do
+          check_from(class, argument.type, noun .. "." .. name)
+        end
       end
     end
   end
@@ -61,6 +74,14 @@ function declared.close(class)
   of_class[class._parts], declared.is_closed = all, true
 end
 
+---@param self raft.Service
+---@param noun "command"|"question"
+---@param name string
+---@return raft.arguments.List?
+function declared.find(self, noun, name)
+  return of_class[self._parts][noun][name]
+end
+
 --- Returns a call with checked arguments, or refuses it.
 ---@param self raft.Service
 ---@param handler function a question, a command, its guard or its retry_after
@@ -71,7 +92,7 @@ function declared.check(self, handler, call)
   if running.view and self.question[name] == handler then
     noun = "question"
   end
-  local list = of_class[self._parts][noun][name]
+  local list = declared.find(self, noun, name)
   if not list then
     return call
   end

@@ -158,12 +158,15 @@ end
 
 function STEPS.ask(self, generator)
   local commands = self.commands
-  local handlers = commands.handlers
-  if commands.asked or handlers.command[1] and not handlers.question[1] then
+  local handlers, handle = commands.handlers, self.cluster.handle
+  commands.generator = generator
+  local reading = handle.notes and commands:reading(handle:notes())
+  local has_none = handlers.command[1] and not handlers.question[1]
+  if not reading and (commands.asked or has_none) then
     return STEPS.call(self, generator)
   end
   await_client(self, generator)
-  send(self, generator, "query", commands:question())
+  send(self, generator, "query", reading or commands:question())
 end
 
 -- ---- faults ----------------------------------------------------------------

@@ -33,6 +33,7 @@ local warnings = require "raft.sim.warnings"
 --- command
 ---@field has_second_result boolean? apply has returned two values
 ---@field is_atomic boolean?
+---@field is_late boolean? the time limit has cut a test short
 ---@field watchers raft.lint.Watchers
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots
@@ -283,7 +284,7 @@ end
 -- Runs a query on one instance, and checks that the query does not change the
 -- instance's state.
 local function ask(self, commands, handle, index)
-  local question = commands:question()
+  local question = commands:reading(handle:notes()) or commands:question()
   local status, message = handle:query(question, { client = commands:caller() })
   if not status then
     return self:found("halts", "asked " .. Drive.show(question) .. ": "
