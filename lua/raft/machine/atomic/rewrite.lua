@@ -6,7 +6,7 @@
 --   while c do      while c do B();       also for, repeat, goto and functions
 --   a.b[f()] = v    do local t,k,x=a.b,f(),v; B(t,k,"field 'b'") t[k]=x end
 --   upvalue = v     do local x=v; B("upvalue",upvalue) upvalue=x end
---   return { a }    B(true,5); return { a }       any statement that makes objects
+--   return { a }    B(true,5); return { a }      also for a new function
 --   s .. v          B(s .. v)
 --
 -- Lua itself still does each write, so metamethods and their errors are as
