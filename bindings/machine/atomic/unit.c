@@ -130,6 +130,7 @@ void machine_unit_abort (struct machine_job *job) {
   if (job->self->journal.units > 0 && job->self->halted == RAFT_OK) {
     (void)machine_protected_call (job, body_abort);
   }
+  (void)machine_steps_count (&job->self->steps, false);
 }
 
 /* ---- handlers as units ------------------------------------------------- */

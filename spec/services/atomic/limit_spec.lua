@@ -86,6 +86,12 @@ describe("raft.atomic ends the loop", function()
     assert.matches("1000000 steps", (select(2, rig:run())))
   end)
 
+  it("and does not count the snapshot that follows", function()
+    local rig = open "while true do end end function M:restore()"
+    assert.same({ nil, LOOP }, { rig:run() })
+    assert(rig.machine:snapshot())
+  end)
+
   it("in the __tostring of an error", function()
     fails_with("an error without a text", [[error(setmetatable({},
       { __tostring = function() while true do end end }))]])
