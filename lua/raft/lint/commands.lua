@@ -225,7 +225,7 @@ end
 function Commands:reading(notes)
   local found = {}
   for _, note in ipairs(notes) do
-    if note.kind == "topic" then
+    if note.kind == "woken" then
       found[#found + 1] = note
     end
   end

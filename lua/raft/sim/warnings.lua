@@ -26,7 +26,7 @@ local warnings = {}
 
 local SHOWN_MAX = 50
 local NO_WARNINGS = { calls = true, invariant = true, suspect = true,
-  topic = true, -- watch/handlers.lua
+  woken = true, -- watch/handlers.lua
   undone = true, cut = true, runaway = true } -- these three: watch/undos.lua
 
 -- A machine's texts may quote any bytes that a client has sent.

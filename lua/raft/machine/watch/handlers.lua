@@ -63,9 +63,9 @@ end
 local function note_topics(watcher, call)
   local running = watcher.library.running
   for i = 1, math.min(#running.woken, TOPICS_MAX) do
-    local key = string.format("topic %d %s", i,
+    local key = string.format("woken %d %s", i,
       call.name or running.fired[1] or "")
-    watcher.host.note(key, { kind = "topic", key = key,
+    watcher.host.note(key, { kind = "woken", key = key,
       topic = running.woken[i], caller = running.caller }, 0)
   end
 end
