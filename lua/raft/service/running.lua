@@ -103,7 +103,8 @@ end
 
 local had_unit = {} -- by microseconds; it decides only about warnings
 
---- Notes a short duration that came as a text. Handlers may pass on its number.
+--- Notes a short duration that came as a text. A declared handler gets only its
+-- number, and may pass that on.
 ---@param us integer
 function running.trust_duration(us)
   had_unit[us] = true
