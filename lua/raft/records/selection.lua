@@ -46,9 +46,9 @@ for code = 0, 255 do
 end
 
 local function read_cursor(self, cursor)
-  local bytes = type(cursor) == "string" and cursor:gsub("..", BYTES)
+  local bytes = type(cursor) == "string" and cursor:gsub("..", BYTES) or ""
   local head = self.store.name .. " "
-  if not bytes or #bytes * 2 ~= #cursor
+  if bytes == "" or #bytes * 2 ~= #cursor
      or bytes:sub(1, #head + #self.prefix) ~= head .. self.prefix then
     running.refuse("invalid_cursor", "expected a cursor of this list of "
       .. self.store.name .. "; begin again without a cursor")

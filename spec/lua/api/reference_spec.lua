@@ -217,11 +217,11 @@ describe("docs/reference.md #once", function ()
     local file = assert(io.open "docs/reference.md")
     local page = file:read "*a"
     file:close()
+    local is_library = require("raft.machine.code").is_library
     for entry in require "lfs".dir "lua/raft" do
       local name = entry:match "^(.*)%.lua$"
       assert.truthy(not name or name == "init" or THINGS.raft[name]
-        or name:find "^services?$" and page:find("`raft." .. name .. "`")
-        or name == "records" and page:find "`raft.records`"
+        or is_library("raft." .. name) and page:find("`raft." .. name .. "`")
         or page:find("| `raft." .. name .. "` |", 1, true), name)
     end
   end)
