@@ -81,7 +81,7 @@ static bool is_count (lua_State *L, int index) {
 }
 
 struct machine_held machine_read_held (lua_State *L) {
-  struct machine_held held = { 0, 0 };
+  struct machine_held held = { 0, 0, false };
   if (!machine_push_method (L, METHOD_OPENED)) {
     return held;
   }
@@ -90,6 +90,7 @@ struct machine_held machine_read_held (lua_State *L) {
     (void)luaL_error (L, "machine: expected an index from opened(), got a %s",
                       luaL_typename (L, -2));
   }
+  held.has_files = true;
   held.index = (raft_index)lua_tonumber (L, -2);
   held.version = is_count (L, -1) ? (uint64_t)lua_tonumber (L, -1) : 0;
   lua_pop (L, 2);
@@ -200,4 +201,5 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   held = machine_read_held (L);
   job->request->held_index = held.index;
   job->request->held_version = held.version;
+  job->request->has_files = held.has_files;
 }

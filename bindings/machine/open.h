@@ -12,6 +12,7 @@
 struct machine_held {
   raft_index index;
   uint64_t version;
+  bool has_files; /* the machine has the method opened() */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -198,6 +198,7 @@ struct machine_request {
   /* Set by OPEN: the version of the code that wrote the machine's stored state.
   ** The value 0 is treated as version 1. */
   uint64_t held_version;
+  bool has_files; /* set by OPEN: it stores its state, and so needs no replay */
   struct machine_version version; /* OPEN, PREPARE */
   /* PREPARE: allows the machine to close the old state before it builds the new
   ** state, or to change the files in which it keeps its state. To undo such a
