@@ -18,6 +18,7 @@ local inspect = {}
 --- What a member's directory contains.
 ---@class raft.inspect.Directory
 ---@field dir string
+---@field held table? internal: a snapshot that upgrade/player.lua has read
 ---@field holder integer? id of the process that has locked the directory
 ---@field log table the state stored in the readable part of the log, including
 --- 'member' (the id), 'cluster_id', 'incarnation_id', 'term', 'vote' and

@@ -139,7 +139,11 @@ end
 ---@return integer[]
 function Log:starts(status)
   local starts, newest = {}, status.snapshot_index
-  if status.log_base == 0 then
+  -- After a restart, the files reach further back than log_base.
+  local function reaches(index)
+    return index >= status.log_base or ask(self, "read_log", { index + 1 })
+  end
+  if reaches(0) then
     starts[1] = 0
   end
   if newest == 0 then
@@ -149,7 +153,7 @@ function Log:starts(status)
   if previous then
     ask(self, "backup_read", { previous.index, PAST_THE_END })
   end
-  if previous and previous.index >= status.log_base then
+  if previous and reaches(previous.index) then
     starts[#starts + 1] = previous.index
   end
   starts[#starts + 1] = newest

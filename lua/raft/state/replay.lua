@@ -106,7 +106,10 @@ function replay.start(self, o, index, last)
     check_version(versions[i], options)
   end
   self.player = player.new(source.directory, start, options, first)
-  if start > 0 then
+  local held = source.directory.held
+  if held and held.index == start then
+    self.time_us = held.time
+  elseif start > 0 then
     self.time_us = source.directory.survey:snapshot(start).time
   end
   local vm = self.player.machine:status().vm

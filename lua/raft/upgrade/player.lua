@@ -72,12 +72,26 @@ function player.stored(index, payload)
       session_expire_us = list[6] } }
 end
 
+-- A busy member replaces its newest snapshot every few seconds. So that file is
+-- read at once, or forgotten if it is gone already.
+---@param directory raft.inspect.Directory
+local function hold_newest(directory)
+  local newest = directory.snapshots[#directory.snapshots]
+  if newest and directory.holder then
+    directory.held = directory.survey:snapshot(newest.index, true, true)
+    if directory.held.code == "not_found" then
+      table.remove(directory.snapshots)
+    end
+  end
+end
+
 --- Returns the indexes of the snapshots after which the log lacks no entry, in
 --- ascending order. 0 stands for the empty state before entry 1.
 ---@param directory raft.inspect.Directory
 ---@return integer[]
 function player.starts(directory)
   local starts, base = {}, directory.log.base
+  hold_newest(directory)
   if base == 0 then
     starts[1] = 0
   end
@@ -87,6 +101,22 @@ function player.starts(directory)
     end
   end
   return starts
+end
+
+--- Calls fn(entry) for the raw entries after the index 'after', up to 'last'.
+---@param directory raft.inspect.Directory
+---@param after integer
+---@param last integer
+---@param fn fun(entry: table)
+---@param on_progress fun(index: integer, last: integer)?
+function player.each(directory, after, last, fn, on_progress)
+  local range = { from = after + 1, to = last, raw = true }
+  need(directory:each(range, function(entry)
+    fn(entry)
+    if on_progress then
+      on_progress(entry.index, last)
+    end
+  end))
 end
 
 --- Reads the client sessions, machine state and machine version from the
@@ -102,7 +132,10 @@ function player.snapshot(directory, index)
   if index == 0 then
     return sessions
   end
-  local file = directory.survey:snapshot(index, true, true)
+  local file = directory.held
+  if not file or file.index ~= index then
+    file = directory.survey:snapshot(index, true, true)
+  end
   local state, versions, code = sessions:read(need(file.contents, file.message,
     file.code))
   need(state, ("%s: %s"):format(file.name, tostring(versions)), code)
