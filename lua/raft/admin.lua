@@ -311,6 +311,7 @@ end
 ---@field commands integer? how many of the latest commands a dry run replays to
 --- compare the answers of the old and new code; default 500
 ---@field memory string|integer? memory limit for the machine in a dry run
+---@field on_progress fun(index: integer, last: integer)? in a dry run
 
 local UPGRADE = {
   backup = { "boolean" },
@@ -322,6 +323,7 @@ local UPGRADE = {
   machine = { "string", required = true },
   machine_options = { "any" },
   memory = { "size" },
+  on_progress = { "function" },
   options = { alias = "machine_options" },
   replaces = { "whole", min = 1 },
   sandbox = { "boolean" },

@@ -38,7 +38,7 @@ local ATTEMPTS = 3 -- a member may remove files while they are read
 ---@field sandbox boolean? false lets that file run without the sandbox
 ---@field memory string|integer? limit of the machine's memory; default "1GiB"
 ---@field from integer? for changes: the first entry; default: the oldest
----@field on_progress fun(index: integer, last: integer)? for changes
+---@field on_progress fun(index: integer, last: integer)? after each entry
 ---@field shown "cut"|"all"? only for luaraft state: see state/shown.lua
 
 ---@class raft.state.Result
@@ -63,6 +63,7 @@ local READ = {
   machine_options = { "any" },
   member = { "id" },
   memory = { "size" },
+  on_progress = { "function" },
   path = { "list" },
   sandbox = { "boolean" },
   shown = { "one_of", words = { "cut", "all" }, inner = true },
@@ -70,7 +71,7 @@ local READ = {
   to = { "addresses" },
 }
 
-local CHANGES = { from = { "whole", min = 1 }, on_progress = { "function" } }
+local CHANGES = { from = { "whole", min = 1 } }
 for name, row in pairs(READ) do
   CHANGES[name] = row
 end
@@ -153,11 +154,18 @@ local function result_of(run)
     remarks = run.remarks }
 end
 
+-- Restores a snapshot, and applies the entries up to 'index'.
+local function replay_to(run, o, index, last)
+  replay.start(run, o, index, last)
+  replay.advance(run, index, o.on_progress and function(entry)
+    o.on_progress(entry.index, last)
+  end)
+end
+
 local function read(run, o, steps)
   local index = o.at or run.source.present
   check_reach(run.source, index, run.source.starts[1])
-  replay.start(run, o, index, index)
-  replay.advance(run, index)
+  replay_to(run, o, index, index)
   local answer = replay.look(run, version.encode { steps = steps,
     fields = o.fields, explains = true, as_shown = o.shown ~= nil,
     limit = o.shown == "cut" and SHOWN_KEYS or nil })
@@ -176,8 +184,7 @@ local function list_changes(run, o, steps, fn)
     need(from <= last or nil, ("expected a first entry up to the last one,"
       .. " %.0f, got %.0f"):format(last, from), "invalid")
   end
-  replay.start(run, o, from - 1, last)
-  replay.advance(run, from - 1)
+  replay_to(run, o, from - 1, last)
   local count, cut = changes.each(run, o, steps, last, fn)
   local answer = replay.look(run, version.encode { steps = steps,
     fields = o.fields, explains = count == 0 })

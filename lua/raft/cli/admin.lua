@@ -10,6 +10,7 @@ local core = require "raft.core"
 local json = require "raft.support.json"
 local quantity = require "raft.support.quantity"
 local rejoin = require "raft.admin.rejoin"
+local replaying = require "raft.cli.replaying"
 local target = require "raft.cli.target"
 
 local cli_admin = {}
@@ -120,8 +121,10 @@ function cli_admin.upgrade(raft, console, given, failed)
     console.err("luaraft: upgrade: --strict needs --dry-run\n")
     return 2
   end
-  local ok, result, code, detail
-    = raft.admin(target.of(given)):upgrade(cli_upgrade.options(given))
+  local wanted, clear = cli_upgrade.options(given), nil
+  wanted.on_progress, clear = replaying.new(console, "upgrade")
+  local ok, result, code, detail = raft.admin(target.of(given)):upgrade(wanted)
+  clear()
   if ok and given.dry_run then
     return cli_upgrade.show(console, result, given)
   elseif ok then

@@ -274,8 +274,11 @@ function cli_upgrade.replay(console, given, failed)
       or "--memory needs --replay"))
     return 2
   end
+  local wanted, clear = cli_upgrade.options(given), nil
+  wanted.on_progress, clear = require("raft.cli.replaying").new(console, "lint")
   local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,
-    cli_upgrade.options(given))
+    wanted)
+  clear()
   if not ok then
     return failed(console, "lint", report, code)
   end

@@ -94,7 +94,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@param last integer
 ---@param fn fun(entry: table)
 local function each_entry(run, after, last, fn)
-  need(run.directory:each({ from = after + 1, to = last, raw = true }, fn))
+  player.each(run.directory, after, last, fn, run.given.on_progress)
 end
 
 -- Scans the log for the machine's first version and for the latest commands of
@@ -103,6 +103,7 @@ end
 local function survey(run)
   local log, most = run.directory.log, run.given.commands or rehearsal.COMMANDS
   local latest, count, trusted = {}, 0, 0
+  run.starts = player.starts(run.directory)
   each_entry(run, 0, log.last, function(entry)
     if entry.kind == "command" or entry.kind == "tick" then
       count = count + 1
@@ -115,7 +116,6 @@ local function survey(run)
       trusted = run.first and count > 0 and entry.index or 0
     end
   end)
-  run.starts = player.starts(run.directory)
   -- Prefers snapshots taken after the machine's code was first stored in the
   -- log, because earlier commands may have been applied by different code.
   while run.starts[2] and run.starts[1] < trusted do

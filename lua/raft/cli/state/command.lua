@@ -7,12 +7,13 @@ local address = require "raft.support.address"
 local core = require "raft.core"
 local parsers = require "raft.cli.parsers"
 local quantity = require "raft.support.quantity"
+local replaying = require "raft.cli.replaying"
 local signals = require "raft.cli.signals"
 
 local cli_state = {}
 
-local PROGRESS_US = 500 * 1000
-local ADVICE_US = 10 * 1000 * 1000 -- after this time --changes says what helps
+local ADVICE = "; --from or a smaller PATH is faster, and so is --fields if"
+  .. " snapshot() copies the state"
 
 -- The keys of a change, in the order in which they are printed.
 local CHANGE_KEYS = { "index", "time", "kind", "version", "client", "session",
@@ -95,43 +96,23 @@ local function change_line(change)
   return "{" .. table.concat(parts, ",") .. "}\n"
 end
 
----@param console raft.cli.Console
----@param show fun(text: string?)
----@return fun(index: integer, last: integer)
-local function new_progress(console, show)
-  local advice_at, next_at = core.now() + ADVICE_US, core.now() + PROGRESS_US
-  return function(index, last)
-    local now = core.now()
-    if now >= advice_at then
-      advice_at = math.huge
-      show(nil)
-      console.err(("luaraft state: at entry %.0f of %.0f; --from or a smaller"
-        .. " PATH is faster, and so is --fields if snapshot() copies the"
-        .. " state\n"):format(index, last))
-    elseif now >= next_at then
-      next_at = now + PROGRESS_US
-      show(("entry %.0f of %.0f"):format(index, last))
-    end
-  end
-end
-
 -- Prints the changes. SIGPIPE has to wait until the temporary copy is removed.
 ---@return true?
 ---@return any result as raft.state.changes returns it; nil: stdout has failed
 ---@return string? code
 ---@return table? detail
 local function print_changes(raft, console, wanted)
-  local show = console.progress or function(_) end
-  wanted.on_progress = new_progress(console, show)
+  local clear
+  wanted.on_progress, clear = replaying.new(console, "state", ADVICE)
   local caught = signals.catch { core.posix.PIPE }
   local has_run, ok, result, code, detail = pcall(raft.state.changes, wanted,
     function(change)
-      show(nil)
+      clear()
       if not console.out(change_line(change)) then
         error(STOP)
       end
     end)
-  show(nil)
+  clear()
   signals.restore(caught)
   if has_run then
     return ok, result, code, detail
@@ -183,7 +164,10 @@ function cli_state.run(raft, console, given, failed)
   if given.changes then
     ok, result, code, detail = print_changes(raft, console, options_of(given))
   else
-    ok, result, code, detail = raft.state.read(options_of(given))
+    local wanted, clear = options_of(given), nil
+    wanted.on_progress, clear = replaying.new(console, "state")
+    ok, result, code, detail = raft.state.read(wanted)
+    clear()
     if ok then
       console.out(require("raft.state.text").indented(result.value) .. "\n")
     end
