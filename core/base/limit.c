@@ -13,13 +13,21 @@ void raft_limits_default (struct raft_limits *limits) {
   RAFT_LIMITS (X)
 #undef X
   limits->has_set_percent = false;
+  limits->has_set_work = false;
 }
 
 int raft_limits_set (struct raft_limits *limits, const char *name,
                      uint64_t value) {
-  if (strcmp (name, "snapshot_percent") == 0) {
+  bool is_percent = strcmp (name, "snapshot_percent") == 0;
+  bool is_bytes = strcmp (name, "snapshot_bytes") == 0;
+  if (strcmp (name, "snapshot_work_us") == 0) {
+    limits->has_set_work = true;
+  } else if ((is_percent || is_bytes) && !limits->has_set_work) {
+    limits->snapshot_work_us = 0;
+  }
+  if (is_percent) {
     limits->has_set_percent = true;
-  } else if (strcmp (name, "snapshot_bytes") == 0 && !limits->has_set_percent) {
+  } else if (is_bytes && !limits->has_set_percent) {
     limits->snapshot_percent = 0;
   }
 #define X(field, standard, unit, reason) \

@@ -41,6 +41,8 @@
     "applied since the last snapshot before the next one is taken")           \
   X(snapshot_percent, 100, "percent",                                         \
     "of the last snapshot's size must be applied before the next one too")    \
+  X(snapshot_work_us, 5 * RAFT_SECOND, "microseconds",                        \
+    "time spent applying entries before an interim snapshot is taken")        \
   X(snapshot_rate, 64 * RAFT_MIB, "bytes/s",                                  \
     "for writing a snapshot, and for sending all snapshots together")         \
   X(snapshot_pause_us, 20 * RAFT_MILLISECOND, "microseconds",                 \
@@ -113,6 +115,7 @@ struct raft_limits {
   RAFT_LIMITS (X)
 #undef X
   bool has_set_percent; /* raft_limits_set has set snapshot_percent */
+  bool has_set_work;    /* likewise snapshot_work_us */
 };
 
 /* At most this many applied entries stay in memory, however small they are. The
@@ -126,7 +129,8 @@ void raft_limits_default (struct raft_limits *limits);
 
 /* Sets the limit called 'name'. Setting snapshot_bytes turns off the default of
 ** snapshot_percent, so that a user who asks for an interval between snapshots
-** gets exactly that interval. Errors: RAFT_ENOT_FOUND. */
+** gets exactly that interval. Setting either turns off the default of
+** snapshot_work_us. Errors: RAFT_ENOT_FOUND. */
 int raft_limits_set (struct raft_limits *limits, const char *name,
                      uint64_t value);
 

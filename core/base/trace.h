@@ -71,7 +71,9 @@ enum raft_trace_level {
   X(STATE_DIFFERS, "replica.state_differs", WARN, "peer:m index:n certain:b") \
   X(PRINT, "machine.print", INFO, "index:n text:s")                           \
   X(PRINT_DROPPED, "machine.print_dropped", INFO, "lines:n")                  \
-  X(LUA_ERROR, "machine.error", WARN, "index:n text:s")
+  X(LUA_ERROR, "machine.error", WARN, "index:n text:s")                       \
+  X(INTERIM, "replica.interim_snapshot", INFO, "index:n took:t")              \
+  X(REPLAYING, "replica.replaying", INFO, "index:n last:n")
 
 /* Events of the simulator itself. They are left out of the trace hash, the
 ** fingerprint by which two runs are compared. The hash does include the records

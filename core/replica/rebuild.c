@@ -12,7 +12,6 @@
 #include "replica/top.h"
 
 #define GRACE_US RAFT_SECOND
-#define REBUILT_BYTES_PER_US 16 /* a guess at the speed of a rebuild */
 
 /* A query without a client may be about to end by itself. So it gets about as
 ** much time as the rebuild would cost. */

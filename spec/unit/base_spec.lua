@@ -74,6 +74,10 @@ describe("raft_limits", function ()
         if row.name == "snapshot_bytes"
             and other.name == "snapshot_percent" then
           expected = 0 -- a given interval between snapshots is fixed
+        elseif other.name == "snapshot_work_us"
+            and (row.name == "snapshot_bytes"
+              or row.name == "snapshot_percent") then
+          expected = 0
         end
         assert.equal(expected, limits[other.name])
       end

@@ -166,6 +166,9 @@ static void learn_costs (struct replica *replica,
                          const struct machine_request *request) {
   for (size_t i = 0; i < request->entry_count; i++) {
     const struct machine_entry *entry = &request->entries[i];
+    if (!replica->machine->has_files) {
+      replica->machine->work_ns += request->results[i].took_ns;
+    }
     if (!entry->is_tick) {
       replica_work_learn (
         replica, replica_work_class (entry->payload, entry->payload_size),
@@ -186,6 +189,7 @@ static void on_applied (struct machine_request *request) {
   if (replica_is_running (replica) && request->status == RAFT_OK) {
     replica_ticks_applied (replica, request);
     learn_costs (replica, request);
+    replica_output_progress (replica);
   }
   replica_leave (replica);
 }
@@ -563,6 +567,10 @@ raft_time replica_apply_deadline (const struct replica *replica) {
 bool replica_has_applied (const struct replica *replica) {
   const struct replica_apply *apply = &replica->machine->apply;
   return apply->next == apply->end && !apply->must_report;
+}
+
+raft_time replica_work_us (const struct replica *replica) {
+  return replica->machine->work_ns / 1000;
 }
 
 bool replica_has_unreported (const struct replica *replica) {

@@ -88,6 +88,8 @@ struct replica_machine {
   /* The last index that the machine's own persistent state includes; 0 if the
   ** machine keeps no state on disk. */
   raft_index held_index;
+  bool has_files;            /* it keeps a state on disk, even if none yet */
+  uint64_t work_ns;          /* spent on entries since the member started */
   raft_index first_snapshot; /* the snapshot that the member started from */
   uint64_t held_version;     /* code version that wrote the persistent state */
   uint64_t version;          /* version of the code that runs, from 1 */

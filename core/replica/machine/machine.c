@@ -97,6 +97,7 @@ static int take_machine (struct replica *replica,
   }
   replica->machine->held_index = request->held_index;
   replica->machine->held_version = request->held_version;
+  replica->machine->has_files = request->has_files;
   replica_machine_switched (replica, request);
   return RAFT_OK;
 }

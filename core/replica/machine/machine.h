@@ -116,6 +116,9 @@ void replica_apply_postpone (struct replica *replica);
 ** size of the entries that are now applied to *entry_bytes. Returns whether it
 ** has finished one of these two steps. */
 bool replica_apply_continue (struct replica *replica, uint64_t *entry_bytes);
+/* Returns how long the machine has worked, since the member started, on entries
+** that a restart would have to apply again. */
+raft_time replica_work_us (const struct replica *replica);
 /* Frees expired sessions, some in each loop iteration. */
 bool replica_process_sessions (struct replica *replica);
 /* Each iteration of the event loop handles only a limited number of results and

@@ -13,11 +13,22 @@
 /* The rate limit: a burst of lines at once, and then one in each interval. */
 #define BURST_LINES 1000
 #define INTERVAL_US (RAFT_SECOND / 100)
+#define PROGRESS_US (2 * RAFT_SECOND)
 
 void replica_output_start (struct replica *replica, raft_index last,
                            raft_term term) {
   replica->machine->output.opened_last = last;
   replica->machine->output.opened_term = term;
+}
+
+void replica_output_progress (struct replica *replica) {
+  struct replica_output *self = &replica->machine->output;
+  if (self->applied < self->opened_last
+      && replica_work_us (replica) >= self->shown_us + PROGRESS_US) {
+    self->shown_us = replica_work_us (replica);
+    replica_trace (replica, RAFT_TRACE_REPLAYING, self->applied,
+                   self->opened_last, 0);
+  }
 }
 
 static uint32_t room_now (struct replica *replica) {

@@ -18,6 +18,7 @@ struct replica_output {
   raft_time used_at;   /* when 'used' was last lowered */
   uint64_t dropped;    /* lines that the trace has yet to report as dropped */
   raft_time reports_at; /* the earliest time of that report */
+  raft_time shown_us;  /* replica_work_us at the last report of progress */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -31,6 +32,8 @@ void replica_output_allow (struct replica *replica,
 /* Writes the lines of a finished request to the trace, and frees them. */
 void replica_output_write (struct replica *replica,
                            struct machine_request *request);
+/* Called after each batch. Now and then traces how far the replay has come. */
+void replica_output_progress (struct replica *replica);
 
 RAFT_HIDDEN_END
 

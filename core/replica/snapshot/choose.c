@@ -435,6 +435,8 @@ static int begin_with (struct replica *replica) {
   replica->snapshots->index = head->index;
   replica->snapshots->time = head->time;
   replica->snapshots->bytes = head->size;
+  replica->snapshots->is_interim = head->log_bytes > 0;
+  replica_snapshots_on_applied (replica, head->log_bytes);
   replica->snapshots->previous
     = replica->snapshots->opening.count > 0
         ? replica->snapshots->opening

@@ -168,6 +168,7 @@ struct replica_snapshots {
   raft_index awaited;
   raft_index index;         /* index of the newest complete snapshot; 0: none */
   raft_index previous;      /* index of the snapshot before it */
+  bool is_interim;          /* the newest snapshot is not a regular one */
   bool is_damaged;          /* the newest snapshot could not be read */
   uint64_t bytes;           /* content size of the newest snapshot */
   raft_time time;           /* time of the newest snapshot's last entry */
@@ -224,6 +225,15 @@ void replica_take_cleanup (struct replica *replica);
 /* Called while the member closes. Returns false if a request is pending. */
 bool replica_take_close (struct replica *replica);
 void replica_take_free (struct replica *replica);
+
+/* ---- interim.c -------------------------------------------------------- */
+bool replica_interim_is_due (const struct replica *replica);
+/* Called when a snapshot begins or is installed: the work so far is saved. */
+void replica_interim_reset (struct replica *replica);
+/* Called after a regular snapshot: removes entries that interim ones left. */
+void replica_interim_compact (struct replica *replica);
+/* Returns take.rest_us for the snapshot that has just ended or failed. */
+raft_time replica_interim_rest_us (const struct replica *replica);
 
 /* ---- request.c -------------------------------------------------------- */
 /* Called when a snapshot has been taken. Sends its index to the operator that

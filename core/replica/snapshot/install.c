@@ -73,6 +73,7 @@ static bool process_naming (struct replica *replica) {
   }
   replica->snapshots->previous = replica->snapshots->index;
   replica->snapshots->index = receive->what.index;
+  replica->snapshots->is_interim = false;
   replica->snapshots->time = receive->what.time;
   replica->snapshots->bytes = receive->what.size;
   receive->state = INSTALL_RESETTING;
@@ -200,6 +201,7 @@ static void adopt (struct replica *replica) {
   replica_convert_reset (replica);
   replica_machine_hash_from (replica, index);
   replica->snapshots->take.log_bytes = 0;
+  replica_interim_reset (replica);
   replica->snapshots->take.error.text[0] = '\0';
   replica_mark_clear (replica);
   replica_compare_reset (replica);

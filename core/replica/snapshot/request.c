@@ -36,10 +36,12 @@ static int check_request (const struct replica *replica,
                       (unsigned long long)receive->from);
   }
   if (take->is_asked
-      || (take->state != TAKE_IDLE && take->state != TAKE_CLEANING)) {
+      || (take->state != TAKE_IDLE && take->state != TAKE_CLEANING
+          && !take->is_interim)) {
     return raft_fail (why, RAFT_EBUSY, "a snapshot is being taken already");
   }
-  if (replica_applied (replica) <= replica->snapshots->index) {
+  if (replica_applied (replica) <= replica->snapshots->index
+      && !replica->snapshots->is_interim) {
     return raft_fail (why, RAFT_EEXISTS, "nothing was applied since the "
                       "snapshot of entry %llu",
                       (unsigned long long)replica->snapshots->index);

@@ -10,6 +10,8 @@
 #include "replica/replies/replies.h"
 #include "wire/message.h"
 
+#define REBUILT_BYTES_PER_US 16 /* a guess at the speed of a rebuild */
+
 struct replica;
 struct replica_snapshots;
 struct replica_status;

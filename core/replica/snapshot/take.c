@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** take.c - takes a snapshot of the machine when the log has grown enough, or
-** on request.
+** take.c - takes a snapshot of the machine when the log has grown enough, when
+** the machine has worked enough (interim.c), or on request.
 **
 ** A snapshot goes through these main states (enum replica_take_state):
 **
@@ -91,7 +91,7 @@ static void finish (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   wal_snapshot_writer_free (&take->writer);
   replica_request_done (&take->request);
-  take->is_asked = false;
+  take->rest_us = replica_interim_rest_us (replica);
   take->state = TAKE_FREEING;
   take->may_continue = true;
   (void)process_freeing (replica);
@@ -152,6 +152,9 @@ static void put_head (struct replica *replica) {
   writer->head.index = replica_applied (replica);
   writer->head.time = replica_applied_time (replica);
   writer->head.is_format_2 = replica_format (replica) == 2;
+  writer->head.log_bytes = replica->snapshots->take.log_bytes;
+  writer->replaces = replica->snapshots->is_interim
+                     && replica->snapshots->index == writer->head.index;
   writer->head.salt = clock->random (clock);
   if (raft_term_of (replica->raft, replica_applied (replica),
                     &writer->head.term)
@@ -190,9 +193,13 @@ static bool process_encoding (struct replica *replica) {
   if (!is_whole) {
     return false;
   }
+  if (!take->is_interim) {
+    take->log_bytes = 0;
+  }
   put_head (replica);
   take->index = replica_applied (replica);
-  take->log_bytes = take->synced_log_bytes = 0;
+  take->synced_log_bytes = take->log_bytes;
+  replica_interim_reset (replica);
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
   /* After the member restarts, a machine that keeps its state on disk itself
@@ -212,7 +219,7 @@ static bool begin (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   struct replica_meta meta;
   if (replica_applied (replica) <= replica->snapshots->index
-      && !replica->snapshots->is_damaged) {
+      && !replica->snapshots->is_damaged && !replica->snapshots->is_interim) {
     take->is_asked = false; /* the newest snapshot has this state already */
     replica_take_failed (replica, RAFT_EEXISTS, NULL);
     take->log_bytes = 0;
@@ -378,7 +385,8 @@ static bool may_yield (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;
   return !take->is_asked && !replica_is_active (replica, ACTIVITY_UPGRADE)
          && take->log_bytes > take->synced_log_bytes
-         && take->log_bytes < take->writer.head.size;
+         && take->log_bytes - take->writer.head.log_bytes
+              < take->writer.head.size;
 }
 
 static void maybe_back_off (struct replica *replica) {
@@ -409,10 +417,11 @@ static void process_named (struct replica *replica) {
     give_up (replica);
     return;
   }
-  if (!replica->snapshots->is_damaged) {
+  if (!replica->snapshots->is_damaged && !replica->snapshots->is_interim) {
     replica->snapshots->previous = replica->snapshots->index;
   }
   replica->snapshots->is_damaged = false;
+  replica->snapshots->is_interim = take->is_interim;
   replica->snapshots->index = take->index;
   replica->snapshots->time = take->writer.head.time;
   replica->snapshots->bytes = take->writer.head.size;
@@ -422,14 +431,21 @@ static void process_named (struct replica *replica) {
 }
 
 static bool process_reporting (struct replica *replica) {
+  struct replica_take *take = &replica->snapshots->take;
   if (replica_has_unreported (replica)) {
     return false; /* the applied index must be reported to the engine first */
   }
-  if (report_snapshot (replica) != RAFT_OK) {
+  if (take->is_interim) {
+    replica_trace (replica, RAFT_TRACE_INTERIM, take->index,
+                   replica->now - take->began, 0);
+  } else if (report_snapshot (replica) == RAFT_OK) {
+    replica_interim_compact (replica);
+    replica_take_done (replica);
+    take->is_asked = false;
+  } else {
     replica_retry (replica);
     return false;
   }
-  replica_take_done (replica);
   finish (replica);
   replica_take_cleanup (replica);
   return true;
@@ -510,7 +526,9 @@ static bool process_idle (struct replica *replica) {
     cleanup (replica);
     return true;
   }
-  if (!is_due (replica) || !replica_may (replica, ACTIVITY_FREEZE)
+  take->is_interim = !is_due (replica);
+  if ((take->is_interim && !replica_interim_is_due (replica))
+      || !replica_may (replica, ACTIVITY_FREEZE)
       || replica->snapshots->receive.state != RECEIVE_IDLE) {
     return false;
   }

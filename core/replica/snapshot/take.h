@@ -34,13 +34,17 @@ struct replica_take {
   bool is_asked;            /* take a snapshot, whatever the log's size */
   bool is_busy;             /* a disk or machine request is pending */
   bool is_cleanup_due;
+  bool is_interim;          /* only the machine's work has made it due */
   int status;               /* result of the last request */
   int failed;               /* why the snapshot failed */
   raft_index index;
   struct replica_caller caller; /* the operator that waits; connection 0:
                                    none */
-  /* Size of entries applied since the last snapshot. */
+  /* Size of entries applied since the last regular snapshot. */
   uint64_t log_bytes;
+  raft_time began;
+  raft_time saved_work_us;  /* replica_work_us at that time */
+  raft_time rest_us;        /* least work before the next interim snapshot */
   struct replica_rate_limit rate; /* limits the rate of writing */
   raft_time write_began;    /* when the writer received the current piece */
   uint64_t synced_log_bytes; /* 'log_bytes' at the last sync of the file */

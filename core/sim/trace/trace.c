@@ -15,8 +15,9 @@
 
 void sim_trace (struct simulation *sim, const struct raft_trace *trace) {
   struct raft_trace *kept;
-  /* A print changes nothing in the run, so it does not change the hash. */
-  if (!raft_trace_is_output (trace->kind)) {
+  /* Prints and progress change nothing in the run, nor in its hash. */
+  if (!raft_trace_is_output (trace->kind)
+      && trace->kind != RAFT_TRACE_REPLAYING) {
     sim->trace_hash = raft_trace_hash (sim->trace_hash, trace);
   }
   /* A unit test reads only the output, which other records would push out. */

@@ -45,6 +45,7 @@ void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
   raft_store_u64 (bytes + 56, head->time);
   raft_store_u64 (bytes + 64, head->size);
   raft_store_u64 (bytes + 72, head->salt);
+  raft_store_u64 (bytes + 80, head->log_bytes);
   raft_store_u64 (bytes + 504, raft_checksum (bytes, 504, WAL_SNAPSHOT_SALT));
 }
 
@@ -90,6 +91,7 @@ int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
   head->size = raft_load_u64 (bytes + 64);
   head->is_format_2 = raft_load_u32 (bytes + 8) == 2;
   head->salt = raft_load_u64 (bytes + 72);
+  head->log_bytes = raft_load_u64 (bytes + 80);
   if (head->index == 0
       || (wal_snapshot_index (name) != 0 /* a backup may have any name */
           && head->index != wal_snapshot_index (name))) {

@@ -25,7 +25,9 @@
 **       56     8  time            of that entry, microseconds
 **       64     8  size            of the content in bytes
 **       72     8  salt            random
-**       80   424  reserved        0
+**       80     8  log bytes       0, or in an interim snapshot the size of the
+**                                 entries since the last regular one
+**       88   416  reserved        0
 **      504     8  checksum        of bytes 0 … 503, salted with
 **                                 WAL_SNAPSHOT_SALT
 **
@@ -72,6 +74,7 @@ struct wal_snapshot_head {
   raft_time time;
   uint64_t size; /* size of the content, in bytes */
   uint64_t salt;
+  uint64_t log_bytes;
   bool is_format_2;
 };
 

@@ -328,6 +328,19 @@ for name, value in pairs {
   profiles.copies[name] = value
 end
 
+--- Commands keep the machine busy, so members take interim snapshots between
+--- the regular ones. Faults of all kinds and upgrades occur meanwhile.
+profiles.interims = changing(profiles.upgrades)
+for name, value in pairs {
+  apply_byte_us = 200, duration_us = 6000 * MS, operation_us = 40 * MS,
+  upgrade = 1, change = 2, crash = 6, kill = 3, rot = 1, disk_full = 1,
+  limits = { segment_bytes = 8192, batch_bytes = 1024, snapshot_bytes = 8192,
+    snapshot_work_us = 20 * MS, retained_entries = 16,
+    catch_up_us = 2000 * MS },
+} do
+  profiles.interims[name] = value
+end
+
 --- Each seed selects its own faults, limits and timings (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
@@ -366,7 +379,7 @@ profiles.names = {
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
-  "copies", "format_1", "format_switch", "birth", "tiny", "wide",
+  "copies", "format_1", "format_switch", "birth", "tiny", "wide", "interims",
 }
 
 return profiles

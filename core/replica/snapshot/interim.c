@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+**
+** interim.c - decides when the machine's work makes a snapshot due.
+**
+** Regular snapshots follow the size of the log (mark.c), which says nothing
+** about how long a replay takes. So a member takes interim snapshots between
+** them. Each member decides alone, by the speed of its own machine. A replay
+** counts as work too, so a member that restarts again and again gets ahead.
+**
+** Rule: an interim snapshot removes no entries, and postpones no regular
+**       snapshot. The next snapshot of either kind replaces it. So operators
+**       can always replay the log from the newest regular snapshot. */
+
+#include "replica/inside.h"
+#include "replica/log/log.h"
+#include "replica/machine/machine.h"
+#include "replica/snapshot/inside.h"
+
+/* The machine works this many times as long as a snapshot takes. */
+#define COST_FACTOR 4
+
+static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
+
+static raft_time interval_us (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  raft_time restore_us = snapshots->bytes / REBUILT_BYTES_PER_US;
+  return longer (replica->options.limits.snapshot_work_us,
+                 longer (COST_FACTOR * restore_us, snapshots->take.rest_us));
+}
+
+bool replica_interim_is_due (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  raft_time work_us = replica_work_us (replica) - snapshots->take.saved_work_us;
+  return work_us >= interval_us (replica)
+         && replica->options.limits.snapshot_work_us != 0
+         && replica_applied (replica) > snapshots->index
+         && snapshots->marks.term != replica->term /* it would skip its mark */
+         && replica_takes_snapshots (replica) && !replica_is_full (replica);
+}
+
+void replica_interim_reset (struct replica *replica) {
+  replica->snapshots->take.began = replica->now;
+  replica->snapshots->take.saved_work_us = replica_work_us (replica);
+}
+
+/* The interval at most doubles, because the process may have been paused. */
+raft_time replica_interim_rest_us (const struct replica *replica) {
+  const struct replica_take *take = &replica->snapshots->take;
+  raft_time wanted = COST_FACTOR * (replica->now - take->began);
+  raft_time most = 2 * interval_us (replica);
+  if (take->failed != RAFT_OK) {
+    return take->is_interim ? most : take->rest_us;
+  }
+  return wanted < most ? wanted : most;
+}
+
+/* The engine knows no entries before the snapshot that the member started from,
+** so it may not see that there is anything to remove. */
+void replica_interim_compact (struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  uint64_t retained = replica->options.limits.retained_entries;
+  if (snapshots->opening.head.log_bytes > 0 && snapshots->index > retained) {
+    replica_log_compact (replica, snapshots->index - retained);
+  }
+}

@@ -1,0 +1,162 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests what operators can do with a member that takes interim snapshots.
+
+local Cluster = require "spec.real.cluster"
+local command_line = require "spec.support.command_line"
+local core = require "raft.core"
+local player = require "raft.upgrade.player"
+local raft = require "raft"
+local remote_log = require "raft.admin.remote_log"
+local request = require "raft.admin.request"
+local workshop = require "spec.support.workshop"
+
+local COUNTER = [[
+local M = {}
+M.__index = M
+function M.new() return setmetatable({ count = 0 }, M) end
+function M:apply()
+  for _ = 1, 100000 do end
+  self.count = self.count + 1
+  return self.count
+end
+function M:snapshot() return self.count end
+function M:restore(count) self.count = count end
+%s
+return M
+]]
+
+describe("a member with interim snapshots #slow", function ()
+  local folder, dir, address, given, node, client, count
+
+  local function open()
+    node = assert(raft.node(given))
+    client = assert(raft.client { address, timeout = "60s" })
+  end
+
+  local function close()
+    client:close()
+    node:close()
+  end
+
+  local function serve(method)
+    folder, address = Cluster.folder(), Cluster.host() .. ":7101"
+    dir = folder .. "/data"
+    given = { dir = dir, format = 2, sandbox = not method,
+      machine = workshop.write(COUNTER:format(method or ""),
+        folder .. "/counter.lua"),
+      limits = { snapshot_work = "1us", retained_entries = 2,
+        segment_bytes = "16KiB", batch_bytes = "4KiB", entry_bytes = "2KiB" } }
+    assert(raft.init { id = 1, dir = dir, members = { address },
+      limits = given.limits })
+    open()
+  end
+
+  local function need(...)
+    return (select(2, assert(...)))
+  end
+
+  local function status()
+    return need(request.at(dir, nil, "status", {}, 60 * 1000 * 1000))
+  end
+
+  local function propose(times)
+    for _ = 1, times do
+      count = need(client:propose(("x"):rep(1000)))
+    end
+  end
+
+  -- Proposes until there are two more snapshots, so that older ones are gone.
+  local function work()
+    local wanted = status().snapshots_taken + 2
+    repeat
+      propose(1)
+      assert(count < 100000, "no snapshot was taken")
+    until status().snapshots_taken >= wanted
+  end
+
+  local function snapshot()
+    return need(raft.admin(dir):snapshot()).index
+  end
+
+  after_each(function ()
+    close()
+    Cluster.sh("rm -r " .. folder)
+  end)
+
+  it("keeps the past since its regular snapshot, across a restart", function ()
+    serve()
+    propose(40)
+    local regular = snapshot()
+    work()
+    close()
+    open()
+    work()
+    assert.equal(40, need(raft.state.read { dir = dir, at = regular }).value)
+    assert.equal(count, need(raft.state.read { dir = dir }).value)
+    local copy = remote_log.open(dir, nil, folder, status())
+    assert.equal(regular, copy:starts(status())[1])
+    copy.survey:close()
+  end)
+
+  it("shortens its log right after a start from one", function ()
+    serve()
+    propose(60)
+    work()
+    close()
+    given.limits.retained_entries = count - 30
+    open()
+    propose(1)
+    snapshot()
+    work()
+    assert.is_true(need(raft.state.read { dir = dir }).oldest > 0)
+  end)
+
+  it("does not take a snapshot away from a replay", function ()
+    serve()
+    work()
+    close()
+    open()
+    local early, late = need(raft.inspect(dir)), need(raft.inspect(dir))
+    local start = table.remove(player.starts(early))
+    work()
+    assert.is_string((select(2, player.snapshot(early, start))))
+    assert.same({ 0 }, player.starts(late))
+  end)
+
+  it("refuses no operator's snapshot because of one", function ()
+    serve()
+    propose(1)
+    local index = snapshot()
+    assert.equal(index - 2, status().log_base)
+    assert.equal(2, status().snapshots_taken)
+  end)
+
+  it("takes none if the machine stores its own state", function ()
+    serve "function M:opened() return 0 end"
+    propose(20)
+    snapshot()
+    assert.equal(1, status().snapshots_taken)
+  end)
+
+  it("has its replays shown on stderr, if they are long", function ()
+    serve()
+    close()
+    given.limits.snapshot_work = "1h"
+    open()
+    propose(30)
+    local now, ahead = core.now, 0
+    finally(function () core.now = now end)
+    function core.now()
+      ahead = ahead + 500 * 1000
+      return now() + ahead
+    end
+    local code, out, err = command_line.run({ "state", "--dir", dir }, raft)
+    assert.same({ 0, "30\n" }, { code, out })
+    assert.matches("^luaraft state: at entry %d+ of %d+\n", err)
+    code, out, err = command_line.run({ "upgrade", given.machine, "--dir", dir,
+      "--dry-run", "--json" }, raft)
+    assert.same({ 0, "{" }, { code, out:sub(1, 1) })
+    assert.matches("^luaraft upgrade: at entry %d+ of %d+\n", err)
+  end)
+end)
