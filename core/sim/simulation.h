@@ -33,6 +33,7 @@ struct sim_violation {
   char name[48];   /* name of the violated check; empty: no violation */
   char text[512];
   raft_time time;
+  raft_index compare_from; /* the first of several suspect entries, or 0 */
 };
 
 struct sim_kept_operation;

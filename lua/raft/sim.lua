@@ -29,8 +29,9 @@ local user_line = require "raft.support.user_line"
 ---@field events integer how many events were processed
 ---@field violation { name: string, text: string, time: integer,
 --- stderr: string?, is_endless: boolean?, is_misuse: boolean?, key: string?,
---- traceback: string? }? the check that failed; is_misuse: no check did, but a
---- schedule names a wrong member; key: which warning or invariant it is
+--- traceback: string?, compare_from: integer? }? the check that failed;
+--- is_misuse: no check did, but a schedule names a wrong member; key: which
+--- warning or invariant it is; compare_from: the option that finds the entry
 ---@field warning_details raft.Warning[]? of a scenario's machine
 ---@field warnings string[]? their texts, if there are any
 ---@field watched table[]? the notes behind them, see sim/warnings.lua

@@ -159,7 +159,11 @@ static void compare (struct simulation *sim, struct sim_member *member,
                  what.text);
   } else {
     bool is_unsaved = sample->hash == (*slot)->hash;
-    write_since (is_unsaved ? 0 : own->unchecked, index, entry, &since);
+    raft_index first = is_unsaved ? 0 : own->unchecked;
+    write_since (first, index, entry, &since);
+    if (!simulation_has_ended (sim) && (entry == NULL || first != index)) {
+      sim->violation.compare_from = first;
+    }
     sim_violate (sim, "states_equal",
                  "%safter %s the state of member %llu differs from that of "
                  "member %llu: %s",

@@ -3,6 +3,7 @@
 -- state.lua - turns an encoded state into what a test sees of it.
 
 local core = require "raft.core"
+local private = require "raft.machine.private"
 
 local state = {}
 
@@ -11,8 +12,8 @@ local state = {}
 ---@return any value
 function state.decode(bytes)
   local _, value = assert(core.decode(bytes))
-  if type(value) == "table" and type(value._service) == "table" then
-    value._service = nil
+  if private.of(value) then
+    value[private.FIELD] = nil
   end
   return value
 end

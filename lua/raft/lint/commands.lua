@@ -9,7 +9,7 @@
 -- numbers are used, so that many commands touch the same key.
 
 local Handlers = require "raft.lint.handlers"
-local core = require "raft.core"
+local bare = require "raft.machine.bare"
 local input = require "raft.support.input"
 local lint_source = require "raft.lint.source"
 local random = require "raft.support.random"
@@ -64,15 +64,8 @@ function Commands.new(path, options)
     generator = random.new(options.seed), text = texts[1],
     vocabulary = lint_source.vocabulary(texts), given = 0,
   }, Commands)
-  local source = core.machine_open {
-    machine = path, sandbox = options.sandbox, commands = true,
-    instructions = 10000000,
-  }
-  local description
-  if source then
-    local status, answer = source:query(true)
-    description = status == "ok" and answer or nil
-  end
+  local source = bare.generator(path, options.sandbox)
+  local description = source and bare.describe(source)
   self.handlers = Handlers.new(description)
   self.callers = description and description.callers
   if description and description.has_commands then

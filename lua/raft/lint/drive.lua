@@ -8,6 +8,7 @@
 -- set self.finding to the first difference.
 
 local Watchers = require "raft.lint.watchers"
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local explain = require "raft.lint.explain"
 local json = require "raft.support.json"
@@ -80,12 +81,12 @@ end
 ---@return string? message
 function Drive:open(code, number)
   self.opened = self.opened + 1
-  local handle, message = core.machine_open({
+  local handle, message = bare.open({
     machine = self.path, sandbox = self.options.sandbox,
     options = self.options.machine_options,
     instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
     unsteady = self.options.seed * 1000 + self.opened,
-  }, code, number)
+  }, code and { code = code, number = number })
   if handle then
     self.handles[#self.handles + 1] = handle
   end

@@ -25,6 +25,7 @@ local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
   "holes", "lengths", "restores", "variables", "invariants" }
 
 local error_text = require "raft.machine.error_text"
+local private = require "raft.machine.private"
 
 local getinfo, getmetatable = debug.getinfo, debug.getmetatable
 local format, sub = string.format, string.sub
@@ -185,7 +186,7 @@ function watch.new(host, instance)
   local self = setmetatable({ host = host, checks = {}, call = NO_CALL },
     Watcher)
   local class = getmetatable(instance)
-  if class and rawget(class, "_parts") and rawget(instance, "_service") then
+  if class and rawget(class, "_parts") and private.of(instance) then
     self.class, self.library = class, rawget(class, "service.library")
   end
   for i, name in ipairs(CHECKS) do

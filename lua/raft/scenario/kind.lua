@@ -2,7 +2,7 @@
 --
 -- kind.lua - finds out what a Lua file is, by loading it.
 
-local core = require "raft.core"
+local bare = require "raft.machine.bare"
 local files = require "raft.machine.files"
 local scenario = require "raft.scenario"
 local scenario_file = require "raft.scenario.file"
@@ -23,9 +23,8 @@ end
 
 -- Loads a file as a member would, but does not call its new().
 local function load_machine(path, sandbox)
-  local handle, message = core.machine_open { commands = true,
-    machine = files.is_path(path) and path or "./" .. path, sandbox = sandbox,
-    instructions = 10000000 }
+  local handle, message = bare.generator(
+    files.is_path(path) and path or "./" .. path, sandbox)
   if not handle then
     return nil, message
   end

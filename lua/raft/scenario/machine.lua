@@ -2,7 +2,7 @@
 --
 -- machine.lua - finds the machine that a scenario names.
 
-local core = require "raft.core"
+local bare = require "raft.machine.bare"
 
 local scenario_machine = {}
 
@@ -57,13 +57,9 @@ end
 -- snapshot(). A machine that cannot be opened here is assumed to have the
 -- method.
 local function has_no_snapshots(machine)
-  local handle = core.machine_open(machine)
-  if not handle then
-    return false
-  end
-  local _, _, code = handle:snapshot()
-  handle:close()
-  return code == "no_method"
+  return bare.read(machine, nil, function(handle)
+    return select(3, handle:snapshot())
+  end) == "no_method"
 end
 
 --- Returns a function that reports whether a machine can take snapshots.

@@ -327,12 +327,10 @@ end
 ---@param result SimResult its violation text is updated to name the exact entry
 function run.find_first_difference(self, source, read, flat, result)
   local violation = result.violation
-  local first = violation and violation.name == "states_equal"
-    and violation.text:match "after one of the entries (%d+) to"
-  if not (violation and first) then
+  if not (violation and violation.compare_from) then
     return
   end
-  flat.compare_from = tonumber(first)
+  flat.compare_from = violation.compare_from
   local runtime = run.new_runtime(source, read, flat)
   local ran, again = pcall(limits.interpreted, run.play, self, read, runtime)
   runtime.handle:close()

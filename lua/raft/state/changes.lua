@@ -7,6 +7,7 @@
 -- of the state.
 
 local core = require "raft.core"
+local private = require "raft.machine.private"
 local replay = require "raft.state.replay"
 local shown = require "raft.state.shown"
 local time = require "raft.state.time"
@@ -73,7 +74,7 @@ end
 function changes.each(run, o, steps, last, fn)
   local question = version.encode { steps = steps, fields = o.fields }
   local stable = question
-  if not steps[1] or steps[1][1] == "_service" then
+  if not steps[1] or steps[1][1] == private.FIELD then
     stable = version.encode { steps = steps, fields = o.fields,
       is_stable = true }
   end

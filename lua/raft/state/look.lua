@@ -6,6 +6,7 @@
 -- outside the sandbox, and changes nothing there.
 
 local path = require "raft.state.path"
+local private = require "raft.machine.private"
 local records = require "raft.state.records"
 local service = require "raft.state.service"
 local shown = require "raft.state.shown"
@@ -79,7 +80,7 @@ local function with_readable(host, instance, state, question, steps)
   local hooks, first = instance["service.records"], steps[1] and steps[1][1]
   if hooks and hooks.is_collection(rawget(state, first)) then
     return { [first] = records_of(host, state[first], question, steps) }
-  elseif steps[1] and first ~= "_service" then
+  elseif steps[1] and first ~= private.FIELD then
     return state
   end
   local made = {}
@@ -91,8 +92,9 @@ local function with_readable(host, instance, state, question, steps)
       made[name] = records_of(host, value, question, steps)
     end
   end
-  made._service = service.readable({ own = state._service, map = host.map,
-    verbs = instance.command or {}, is_stable = question.is_stable }, steps)
+  made[private.FIELD] = service.readable({ own = assert(private.of(state)),
+    map = host.map, verbs = instance.command or {},
+    is_stable = question.is_stable }, steps)
   return made
 end
 
@@ -165,7 +167,7 @@ function look.answer(host, instance, question, is_sandboxed)
   local state, origin = state_of(instance, question, is_sandboxed)
   local steps, answer = question.steps, { origin = origin }
   local function readable(along)
-    if service.is_one(state) and not question.fields then
+    if private.of(state) and not question.fields then
       return with_readable(host, instance, state, question, along)
     elseif origin == "fields" and not along[1] then
       return without_methods(state)

@@ -9,6 +9,7 @@
 --
 -- A failure raises a raft.upgrade.Failure.
 
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
 local version = require "raft.upgrade.version"
@@ -73,10 +74,9 @@ local function check_version(stored, options)
     need(options.machine, "the log has no version of the machine's code: give"
       .. " --machine FILE, with the options that the members have", "machine")
   end
-  local machine = need(core.machine_open(options, stored and stored.code,
-    stored and stored.number))
-  local held = machine:status().held_index
-  machine:close()
+  local held = need(bare.read(options, stored, function(machine)
+    return machine:status().held_index
+  end))
   need(held == 0 or nil, "the machine has opened files that hold a state, which"
     .. " may be a member's: name new files with --machine-options, or run this"
     .. " where those files are not", "exists")
@@ -99,8 +99,7 @@ function replay.start(self, o, index, last)
     source.copy_from(start)
   end
   local options = { machine = o.machine, options = o.machine_options,
-    sandbox = o.sandbox ~= false, memory = o.memory, unversioned = true,
-    instructions = version.INSTRUCTIONS }
+    sandbox = o.sandbox ~= false, memory = o.memory, unversioned = true }
   local versions, first = find_versions(self, start, last)
   for i = 1, math.max(#versions, 1) do
     check_version(versions[i], options)

@@ -177,15 +177,6 @@ local SECTIONS = {
   end,
 }
 
---- Returns whether a state is that of a service.
----@param state any
----@return boolean
-function service.is_one(state)
-  local own = type(state) == "table" and rawget(state, "_service")
-  return type(own) == "table" and type(rawget(own, "timers")) == "table"
-    and type(rawget(own, "lines")) == "table"
-end
-
 --- Returns the readable form. What lies off the path may be missing, so that a
 -- small part of a large state is cheap.
 ---@param reading raft.state.Reading

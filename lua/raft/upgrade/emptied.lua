@@ -94,7 +94,7 @@ function emptied.load_backup(saved)
     survey = player.need(core.survey(folder))
     local directory = { survey = survey, log = { cluster = saved.cluster } }
     return player.new(directory --[[@as raft.inspect.Directory]], saved.index,
-      { unversioned = true, instructions = version.INSTRUCTIONS })
+      {})
   end)
   if survey then
     survey:close()

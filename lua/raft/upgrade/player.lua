@@ -6,6 +6,7 @@
 --
 -- A failure raises a raft.upgrade.Failure.
 
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local version = require "raft.upgrade.version"
 
@@ -19,7 +20,7 @@ local NO_RESULTS = ("0"):rep(16) -- the hash of results before any command
 ---@field code string
 local Failure = {}
 
----@class raft.upgrade.Stored
+---@class raft.upgrade.Stored: raft.machine.BareVersion
 ---@field number integer
 ---@field index integer
 ---@field code string
@@ -35,7 +36,7 @@ local Failure = {}
 ---@field proposed table? the last applied entry, if it proposes a new machine
 --- version (a VERSION entry)
 ---@field index integer index of the last applied entry
----@field blank_options table? for core.machine_open, if the replay began at a
+---@field blank_options table? for bare.open, if the replay began at a
 --- snapshot from before version 1 and the first command
 local Player = {}
 Player.__index = Player
@@ -48,7 +49,7 @@ Player.__index = Player
 ---@return T
 function player.need(result, message, code)
   return result or error(setmetatable({ code = code,
-    message = (tostring(message):gsub("^machine: ", "")) }, Failure), 0)
+    message = bare.reason(message) }, Failure), 0)
 end
 
 --- Returns whether a raised value comes from player.need.
@@ -115,14 +116,13 @@ end
 ---@param stored raft.upgrade.Stored?
 ---@return raft.core.Machine
 local function open(options, stored)
-  return need(core.machine_open(options, stored and stored.code,
-    stored and stored.number))
+  return need(bare.open(options, stored))
 end
 
 --- Creates a log replayer whose machine starts from a snapshot.
 ---@param directory raft.inspect.Directory
 ---@param index integer index of the snapshot; 0 starts with an empty machine
----@param options table for core.machine_open
+---@param options table for bare.open
 ---@param first raft.upgrade.Stored? the machine's first version, if the log
 --- contains its code
 ---@return raft.upgrade.Player

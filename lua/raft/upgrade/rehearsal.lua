@@ -134,7 +134,6 @@ local function start(run, index)
     machine = given.machine, options = given.machine_options,
     sandbox = given.sandbox ~= false and not given.may_leave_sandbox,
     unversioned = true, memory = given.memory,
-    instructions = version.INSTRUCTIONS,
   }, run.first)
   run.players[#run.players + 1] = made
   return made

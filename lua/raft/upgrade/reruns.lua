@@ -4,6 +4,7 @@
 -- state, since a service may have its own question "timers.failed".
 
 local core = require "raft.core"
+local private = require "raft.machine.private"
 local timers = require "raft.service.timers"
 local version = require "raft.upgrade.version"
 
@@ -18,7 +19,7 @@ local NAMED_MAX = 10
 -- Returns a field of raft.service.Timers, or nil.
 local function read(machine, name)
   local answer = version.decode((machine:look(version.encode { fields = true,
-    steps = { { "_service" }, { "timers" }, { name } } })))
+    steps = private.timers_path(name) })))
   return answer.bytes and (select(2, core.decode(answer.bytes)))
 end
 

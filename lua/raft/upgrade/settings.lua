@@ -4,8 +4,10 @@
 -- version lacks, fields of a service that keep their value although the new
 -- init would have made them differently, and fields that seem renamed.
 
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
+local private = require "raft.machine.private"
 local version = require "raft.upgrade.version"
 
 local settings = {}
@@ -75,14 +77,8 @@ local function first_fields(code)
   if not decoded.sandbox or not decoded.sources["raft.service"] then
     return nil
   end
-  local machine = core.machine_open({ unversioned = true,
-    instructions = version.INSTRUCTIONS }, code, 1)
-  if not machine then
-    return nil
-  end
-  local fields = emptied.fields(machine)
-  machine:close()
-  return fields and fields._service and fields
+  local fields = bare.read({}, { code = code }, emptied.fields)
+  return fields and fields[private.FIELD] and fields
 end
 
 local function decode(bytes)
@@ -140,7 +136,7 @@ local function kept_fields(first, has_new_options, state)
   local kept = {}
   for _, name in ipairs(sorted_keys(first.old, first.new)) do
     -- With the same options, a field that init omits is one that nobody reads.
-    if name ~= "_service" and first.old[name] ~= first.new[name]
+    if name ~= private.FIELD and first.old[name] ~= first.new[name]
        and (first.new[name] or has_new_options) then
       for _, path in ipairs(paths_of(name, first, state)) do
         kept[#kept + 1] = path

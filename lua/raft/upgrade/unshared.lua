@@ -7,10 +7,12 @@
 -- A correct migrate can differ too, such as one that changes a record under
 -- only one of its keys. So nothing here fails an upgrade or a strict dry run.
 
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
+local private = require "raft.machine.private"
 local version = require "raft.upgrade.version"
 
 local unshared = {}
@@ -25,14 +27,11 @@ local function is_at_risk(codes)
       return false
     end
   end
-  local machine = core.machine_open({ unversioned = true,
-    instructions = version.INSTRUCTIONS }, codes.new, 2) -- 1 never migrates
-  if not machine then
-    return false
-  end
-  local status = machine:status()
-  machine:close()
-  return status.has_migrate or status.has_own_restore
+  local later = { code = codes.new, number = 2 } -- version 1 never migrates
+  return bare.read({}, later, function(machine)
+    local status = machine:status()
+    return status.has_migrate or status.has_own_restore
+  end)
 end
 
 -- Lists the first difference in each field. Those in the library's own field
@@ -50,7 +49,7 @@ local function differences(real, apart)
     end
     return core.machine_difference(only(real), only(apart))
   end
-  local texts, is_seen = {}, { _service = true }
+  local texts, is_seen = {}, { [private.FIELD] = true }
   for _, fields in ipairs { real, apart } do
     for name in pairs(fields) do
       if not is_seen[name] then
@@ -59,7 +58,7 @@ local function differences(real, apart)
     end
   end
   table.sort(texts)
-  texts[1] = texts[1] or difference "_service"
+  texts[1] = texts[1] or difference(private.FIELD)
   return texts
 end
 

@@ -4,14 +4,11 @@
 -- the leader to activate that version. A version's "code" is its source files,
 -- options and sandbox setting, encoded as one string.
 
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local semantics = require "raft.machine.semantics"
 
 local version = {}
-
--- The instruction limit for one call into a machine that is loaded only to
--- prepare or test an upgrade. It stops an endless loop after a few seconds.
-version.INSTRUCTIONS = 2 ^ 30
 
 local ANSWER_US = 10 * 1000 * 1000
 local TIMEOUT_US = 60 * 1000 * 1000
@@ -119,15 +116,14 @@ function version.collect(given, in_force)
   local common = in_force.semantics or semantics.NEWEST
   local machine, message
   for _, number in ipairs(candidates(common, sandbox)) do
-    machine, message = core.machine_open { machine = given.machine,
-      options = options, sandbox = sandbox, semantics = number,
-      describes = true, instructions = version.INSTRUCTIONS }
+    machine, message = bare.open { machine = given.machine, options = options,
+      sandbox = sandbox, semantics = number, describes = true }
     if machine then
       break
     end
   end
   if not machine then
-    return nil, (message:gsub("^machine: ", "")), "machine"
+    return nil, bare.reason(message), "machine"
   end
   local code = machine:code()
   machine:close()

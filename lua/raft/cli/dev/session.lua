@@ -5,6 +5,7 @@
 
 local Members = require "raft.cli.dev.members"
 local Messages = require "raft.cli.dev.messages"
+local bare = require "raft.machine.bare"
 local client = require "raft.client"
 local core = require "raft.core"
 local version = require "raft.upgrade.version"
@@ -60,14 +61,8 @@ local function handlers_of(code)
   if version.decode(code).module == "raft.kv" then
     return KV
   end
-  local machine = core.machine_open({ unversioned = true, commands = true,
-    instructions = version.INSTRUCTIONS }, code, 1)
-  if not machine then
-    return { command = {}, question = {} }
-  end
-  local _, description = machine:query(true)
-  machine:close()
-  return description
+  return bare.read({ commands = true }, { code = code }, bare.describe)
+    or { command = {}, question = {} }
 end
 
 ---@param in_force raft.upgrade.InForce

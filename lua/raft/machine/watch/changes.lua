@@ -5,6 +5,7 @@
 -- although the client of such a command believes that nothing has happened.
 
 local Survey = require "raft.machine.watch.survey"
+local private = require "raft.machine.private"
 
 local changes = {}
 
@@ -21,7 +22,7 @@ end
 
 local function has_waiters(instance, call)
   return call.name ~= nil
-    and (instance._service.lines.count > 0 or call.value[1] ~= call.name)
+    and (private.has_waiters(instance) or call.value[1] ~= call.name)
 end
 
 local function warn_of_command(watcher, call, names)

@@ -7,7 +7,7 @@
 -- enough. So a large state is surveyed at some calls only, but a rare command
 -- does not pay for a frequent one.
 
-local ordered = require "raft.ordered"
+local private = require "raft.machine.private"
 
 local FIRST_STEPS = 200000 -- a few milliseconds
 local STEPS_PER_CALL = 4000
@@ -24,29 +24,6 @@ function Survey.new(watcher)
   return setmetatable({ watcher = watcher, accounts = {} }, Survey)
 end
 
--- Adds what the handlers of a service change through the library. Waiters have
--- timers too, so while there are any, the others can only be counted.
-local function add_library(self, parts, own, has_waiters)
-  local host, library = self.watcher.host, self.watcher.library
-  parts["the events"] = own.topics
-  for name, map in host.next, own.maps or {} do
-    if ordered.next(map) ~= nil then -- reading a map can make an empty one
-      parts["the map " .. name] = map
-    end
-  end
-  if not has_waiters then
-    parts["the timers"] = own.timers.due
-  elseif library then
-    local counts = {}
-    for kind, count in host.next, own.timers.kinds do
-      if kind ~= library.OWN_TIMERS then
-        counts[kind] = count
-      end
-    end
-    parts["the timers"] = counts
-  end
-end
-
 -- Returns the fingerprints of the state's parts by name, and the steps that are
 -- left; nil if the steps do not suffice.
 local function measure(self, instance, steps, has_waiters)
@@ -55,8 +32,8 @@ local function measure(self, instance, steps, has_waiters)
     steps = steps - 1
     if steps < 0 then
       return nil
-    elseif key == "_service" and watcher.class then
-      add_library(self, parts, value, has_waiters)
+    elseif key == private.FIELD and watcher.class then
+      private.add_parts(parts, value, watcher, has_waiters)
     elseif type(key) == "string" then
       parts["self." .. key] = value
     else

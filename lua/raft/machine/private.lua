@@ -1,0 +1,71 @@
+-- SPDX-License-Identifier: MIT
+--
+-- private.lua - what tools may know of the field in which the service library
+-- keeps its own state (service/state.lua). A stored version runs its own text
+-- of the library, so all of this must hold for every earlier text too.
+--
+-- It also runs in a machine's Lua state, so it calls no metamethod.
+
+local ordered = require "raft.ordered"
+
+local private = {}
+
+local rawget, type = rawget, type
+
+private.FIELD = "_service"
+
+--- Returns the library's part of a state, or nil if it is not a service's.
+---@param state any
+---@return table?
+function private.of(state)
+  local own = type(state) == "table" and rawget(state, private.FIELD)
+  if type(own) == "table" and type(rawget(own, "timers")) == "table"
+     and type(rawget(own, "lines")) == "table" then
+    return own
+  end
+  return nil
+end
+
+--- Returns whether any command waits in a line.
+---@param instance table a service
+---@return boolean
+function private.has_waiters(instance)
+  return instance[private.FIELD].lines.count > 0
+end
+
+--- Returns the path to a field of raft.service.Timers.
+---@param name string
+---@return raft.state.Step[]
+function private.timers_path(name)
+  return { { private.FIELD }, { "timers" }, { name } }
+end
+
+--- Adds to 'parts' what handlers change through the library, by the names that
+--- warnings use. Waiters have timers too, so while there are any, the other
+--- timers can only be counted.
+---@param parts table<string, any>
+---@param own table the library's part of the state
+---@param watcher raft.watch.Watcher
+---@param has_waiters boolean?
+function private.add_parts(parts, own, watcher, has_waiters)
+  local host, library = watcher.host, watcher.library
+  parts["the events"] = own.topics
+  for name, map in host.next, own.maps or {} do
+    if ordered.next(map) ~= nil then -- reading a map can make an empty one
+      parts["the map " .. name] = map
+    end
+  end
+  if not has_waiters then
+    parts["the timers"] = own.timers.due
+  elseif library then
+    local counts = {}
+    for kind, count in host.next, own.timers.kinds do
+      if kind ~= library.OWN_TIMERS then
+        counts[kind] = count
+      end
+    end
+    parts["the timers"] = counts
+  end
+end
+
+return private
