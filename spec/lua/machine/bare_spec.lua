@@ -6,22 +6,16 @@ local backend_state = require "raft.backend.state"
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
 
-local function snapshot_of(machine)
-  assert(machine:snapshot())
-  return machine:pull()
-end
-
 describe("a bare machine", function()
   it("opens from a version alone, and is closed after reading", function()
     local code = bare.read({ machine = "raft.services.rate", describes = true },
       nil, function(machine) return machine:code() end)
     local opened
-    local state = bare.read({}, { code = code }, function(machine)
+    local result = bare.read({}, { code = code }, function(machine)
       opened = machine
-      return snapshot_of(machine)
+      return machine:apply { { command = { "permit", "api", 1, "1s" } } }[1]
     end)
-    assert.is_table(select(2, core.decode(state))._service)
-    assert.is_nil(backend_state.decode(state)._service)
+    assert.equal("ok", result.status)
     assert.has_error(function() opened:status() end)
   end)
 
