@@ -35,6 +35,17 @@ describe("scripts/bench sim #once #full", function ()
   end)
 end)
 
+describe("scripts/bench counts #once #full", function ()
+  it("prints a count beside the recorded one", function ()
+    local code, out = Cluster.sh "scripts/bench counts kv"
+    assert.equal(0, code, out)
+    local file = assert(io.open "scripts/bench.d/counts/recorded.txt")
+    local recorded = file:read "*a":match "kv (%d+)"
+    file:close()
+    assert.matches("\nkv +a put of raft.kv +[1-9]%d+ +" .. recorded .. " ", out)
+  end)
+end)
+
 describe("scripts/bench growth #once #full", function ()
   it("prints the cost of a put without and with its client", function ()
     local code, out = Cluster.sh "scripts/bench growth members"

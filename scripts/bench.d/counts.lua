@@ -1,0 +1,89 @@
+-- SPDX-License-Identifier: MIT
+--
+-- counts.lua [record|NAME] - instructions of what users do, now and recorded.
+--
+-- Unlike times, counts hardly depend on the load of the computer. They depend
+-- on its processor, compiler and libraries. Each case runs under valgrind at
+-- two sizes, and the difference leaves out the start of the process. 'record'
+-- rewrites counts/recorded.txt.
+
+local input = require("raft.support.input")
+local shell = require("raft.support.shell")
+
+local RECORDED = "scripts/bench.d/counts/recorded.txt"
+local MEMBER = "scripts/bench.d/counts/member.lua \"$dir\" "
+local NOTABLE = 1.05 -- repeated counts differ by less
+
+-- 'words' are the arguments of Lua, in a shell.
+local CASES = {
+  { name = "kv", unit = "a put of raft.kv", size = 3200,
+    words = MEMBER .. "raft.kv set $size" },
+  { name = "store", unit = "a set of the store", size = 3200,
+    words = MEMBER .. "raft.services set $size" },
+  { name = "queue", unit = "a job: put, take, done", size = 1600,
+    words = MEMBER .. "raft.services job $size" },
+  { name = "template", unit = "a command of the template", size = 3200,
+    words = MEMBER .. "\"$seats\" book $size" },
+  { name = "scenario", unit = "a seed of everything.lua", size = 1,
+    words = "scripts/luaraft sim scripts/chaos/everything.lua --jobs 1"
+      .. " --seeds 1..$size" },
+  { name = "sim", unit = "a seed of the template", size = 1,
+    words = "scripts/luaraft sim \"$seats\" --jobs 1 --seeds 1..$size" },
+}
+
+local work, word = arg[1], arg[2]
+
+---@param case table
+---@param size integer
+---@return number instructions of all threads of the process
+local function count(case, size)
+  local dir = ("%s/%s%d"):format(work, case.name, size)
+  local ok, printed = shell.finish("dir=%s seats=%s size=%d; mkdir \"$dir\";"
+    .. " valgrind --tool=cachegrind --cache-sim=no --log-file=\"$dir/log\""
+    .. " --child-silent-after-fork=yes --cachegrind-out-file=/dev/null lua5.4 "
+    .. case.words, dir, work .. "/project/seats.lua", size)
+  assert(ok, printed)
+  local log = assert(input.read(dir .. "/log"))
+  return assert(tonumber((log:match "I +refs: +([%d,]+)":gsub(",", ""))))
+end
+
+---@return table<string, number>
+local function read_recorded()
+  local recorded = {}
+  for name, number in assert(input.read(RECORDED)):gmatch "(%l+) (%d+)\n" do
+    recorded[name] = tonumber(number)
+  end
+  return recorded
+end
+
+local chosen, names = {}, {}
+for i, case in ipairs(CASES) do
+  names[i] = case.name
+  if not word or word == "record" or word == case.name then
+    chosen[#chosen + 1] = case
+  end
+end
+if not chosen[1] then
+  io.stderr:write(("scripts/bench counts: expected record or one of %s, got"
+    .. " %s\n"):format(table.concat(names, ", "), word))
+  os.exit(2)
+end
+
+assert(shell.run("command -v valgrind > /dev/null || scripts/setup bench"))
+assert(shell.finish("lua5.4 scripts/luaraft new %s", work .. "/project"))
+local recorded, lines = read_recorded(), {}
+print(("%-38s%14s%14s%7s"):format("instructions", "now", "recorded", "ratio"))
+for i, case in ipairs(chosen) do
+  local now = (count(case, 3 * case.size) - count(case, case.size))
+    / (2 * case.size)
+  local before = recorded[case.name] or now
+  print(("%-10s%-28s%14.0f%14.0f%7.2f%s"):format(case.name, case.unit, now,
+    before, now / before, now > before * NOTABLE and " slower" or ""))
+  io.flush()
+  lines[i] = ("%s %.0f\n"):format(case.name, now)
+end
+if word == "record" then
+  local file = assert(io.open(RECORDED, "w"))
+  assert(file:write(table.concat(lines)))
+  assert(file:close())
+end
