@@ -11,38 +11,47 @@ local input = require("raft.support.input")
 local shell = require("raft.support.shell")
 
 local RECORDED = "scripts/bench.d/counts/recorded.txt"
-local MEMBER = "scripts/bench.d/counts/member.lua \"$dir\" "
 local NOTABLE = 1.05 -- repeated counts differ by less
 
--- 'words' are the arguments of Lua, in a shell.
+local work, word = arg[1], arg[2]
+local SEATS = work .. "/project/seats.lua"
+
+local function member(machine, job)
+  return function(size, dir)
+    return { "scripts/bench.d/counts/member.lua", dir, machine, job, size }
+  end
+end
+
+local function seeds(file)
+  return function(size)
+    return { "scripts/luaraft", "sim", file, "--jobs=1", "--seeds=1.." .. size }
+  end
+end
+
+-- 'words' returns the arguments of Lua.
 local CASES = {
   { name = "kv", unit = "a put of raft.kv", size = 3200,
-    words = MEMBER .. "raft.kv set $size" },
+    words = member("raft.kv", "set") },
   { name = "store", unit = "a set of the store", size = 3200,
-    words = MEMBER .. "raft.services set $size" },
+    words = member("raft.services", "set") },
   { name = "queue", unit = "a job: put, take, done", size = 1600,
-    words = MEMBER .. "raft.services job $size" },
+    words = member("raft.services", "job") },
   { name = "template", unit = "a command of the template", size = 3200,
-    words = MEMBER .. "\"$seats\" book $size" },
+    words = member(SEATS, "book") },
   { name = "scenario", unit = "a seed of everything.lua", size = 1,
-    words = "scripts/luaraft sim scripts/chaos/everything.lua --jobs 1"
-      .. " --seeds 1..$size" },
+    words = seeds "scripts/chaos/everything.lua" },
   { name = "sim", unit = "a seed of the template", size = 1,
-    words = "scripts/luaraft sim \"$seats\" --jobs 1 --seeds 1..$size" },
+    words = seeds(SEATS) },
 }
-
-local work, word = arg[1], arg[2]
 
 ---@param case table
 ---@param size integer
 ---@return number instructions of all threads of the process
 local function count(case, size)
   local dir = ("%s/%s%d"):format(work, case.name, size)
-  local ok, printed = shell.finish("dir=%s seats=%s size=%d; mkdir \"$dir\";"
-    .. " valgrind --tool=cachegrind --cache-sim=no --log-file=\"$dir/log\""
-    .. " --child-silent-after-fork=yes --cachegrind-out-file=/dev/null lua5.4 "
-    .. case.words, dir, work .. "/project/seats.lua", size)
-  assert(ok, printed)
+  assert(shell.finish("mkdir -- %s; valgrind --tool=cachegrind --cache-sim=no"
+    .. " --child-silent-after-fork=yes --cachegrind-out-file=/dev/null"
+    .. " --log-file=%s lua5.4 %s", dir, dir .. "/log", case.words(size, dir)))
   local log = assert(input.read(dir .. "/log"))
   return assert(tonumber((log:match "I +refs: +([%d,]+)":gsub(",", ""))))
 end
