@@ -169,7 +169,7 @@ static void begin_writing (struct recover_job *job) {
   writer->fs = job->options.into;
   writer->head = job->head;
   writer->head.identity = job->identity;
-  writer->head.log_bytes = 0;
+  writer->head.log_bytes = writer->head.regular = 0;
   writer->head.salt = clock->random (clock);
   writer->done = on_written;
   writer->owner = job;

@@ -442,6 +442,9 @@ static int begin_with (struct replica *replica) {
         ? replica->snapshots->opening
             .listed[replica->snapshots->opening.count - 1]
         : 0;
+  if (replica->snapshots->is_interim) {
+    replica->snapshots->previous = head->regular; /* a crash may leave others */
+  }
   if (replica->snapshots->restore.wants_machine) {
     replica_machine_was_reset (replica);
   }

@@ -230,6 +230,9 @@ void replica_take_free (struct replica *replica);
 bool replica_interim_is_due (const struct replica *replica);
 /* Called when a snapshot begins or is installed: the work so far is saved. */
 void replica_interim_reset (struct replica *replica);
+/* Completes the writer of a new snapshot of either kind. */
+void replica_interim_describe (const struct replica *replica,
+                               struct wal_snapshot_writer *writer);
 /* Called after a regular snapshot: removes entries that interim ones left. */
 void replica_interim_compact (struct replica *replica);
 /* Returns take.rest_us for the snapshot that has just ended or failed. */

@@ -43,6 +43,18 @@ void replica_interim_reset (struct replica *replica) {
   replica->snapshots->take.saved_work_us = replica_work_us (replica);
 }
 
+void replica_interim_describe (const struct replica *replica,
+                               struct wal_snapshot_writer *writer) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  if (snapshots->take.is_interim) {
+    writer->head.log_bytes = snapshots->take.log_bytes;
+    writer->head.regular
+      = snapshots->is_interim ? snapshots->previous : snapshots->index;
+  } else if (snapshots->is_interim) {
+    writer->replaces = snapshots->index == writer->head.index;
+  }
+}
+
 /* The interval at most doubles, because the process may have been paused. */
 raft_time replica_interim_rest_us (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;

@@ -46,6 +46,7 @@ void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
   raft_store_u64 (bytes + 64, head->size);
   raft_store_u64 (bytes + 72, head->salt);
   raft_store_u64 (bytes + 80, head->log_bytes);
+  raft_store_u64 (bytes + 88, head->regular);
   raft_store_u64 (bytes + 504, raft_checksum (bytes, 504, WAL_SNAPSHOT_SALT));
 }
 
@@ -92,6 +93,7 @@ int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
   head->is_format_2 = raft_load_u32 (bytes + 8) == 2;
   head->salt = raft_load_u64 (bytes + 72);
   head->log_bytes = raft_load_u64 (bytes + 80);
+  head->regular = raft_load_u64 (bytes + 88);
   if (head->index == 0
       || (wal_snapshot_index (name) != 0 /* a backup may have any name */
           && head->index != wal_snapshot_index (name))) {

@@ -27,7 +27,8 @@
 **       72     8  salt            random
 **       80     8  log bytes       0, or in an interim snapshot the size of the
 **                                 entries since the last regular one
-**       88   416  reserved        0
+**       88     8  regular         0, or the index of that regular snapshot
+**       96   408  reserved        0
 **      504     8  checksum        of bytes 0 … 503, salted with
 **                                 WAL_SNAPSHOT_SALT
 **
@@ -75,6 +76,7 @@ struct wal_snapshot_head {
   uint64_t size; /* size of the content, in bytes */
   uint64_t salt;
   uint64_t log_bytes;
+  raft_index regular;
   bool is_format_2;
 };
 

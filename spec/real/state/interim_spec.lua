@@ -90,6 +90,12 @@ describe("a member with interim snapshots #slow", function ()
     local regular = snapshot()
     work()
     close()
+    Cluster.sh(("cp %s/snapshot-0* %s"):format(dir, folder))
+    open()
+    work()
+    close()
+    -- As after a crash before the replaced snapshot was deleted.
+    Cluster.sh(("cp %s/snapshot-0* %s"):format(folder, dir))
     open()
     work()
     assert.equal(40, need(raft.state.read { dir = dir, at = regular }).value)
@@ -114,14 +120,19 @@ describe("a member with interim snapshots #slow", function ()
 
   it("does not take a snapshot away from a replay", function ()
     serve()
-    work()
-    close()
-    open()
+    propose(1)
+    for _ = 1, 60000 do
+      if status().snapshots_taken > 0 then
+        break
+      end
+      core.poll({}, {}, 1000)
+    end
     local early, late = need(raft.inspect(dir)), need(raft.inspect(dir))
+    local gone = late.snapshots[#late.snapshots].index
     local start = table.remove(player.starts(early))
     work()
     assert.is_string((select(2, player.snapshot(early, start))))
-    assert.same({ 0 }, player.starts(late))
+    assert.is_true(table.remove(player.starts(late)) < gone)
   end)
 
   it("refuses no operator's snapshot because of one", function ()
