@@ -121,7 +121,8 @@ function cli_admin.upgrade(raft, console, given, failed)
     console.err("luaraft: upgrade: --strict needs --dry-run\n")
     return 2
   end
-  local wanted, clear = cli_upgrade.options(given), nil
+  local wanted = cli_upgrade.options(given)
+  local clear
   wanted.on_progress, clear = replaying.new(console, "upgrade")
   local ok, result, code, detail = raft.admin(target.of(given)):upgrade(wanted)
   clear()

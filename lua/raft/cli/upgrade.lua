@@ -274,7 +274,8 @@ function cli_upgrade.replay(console, given, failed)
       or "--memory needs --replay"))
     return 2
   end
-  local wanted, clear = cli_upgrade.options(given), nil
+  local wanted = cli_upgrade.options(given)
+  local clear
   wanted.on_progress, clear = require("raft.cli.replaying").new(console, "lint")
   local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,
     wanted)

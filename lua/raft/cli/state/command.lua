@@ -164,7 +164,8 @@ function cli_state.run(raft, console, given, failed)
   if given.changes then
     ok, result, code, detail = print_changes(raft, console, options_of(given))
   else
-    local wanted, clear = options_of(given), nil
+    local wanted = options_of(given)
+    local clear
     wanted.on_progress, clear = replaying.new(console, "state")
     ok, result, code, detail = raft.state.read(wanted)
     clear()
