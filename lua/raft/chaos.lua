@@ -39,6 +39,7 @@ local SEGMENT_BYTES = 512 * 1024
 --- none has; default: those of another service have, if its faults need them
 ---@field owns_process boolean? true: a run may create namespaces unasked, even
 --- if this process cannot return from them (chaos/hosts.lua)
+---@field strict boolean? a warning about the machine fails the run
 ---@field plain boolean? the clients are those of raft.plain
 ---@field tls boolean? members and clients use TLS, and their certificates are
 --- renewed during the run
@@ -66,6 +67,7 @@ local RUN = {
   port = { "whole", min = 1, max = 65000 },
   progress = { "function" },
   seed = { "whole" },
+  strict = { "boolean" },
   tls = { "boolean" },
   warn = { "function" },
   watch = { "function" },
@@ -293,7 +295,7 @@ local function maker(asked, own)
       keeps_copies = (flat.set_back or 0) > 0,
       founders = flat.members, settings = settings_of(flat),
       tries_wrong_index = (flat.wrong_expected or 0) > 0,
-      keep_traces = asked.keep_traces,
+      keep_traces = asked.keep_traces, duration_us = asked.duration,
     }
     equip(handle, asked, given, own)
     local initial = network_of(flat)
@@ -332,7 +334,7 @@ local function attempt(scenario, asked, own)
   local ok, result = pcall(scenario.run, scenario, {
     seed = asked.seed, members = asked.members, bug = asked.bug,
     duration = asked.duration and ("%.0fus"):format(asked.duration),
-    keep_traces = asked.keep_traces,
+    keep_traces = asked.keep_traces, strict = asked.strict,
     watch = function(handle, so_far, cluster)
       if own.service then
         gaps.conclude(so_far, own.service, own.has_workload, own.plan)

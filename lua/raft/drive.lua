@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- drive.lua - the scenario that luaraft sim runs for a machine: clients send
--- the commands of its generator, while members fail and time passes.
+-- drive.lua - the scenario that luaraft sim and chaos run for a machine:
+-- clients send the commands of its generator, while members fail and time
+-- passes.
 --
 --   require("raft.drive").scenario { machine = "shop.lua" }:check { seeds = … }
 --
@@ -19,6 +20,9 @@ local steps = require "raft.drive.steps"
 local user_line = require "raft.support.user_line"
 
 local drive = {}
+
+--- How long random steps go on by default on real members.
+drive.REAL_US = 30 * 1000 * 1000
 
 ---@class DriveOptions
 ---@field machine string a module name or a Lua file
@@ -74,7 +78,11 @@ function drive.scenario(given)
       if read.steps and read.same_faults then
         steps.draw(cluster) -- faults take the random numbers after these
       end
-      run:play(read.steps or steps.draw(cluster))
+      if cluster.handle.kind == "processes" and not read.steps then
+        run:play_for(cluster.handle.duration_us or drive.REAL_US)
+      else
+        run:play(read.steps or steps.draw(cluster))
+      end
     end,
   }
   made.is_partial = read.steps ~= nil

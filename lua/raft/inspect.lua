@@ -343,7 +343,8 @@ function Directory:each(given, fn)
   end
   for i = 1, last do
     local ok, message, code = now.survey:look(now.segments[i].number)
-    if ok then
+    local is_earlier = not o.all and (now.segments[i].last or 0) < (o.from or 0)
+    if ok and not is_earlier then
       each_record(now, now.segments[i], function (record)
         local index = record.index
         if record.record == "entry" and (record.stands or o.all)
@@ -351,7 +352,7 @@ function Directory:each(given, fn)
           fn(o.raw and record or entry_of(record))
         end
       end)
-    elseif code ~= "not_found" or not now.survey:holder() then
+    elseif not ok and (code ~= "not_found" or not now.survey:holder()) then
       return nil, message, code
     end
   end

@@ -217,6 +217,7 @@ local function run_once(self, given)
   end
   if ran then
     result.nodes = run.count_of(runtime.flat)
+    runtime.handle:add_findings(result)
     watched.conclude(result, watched.most(read, asked.strict))
     if asked.record then
       result.schedule = run.schedule_of(self, read, runtime, cluster)

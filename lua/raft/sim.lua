@@ -35,6 +35,10 @@ local user_line = require "raft.support.user_line"
 ---@field warning_details raft.Warning[]? of a scenario's machine
 ---@field warnings string[]? their texts, if there are any
 ---@field watched table[]? the notes behind them, see sim/warnings.lua
+---@field replayed integer? on real members: the entries that were watched
+---@field unchecked string? why others were not
+---@field commands integer? that were applied
+---@field commands_failed integer?
 ---@field commands_raised integer? the failed commands that were no refusals
 ---@field schedule Schedule? the recorded run, if the option 'record' is set
 ---@field seed integer

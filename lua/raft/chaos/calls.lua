@@ -15,6 +15,7 @@ local core = require "raft.core"
 ---@field keep integer only the first 'keep' operations are kept for reports
 ---@field certificates ChaosCertificates?
 ---@field new_handle function core.client, or its like for raft.plain
+---@field audit Audit? receives the questions
 ---@field kept table[]
 ---@field clients table[]
 ---@field fds integer[]
@@ -30,14 +31,15 @@ local RETRY_US = 10 * 1000
 
 --- Creates the object that manages all clients of a run. It has no clients yet.
 ---@param given { addresses: string[], now: function, keep: integer,
---- certificates: ChaosCertificates?, is_plain: boolean? } 'keep' is the number
---- of operations to keep for reports
+--- certificates: ChaosCertificates?, is_plain: boolean?, audit: Audit? } 'keep'
+--- is the number of operations to keep for reports
 ---@return Calls
 function chaos_calls.new(given)
   return setmetatable({
     addresses = given.addresses, now = given.now, keep = given.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
     outstanding = 0, counts = {}, certificates = given.certificates,
+    audit = given.audit,
     new_handle = given.is_plain and require("raft.chaos.plain").new
       or core.client,
   }, Calls)
@@ -77,7 +79,7 @@ function Calls:client(has_session, home, only, caller)
   end
   local number = #self.clients + 1
   self.clients[number] = { handle = handle, calls = {}, done = {},
-                           first = 1 }
+    first = 1, name = caller or tls and self.certificates.CLIENT }
   self.fds[number] = handle:fd()
   return number
 end
@@ -149,6 +151,11 @@ local function finish(self, client, call, ok, ...)
     if done.code == "apply_failed" then
       done.bytes = select(2, assert(core.encode(done.message)))
     end
+  end
+  if self.audit and kept.kind ~= "write" and (ok or done.code == "apply_failed")
+  then
+    self.audit:add_question { value = kept.value, client = client.name,
+      time = core.wall(), failure = done.message }
   end
   -- Each lock and watch ends with a cancelled wait, which is no failure.
   if not (kept.waits and done.code == "cancelled") then

@@ -19,6 +19,7 @@ local certificates = {}
 
 local RENEW_US = 250 * 1000
 local NAME = "chaos" -- name of the cluster and of its client
+Certificates.CLIENT = NAME
 
 ---@param ok true?
 ---@param message any

@@ -9,6 +9,7 @@
 -- processes, whatever the outcome of the run. The run fails if a member exits
 -- and no injected fault explains why.
 
+local Audit = require "raft.chaos.audit.audit"
 local calls = require "raft.chaos.calls"
 local certificates = require "raft.chaos.certificates"
 local chaos_process = require "raft.chaos.process"
@@ -31,6 +32,8 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field addresses string[]
 ---@field members MemberProcess[]
 ---@field calls Calls
+---@field audit Audit
+---@field duration_us integer? that the caller has asked for
 ---@field cuts table
 ---@field slow_links table
 ---@field generator raft.support.Random
@@ -106,6 +109,7 @@ function RealCluster:check_members()
     end
   end
   self:maybe_configure()
+  self.audit:check()
   self.violation = self.violation or self.records.violation
 end
 
@@ -162,6 +166,17 @@ function RealCluster:state(id, wait)
   return state.read(self.members[id], wait)
 end
 
+--- Returns what the watched machine has noted so far.
+---@return table[]
+function RealCluster:notes()
+  return self.audit.report.notes
+end
+
+---@param result SimResult
+function RealCluster:add_findings(result)
+  self.audit:conclude(result)
+end
+
 --- Says why a nemesis cannot work.
 ---@param fault FaultRow
 ---@return Lack?
@@ -180,6 +195,7 @@ end
 --- old one is still open, or after the old one is closed
 ---@param timeout_us integer
 function RealCluster:upgrade(id, code, how, timeout_us)
+  self.audit:start()
   upgrade.start(self.members[id], { code = code, timeout = timeout_us,
     close_first = how == "close_first" })
 end
@@ -228,6 +244,7 @@ function RealCluster:close()
     state.close(member)
     upgrade.close(member)
   end
+  self.audit:close()
   self.calls:close()
   self.records:close()
 end
@@ -275,6 +292,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field seed integer
 ---@field addresses string[]
 ---@field member table options of raft.node
+---@field duration_us integer?
 ---@field keeps_copies boolean?
 ---@field tls boolean?
 ---@field is_plain boolean? the clients are those of raft.plain
@@ -294,6 +312,7 @@ function chaos_cluster.new(given)
     cuts = {}, slow_links = {}, hosts = given.hosts,
     founders = given.founders or given.nodes, settings = given.settings,
     tries_wrong_index = given.tries_wrong_index,
+    duration_us = given.duration_us,
   }, { __index = RealCluster })
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0
@@ -312,8 +331,10 @@ function chaos_cluster.new(given)
       make_directory(self, self.members[id])
     end
   end
+  self.audit = Audit.new(self, given.member)
   self.calls = calls.new { addresses = given.addresses, keep = 200000,
     certificates = self.certificates, is_plain = given.is_plain,
+    audit = self.audit,
     now = function()
       return self:now()
     end }
@@ -326,6 +347,9 @@ function chaos_cluster.new(given)
     on_record = function(record)
       observe(self, record)
     end }
+  if given.member.machine ~= "raft.kv" then -- which has nothing to watch
+    self.audit:start()
+  end
   return self
 end
 

@@ -271,7 +271,9 @@ end
 
 -- ---- faults that lose stored data -----------------------------------------
 
-local function lost_count(self)
+--- Counts the members whose disks have lost data.
+---@return integer
+function RealCluster:count_lost()
   local count = 0
   for _, member in ipairs(self.members) do
     count = count + (member.is_lost and 1 or 0)
@@ -287,7 +289,7 @@ end
 ---@return boolean
 function RealCluster:may_lose(id)
   if self.members[id].is_lost
-     or (lost_count(self) + 1) * 2 >= self.founders then
+     or (self:count_lost() + 1) * 2 >= self.founders then
     return false
   end
   for _, other in ipairs(self.members) do

@@ -241,14 +241,21 @@ end
 
 local function add_chaos(parser)
   local command = parser:command("chaos",
-    "Run scenarios with real members on this computer.")
-  command:argument("files", "Lua files that return raft.scenario { ... }.")
-    :args("+"):argname("FILE")
-  command:option("--time", "How long a workload runs; a scenario without"
-    .. " one is repeated until then."):args(1):argname("TIME")
+    "Run scenarios or machines with real members on this computer.")
+  command:argument("files", "Lua files that return raft.scenario { ... }, or a"
+    .. " machine."):args("+"):argname("FILE")
+  command:option("--machine-options", "For a machine: the argument of its"
+    .. " new(), as JSON.")
+    :args(1):argname("JSON"):convert(named("--machine-options", whole_json))
+  command:flag("--no-sandbox", "For a machine: all of Lua's libraries.")
+  command:option("--time", "How long a workload or a machine runs; another"
+    .. " scenario is repeated until then."):args(1):argname("TIME")
     :convert(named("--time", parsers.time))
   command:option("--seed", "Seed of the random faults; default 1.")
     :args(1):argname("N"):convert(named("--seed", parsers.seed))
+  command:option("--seeds", "Run these seeds, one after the other: 1..5.")
+    :args(1):argname("A..B"):convert(named("--seeds", seeds))
+  command:flag("--strict", "Count a warning about the machine as a failure.")
   add_member_count(command)
   command:option("--keep", "Keep all files in this directory; default: keep"
     .. " them only after a failure."):args(1):argname("DIR")

@@ -10,9 +10,11 @@
 --             usage, or a file cannot be read; 3: a run is inconclusive or not
 --             applicable, or the command was interrupted before the run failed.
 
+local Audit = require "raft.chaos.audit.audit"
 local chaos_seed = require "raft.cli.chaos.seed"
 local core = require "raft.core"
 local directory = require "raft.chaos.directory"
+local drive = require "raft.drive"
 local exit_code = require "raft.support.exit_code"
 local faults_command = require "raft.cli.chaos.faults"
 local resolve = require("raft.scenario").resolve
@@ -28,14 +30,20 @@ local USAGE, UNKNOWN = exit_code.USAGE, exit_code.UNKNOWN
 -- Runs a scenario. With --time, a scenario without a workload is repeated with
 -- further seeds until the time is over or a run does not pass.
 local function run_subject(io, subject, given)
-  local seed = given.seed and given.seed.first or subject.seed or 1
-  local ends = given.time and not subject.duration
-    and core.now() + given.time
+  local range = given.seeds or given.seed
+  local seed = range and range.first or subject.seed or 1
+  subject.notes, subject.last_seed, subject.ends = {}, seed, math.huge
+  if given.time and not subject.duration then
+    subject.last_seed, subject.ends = math.huge, core.now() + given.time
+  end
+  if given.seeds then
+    subject.last_seed = given.seeds.last
+  end
   local code
   repeat
     code = chaos_seed.run(io, subject, seed, given)
     seed = seed + 1
-  until code ~= OK or not ends or core.now() >= ends
+  until code ~= OK or subject.is_over
   return code
 end
 
@@ -46,7 +54,7 @@ local function read_subjects(given)
   if not list then
     return nil, message
   end
-  given.several = #list > 1
+  given.several = #list > 1 or given.seeds ~= nil
   for _, subject in ipairs(list) do
     if not subject.scenario then
       return nil, ("%s: expected the file to return raft.scenario { … }, got"
@@ -54,6 +62,12 @@ local function read_subjects(given)
     end
     local own = resolve(subject.scenario)
     subject.duration = own.workload and own.duration
+    if subject.scenario.is_partial == false then -- random steps of raft.drive
+      subject.duration = drive.REAL_US
+    end
+    if subject.is_machine and Audit.describe(own).callers then
+      subject.tls = true -- members know a caller by its certificate
+    end
     given.several = given.several or given.time and not subject.duration
   end
   return list

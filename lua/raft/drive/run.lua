@@ -7,12 +7,14 @@
 
 local Commands = require "raft.lint.commands"
 local core = require "raft.core"
+local draw_steps = require("raft.drive.steps").draw
 local evidence = require "raft.scenario.evidence"
 local files = require "raft.machine.files"
 local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
 local show = require("raft.lint.drive").show
+local stderr = require "raft.support.warnings"
 local warnings = require "raft.sim.warnings"
 
 ---@class DriveReport
@@ -245,18 +247,45 @@ end
 
 -- ---- the run ---------------------------------------------------------------
 
+local REAL_STEPS_MIN = 80 -- so that a busy computer tests something too
+local REAL_SLEEP = "300ms"
+
+local function perform(self, step)
+  table.insert(self.report.steps, step)
+  if step[1] == "sleep" then
+    sleep(self, quantity.duration(step[2]))
+  else
+    local generator = random.new(step[2] --[[@as integer]])
+    self.cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
+    STEPS[step[1]](self, generator)
+  end
+end
+
 ---@param steps DriveStep[]
 function Run:play(steps)
   local cluster = self.cluster
   cluster:await_leader()
-  for number, step in ipairs(steps) do
-    self.report.steps[number] = step
-    if step[1] == "sleep" then
-      sleep(self, quantity.duration(step[2]))
-    else
-      local generator = random.new(step[2] --[[@as integer]])
-      cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
-      STEPS[step[1]](self, generator)
+  for _, step in ipairs(steps) do
+    if step[1] == "sleep" and cluster.handle.kind == "processes" then
+      stderr.once(("a step sleeps for %s of real time; luaraft sim skips it")
+        :format(step[2]))
+    end
+    perform(self, step)
+  end
+end
+
+--- Performs random steps on real members, where no time can be skipped.
+---@param us integer for how long
+function Run:play_for(us)
+  local cluster = self.cluster
+  cluster:await_leader()
+  local ends = cluster:now() + us
+  while true do
+    for _, step in ipairs(draw_steps(cluster)) do
+      if cluster:now() >= ends and #self.report.steps >= REAL_STEPS_MIN then
+        return
+      end
+      perform(self, step[1] == "sleep" and { "sleep", REAL_SLEEP } or step)
     end
   end
 end

@@ -26,6 +26,7 @@ local ANY = {} -- the key of the successes of all names
 ---@field command raft.machine.Handler[] those of a service, sorted by name
 ---@field question raft.machine.Handler[]
 ---@field callers string[]? the names of callers.test_as
+---@field has_invariants boolean?
 
 ---@class raft.machine.Handler
 ---@field name string
@@ -139,6 +140,8 @@ function generator.of(class, loader)
       callers = callers and callers.test_names(class),
       command = handlers_of(class, "command", dispatch, sources),
       question = handlers_of(class, "question", dispatch, sources) }
+    local library = rawget(class, "service.library")
+    made.has_invariants = library and library.invariants_of(class)[1] ~= nil
     local declared = dispatch and loader.loaded["raft.arguments.declared"]
     if declared and rawget(class, "_parts") then
       local all = declared.of(class)

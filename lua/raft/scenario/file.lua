@@ -211,6 +211,32 @@ function scenario_file.uses_node(path)
   return has_used
 end
 
+--- Finds out whether a file would return a scenario, if it could require the
+--- modules of machines. Each of them gets a stand-in.
+---@param path string
+---@return string? message about the first of them; nil: it is no scenario
+function scenario_file.blame_require(path)
+  local env = scenario_file.environment(folder_of(path))
+  local chunk, _, size = compile(path, env)
+  local own, stand_in, message = env.require, {}, nil
+  local function itself() return stand_in end
+  local function lenient(name)
+    env.require = own -- for the module's own calls
+    local ok, value = pcall(own, name)
+    env.require = lenient
+    if ok then
+      return value
+    end
+    message = message or ("%srequire: '%s' runs only in a machine, not in a"
+      .. " scenario; to use a machine's generator, run the machine's file")
+      :format(user_line.place() or "", name)
+    return setmetatable(stand_in, { __index = itself, __call = itself })
+  end
+  env.require = lenient
+  local _, value = run_limits.call(limits_for(size), "@" .. path, assert(chunk))
+  return scenario.is(value) and message or nil
+end
+
 --- Loads a file that returns a scenario, or a table of options for sim.run.
 ---@param path string
 ---@return Scenario|table|nil

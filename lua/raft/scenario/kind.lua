@@ -44,7 +44,11 @@ function kind.of(path, sandbox)
   elseif loaded and not has_function(loaded) then
     return "options", loaded
   elseif loaded or needs_machine then
-    return load_machine(path, sandbox)
+    local found, why = load_machine(path, sandbox)
+    if not found and needs_machine then
+      why = scenario_file.blame_require(path) or why
+    end
+    return found, why
   elseif load_machine(path, sandbox) then
     return "machine"
   elseif scenario_file.uses_node(path) then

@@ -306,10 +306,12 @@ function run.play(self, read, runtime)
   end
   local cluster = new_cluster(self, read, runtime)
   run_processes(cluster, read)
+  local result
   if is_cut_short(runtime.handle) then
-    return interrupted_verdict(cluster, read), cluster
+    result = interrupted_verdict(cluster, read)
+  else
+    result = verdict.of_cluster(cluster, read)
   end
-  local result = verdict.of_cluster(cluster, read)
   if read.conclude then -- of raft.drive
     read.conclude(result)
   end

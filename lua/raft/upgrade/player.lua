@@ -61,6 +61,22 @@ end
 
 local need = player.need
 
+--- Takes a snapshot.
+---@param machine raft.core.Machine
+---@return string[]? pieces nil: the machine takes no snapshots
+function player.save(machine)
+  local ok, message, why = machine:snapshot()
+  if why == "no_method" then
+    return nil
+  end
+  need(ok, message, why)
+  local pieces = {}
+  repeat
+    pieces[#pieces + 1] = need(machine:pull())
+  until pieces[#pieces] == ""
+  return pieces
+end
+
 --- Decodes the payload of a VERSION entry (core/wire/machine_version.h).
 ---@param index integer
 ---@param payload string

@@ -35,7 +35,7 @@ local version = require "raft.upgrade.version"
 
 local rehearsal = {}
 
-local need = player.need
+local need, save = player.need, player.save
 
 rehearsal.COMMANDS = 500 -- how many commands are compared by default
 local SHOWN = 10 -- maximum number of differences in a report
@@ -153,21 +153,6 @@ local function check_unversioned(run)
     .. " has no hash of all results: try another member", "not_found")
   return { machine = run.given.machine, version = 0, first = from + 1,
     last = to, commands = count, matches = old.sessions:hash() == stored }
-end
-
----@param machine raft.core.Machine
----@return string[]? pieces nil: the machine takes no snapshots
-local function save(machine)
-  local ok, message, why = machine:snapshot()
-  if why == "no_method" then
-    return nil
-  end
-  need(ok, message, why)
-  local pieces = {}
-  repeat
-    pieces[#pieces + 1] = need(machine:pull())
-  until pieces[#pieces] == ""
-  return pieces
 end
 
 -- Converts the final state to the new code and measures the time. Then takes

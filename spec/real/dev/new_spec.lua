@@ -24,8 +24,9 @@ describe("luaraft new", function ()
     local dir = top .. "/my project"
     assert.equal(0, (command_line.run { "new", dir }))
     local readme = assert(input.read(dir .. "/README.md"))
-    assert.equal(10, select(2, readme:gsub("\n", "")))
+    assert.equal(11, select(2, readme:gsub("\n", "")))
     local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
+      :gsub("luaraft chaos", "%0 scenarios/failover.lua --time 1ms")
     local ok, out = shell.finish([[
       RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); export RAFT_LUA=%s
       PATH=$PWD/scripts:$PATH; unset LUA_PATH LUA_CPATH

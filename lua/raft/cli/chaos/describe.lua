@@ -5,10 +5,13 @@
 
 local core = require "raft.core"
 local evidence_text = require "raft.chaos.evidence.text"
+local ordered = require "raft.ordered"
 local promises = require "raft.check.promises"
 local results = require "raft.cli.sim.result"
 local scenario_result = require "raft.scenario.result"
 local statistics = require "raft.trace.statistics"
+local totals = require "raft.cli.sim.totals"
+local warnings = require "raft.sim.warnings"
 
 local describe = {}
 
@@ -41,6 +44,39 @@ local function of_calls(calls)
   return total, listed(calls or {}, others)
 end
 
+-- Returns the counts that luaraft sim has for a machine, and a list of what was
+-- not checked.
+local function of_machine(result)
+  local total, unchecked = totals.new(), {}
+  totals.add(total, result, 0)
+  if result.unchecked then
+    unchecked[1] = "invariants and warnings: " .. result.unchecked
+  end
+  for kind, count in ordered.pairs(warnings.timers_of(total.notes)) do
+    if count == 0 and result.driven and result.ok then
+      unchecked[#unchecked + 1] = ("the timer %s, which was never due; luaraft"
+        .. " sim skips time"):format(kind)
+    end
+  end
+  return total, unchecked
+end
+
+local function machine_lines(result)
+  if not result.replayed then
+    return ""
+  end
+  local total, unchecked = of_machine(result)
+  local text = totals.commands_lines(total)
+  if result.replayed > 0 then
+    text = ("%s  replayed for invariants and warnings: %d entries\n"):format(
+      text, result.replayed)
+  end
+  for _, what in ipairs(unchecked) do
+    text = ("%s  not checked: %s\n"):format(text, what)
+  end
+  return text
+end
+
 --- Describes the result of a run in a few lines.
 ---@param subject table
 ---@param result table a SimResult
@@ -59,11 +95,13 @@ function describe.text(subject, result, seed)
     .. " an acknowledged write %.2f s"):format(result.elections or 0,
     (result.longest_us or 0) / 1e6)
   return head .. results.stderr(failure)
+    .. warnings.indented(failure and failure.machine_traceback)
     .. ("%s: seed %.0f, %.1f s, %d operations (not ok: %s)%s\n"
     .. "  faults: %s\n  nemeses: %s\n"):format(subject.label, seed,
     result.now / 1e6, total, failures, service, listed(result, FAULTS),
     listed(nemeses, names)) .. statistics.text(result.statistics)
     .. promises.text(result.detail) .. evidence_text.of(result.evidence)
+    .. machine_lines(result)
 end
 
 --- Returns the line that --json prints.
@@ -81,13 +119,25 @@ function describe.json(subject, result, seed, kept, saved)
   for _, row in ipairs(result.nemeses or {}) do
     nemeses[row.name] = row.count
   end
-  return results.line(scenario_result.failure(result, seed), {
+  local line = {
     file = subject.label, seed = seed, duration_us = result.now,
     calls = core.map(result.calls or {}), elections = result.elections or 0,
     faults = faults, nemeses = nemeses, longest_outage_us = result.longest_us,
     kept = kept, replay = saved, statistics = result.statistics,
     evidence = result.evidence, promises = promises.rows(result.detail),
-  })
+  }
+  if result.replayed then
+    local total, unchecked = of_machine(result)
+    line.driven, line.warnings = total.driven, result.warning_details
+    line.replayed, line.unchecked = result.replayed, unchecked
+    if result.commands then
+      line.commands, line.commands_raised = total.commands,
+        total.commands_raised
+      line.commands_failed = total.commands_failed
+      line.commands_refused = total.commands_failed - total.commands_raised
+    end
+  end
+  return results.line(scenario_result.failure(result, seed), line)
 end
 
 --- Returns a function that shows the progress of a run on the terminal.

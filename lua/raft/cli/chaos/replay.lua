@@ -39,7 +39,7 @@ local function runner(io, run, given)
     assert(shell.finish("rm -rf -- %s && mkdir -- %s", dir, dir))
     local ok, result = pcall(chaos.run,
       file.scenario(plan, run.subject.scenario), { dir = dir,
-        plain = given.plain,
+        plain = given.plain, strict = given.strict,
         port = given.port, namespaces = given.namespaces or nil,
         tls = given.tls, level = run.level, owns_process = true })
     if core.sim_interrupted() then
@@ -95,7 +95,7 @@ function replay.save(io, run, given)
   end
   run.flags = (given.namespaces and " --namespaces" or "")
     .. (given.plain and " --plain" or "")
-    .. (given.tls and " --tls" or "")
+    .. (given.tls and " --tls" or "") .. (given.strict and " --strict" or "")
   local saved = { file = write(run, WHOLE, plan), faults = #plan.faults }
   io.text(("  same faults: luaraft chaos %s%s\n"):format(
     shell.typed(saved.file), run.flags))

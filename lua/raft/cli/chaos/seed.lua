@@ -12,8 +12,10 @@ local exit_code = require "raft.support.exit_code"
 local limits = require "raft.support.limits"
 local replay = require "raft.cli.chaos.replay"
 local scenario_result = require "raft.scenario.result"
+local scenario_subject = require "raft.scenario.result.subject"
 local scratch = require "raft.cli.chaos.scratch"
 local totals = require "raft.cli.sim.totals"
+local warnings = require "raft.sim.warnings"
 
 local chaos_seed = {}
 
@@ -72,6 +74,27 @@ local function keep_logs(io, subject, one, given)
   end
 end
 
+-- Only the last run of a subject can tell that a handler never succeeds. A
+-- timer that outlasts the runs is no mistake, so it counts only if it has run.
+local function conclude_warnings(subject, result)
+  subject.is_over = result.seed >= subject.last_seed
+    or core.now() >= subject.ends
+  for _, note in ipairs(result.watched or {}) do
+    if note.noun ~= "timer" or note.count > 0 then
+      warnings.merge(subject.notes, { note })
+    end
+  end
+  if subject.is_over and result.ok and result.watched and not result.unchecked
+  then
+    local list, excess = scenario_subject.warnings(subject, subject.notes)
+    result.warning_details = list
+    if excess then
+      result.ok = false
+      result.violation = { name = "warning", text = excess, time = result.now }
+    end
+  end
+end
+
 local function run_in(io, dir, subject, seed, given)
   local one = { dir = dir, seed = seed }
   local endless = { violation = { name = "scenario", text = limits.CALL } }
@@ -83,13 +106,15 @@ local function run_in(io, dir, subject, seed, given)
     duration = given.time and subject.duration
       and ("%.0fus"):format(given.time), port = given.port,
     level = level_of(subject, given), namespaces = given.namespaces or nil,
-    tls = given.tls, plain = given.plain, owns_process = true,
+    tls = given.tls or subject.tls, plain = given.plain, owns_process = true,
+    strict = given.strict,
     warn = function(text)
       io.err(("luaraft chaos: %s: %s\n"):format(subject.label, text))
     end,
     progress = describe.progress(io, subject, seed, subject.duration
       and (given.time or subject.duration)),
     watch = function(handle, result, cluster)
+      conclude_warnings(subject, result)
       if given.keep or result.violation
          or result.unknown and result.history then
         one.run = evidence.collect(handle, result, cluster,
@@ -110,6 +135,10 @@ local function report(io, subject, one, given)
     totals.add_failure(given.all, name, code ~= exit_code.UNKNOWN)
   end
   io.text(one.head)
+  warnings.write(one.result.warning_details or {})
+  for _, warning in ipairs(one.result.warning_details or {}) do
+    given.all.warnings[warning.key] = true
+  end
   if given.traceback and one.result.traceback then
     io.text(one.result.traceback .. "\n")
   end

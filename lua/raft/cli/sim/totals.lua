@@ -170,6 +170,8 @@ local function commands_lines(self)
     self.commands_raised)
 end
 
+totals.commands_lines = commands_lines
+
 --- Returns the summary that is printed at the end.
 ---@param self table the total
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)

@@ -10,7 +10,7 @@ local watched = {}
 
 -- The checks that fail if members differ.
 local DIFFERS = { state_machine_safety = true, states_equal = true,
-  restored_state = true }
+  restored_state = true, ["state machine safety"] = true }
 
 --- Returns how many warnings a scenario may have.
 ---@param read table the options of the scenario
@@ -51,12 +51,13 @@ end
 ---@param result SimResult
 ---@param most integer? from watched.most
 function watched.conclude(result, most)
+  local is_unwatched = result.unchecked or result.calls and not result.watched
+  if most and result.ok and is_unwatched then
+    result.ok = false
+    result.unknown = "an expectation could not be measured: warnings: "
+      .. (result.unchecked or "only machines in Lua have them")
+  end
   if not result.watched then
-    if most and result.calls and result.ok then
-      result.ok = false
-      result.unknown = "an expectation could not be measured: warnings: only"
-        .. " the simulator looks for them"
-    end
     return
   end
   add_warnings(result)

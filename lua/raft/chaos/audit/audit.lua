@@ -1,0 +1,166 @@
+-- SPDX-License-Identifier: MIT
+--
+-- audit.lua - finds the broken invariants and the warnings of a run on real
+-- members, which do not watch their machines.
+--
+-- A helper process replays their log (replay.lua), so a slow invariant delays
+-- no client and no fault. It reads the files audit.options and audit.questions,
+-- and writes audit.report. A line on its standard input ends the replay.
+
+local Questions = require "raft.chaos.audit.questions"
+local bare = require "raft.machine.bare"
+local core = require "raft.core"
+local input = require "raft.support.input"
+local output = require "raft.support.output"
+local printable = require "raft.support.printable"
+local version = require "raft.upgrade.version"
+
+---@class Audit
+---@field cluster RealCluster
+---@field machine table options for bare.open
+---@field base string
+---@field report AuditReport|table the latest
+---@field read_time integer
+---@field process any?
+---@field questions file*?
+local Audit = {}
+Audit.__index = Audit
+
+local READ_US = 100 * 1000
+local INTERRUPTED_US = 2 * 1000 * 1000 -- for catching up after Ctrl-C
+
+--- Returns what a machine's file declares.
+---@param machine { machine: string, sandbox: boolean? }
+---@return raft.machine.Description|table
+function Audit.describe(machine)
+  return bare.read({ machine = machine.machine, sandbox = machine.sandbox,
+    commands = true }, nil, bare.describe) or {}
+end
+
+---@param cluster RealCluster
+---@param member table options of raft.node
+---@return Audit
+function Audit.new(cluster, member)
+  local machine = { machine = member.machine, options = member.options,
+    sandbox = member.sandbox, memory = member.memory,
+    instructions = member.instructions }
+  return setmetatable({ cluster = cluster, machine = machine, read_time = 0,
+    base = cluster.dir .. "/audit", report = { notes = {}, entries = 0 } },
+    Audit)
+end
+
+--- Starts the replay, unless it runs. Without the sandbox, a copy of the
+--- machine could write to the files of a member.
+function Audit:start()
+  if self.process or self.machine.sandbox == false then
+    return
+  end
+  local members, dirs = self.cluster.members, {}
+  for id, member in ipairs(members) do
+    dirs[id] = member.dir
+  end
+  assert(output.write(self.base .. ".options", "own",
+    { version.encode { dirs = dirs, machine = self.machine } }))
+  self.questions = assert(io.open(self.base .. ".questions", "wb"))
+  self.questions:setvbuf "no"
+  self.process = assert(members[1]:run_module("raft.chaos.audit.replay",
+    self.base))
+end
+
+---@param question AuditQuestion
+function Audit:add_question(question)
+  if self.questions then
+    Questions.write(self.questions, question)
+  end
+end
+
+local function read_report(self)
+  local bytes = input.read(self.base .. ".report")
+  self.report = bytes and version.decode(bytes) or self.report
+  self.read_time = core.now()
+  if self.report.broken then
+    self.cluster:violate("invariant", self.report.broken)
+  end
+end
+
+--- Fails the run if the replay has found a broken invariant.
+function Audit:check()
+  if self.process and core.now() - self.read_time >= READ_US then
+    read_report(self)
+  end
+end
+
+local function await_end(self)
+  local cluster = self.cluster
+  self.process:write "end\n"
+  while not (self.process:ended(READ_US) or core.sim_interrupted()
+             or cluster.violation) do
+    read_report(self)
+    if cluster.progress then
+      cluster.progress(cluster:result())
+    end
+  end
+  self.process:ended(INTERRUPTED_US)
+  read_report(self)
+end
+
+local function has_lost_quorum(cluster)
+  return cluster:count_lost() * 2 >= cluster.founders
+end
+
+-- Returns whether a pass needs a replay of all entries. It does not if the
+-- scenario itself has ruled that out, or if the user has stated no invariant.
+local function needs_all(self)
+  if not self.process or has_lost_quorum(self.cluster)
+     or self.machine.machine:find "^raft%." then
+    return false
+  end
+  return Audit.describe(self.machine).has_invariants
+end
+
+-- Says what the replay has left out, if anything.
+local function unchecked_of(self)
+  local report = self.report
+  if self.machine.sandbox == false then
+    return "a machine without the sandbox is not replayed"
+  elseif not self.process or report.broken then
+    return nil
+  elseif has_lost_quorum(self.cluster) then
+    return "the last entries may be lost with the disks"
+  elseif report.problem or not report.is_final then
+    return ("the replay has stopped after %d entries: %s"):format(
+      report.entries, printable.line(report.problem or "it was cut short"))
+  elseif report.missed > 0 then
+    return ("snapshots removed %d entries before the replay read them; raise"
+      .. " sim_options.limits.retained_entries"):format(report.missed)
+  end
+end
+
+--- Waits for the end of the replay, and adds its findings to a result.
+---@param result SimResult
+function Audit:conclude(result)
+  if self.process then
+    await_end(self)
+  end
+  local report = self.report
+  result.watched, result.unchecked = report.notes, unchecked_of(self)
+  result.replayed, result.commands = report.entries, report.commands
+  result.commands_failed = report.commands_failed
+  if report.broken then
+    result.ok, result.violation = false, self.cluster.violation
+    result.unknown, result.traceback = nil, nil
+  elseif result.ok and result.unchecked and needs_all(self) then
+    result.ok = false
+    result.unknown = "invariants were not checked: " .. result.unchecked
+  end
+end
+
+function Audit:close()
+  if self.process then
+    self.process:close()
+    self.questions:close()
+    self.process, self.questions = nil, nil
+  end
+end
+
+return Audit

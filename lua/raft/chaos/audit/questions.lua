@@ -1,0 +1,87 @@
+-- SPDX-License-Identifier: MIT
+--
+-- questions.lua - repeats the clients' questions, which no log holds, on the
+-- watched machine. They reach the replaying process through a file.
+--
+-- Only its time places a question among the entries, so it may meet another
+-- state than on the member. Then the member's answer decides about Lua errors.
+
+local player = require "raft.upgrade.player"
+local version = require "raft.upgrade.version"
+local warnings = require "raft.sim.warnings"
+
+---@class AuditQuestion
+---@field value any
+---@field client string?
+---@field time integer the wall clock when its answer came
+---@field failure string? the error with which the member answered
+
+---@class AuditQuestions
+---@field file file*
+---@field corrections table[] notes, whose counts may be negative
+local Questions = {}
+Questions.__index = Questions
+
+---@param file file* unbuffered
+---@param question AuditQuestion
+function Questions.write(file, question)
+  local bytes = version.encode(question)
+  assert(file:write(#bytes .. "\n" .. bytes))
+end
+
+---@param path string
+---@return AuditQuestions
+function Questions.open(path)
+  return setmetatable({ file = assert(io.open(path, "rb")), corrections = {} },
+    Questions)
+end
+
+-- A question that is later, or only partly written, stays in the file.
+local function take_before(file, time)
+  local start = file:seek()
+  local question = version.decode(file:read(tonumber(file:read() or "") or 0))
+  if question.time and question.time <= time then
+    return question
+  end
+  file:seek("set", start)
+end
+
+-- A Lua error begins with its position. The key is that of Watcher:warn.
+local function correct(self, failure, count)
+  local file, line, text = tostring(failure):match "^([^\n:]+%.lua):(%d+): (.*)"
+  if file then
+    warnings.merge(self.corrections, { { kind = "error", count = count,
+      key = ("error %s:%s "):format(file, line), file = file,
+      line = tonumber(line), text = "Lua error in a question: " .. text } })
+  end
+end
+
+--- Asks the questions that were answered up to a time.
+---@param playing raft.upgrade.Player
+---@param time number
+function Questions:ask(playing, time)
+  for question in function() return take_before(self.file, time) end do
+    local status, answer = playing.machine:query(question.value,
+      { index = playing.index, time = question.time, client = question.client })
+    local failure = player.need(status, answer) ~= "ok" and answer or nil
+    if failure ~= question.failure then
+      correct(self, question.failure, 1)
+      correct(self, failure, -1)
+    end
+  end
+end
+
+--- Returns the notes with the errors that the members' answers had.
+---@param notes table[] are changed
+---@return table[]
+function Questions:corrected(notes)
+  local list = {}
+  for _, note in ipairs(warnings.merge(notes, self.corrections)) do
+    if note.kind ~= "error" or note.count > 0 then
+      list[#list + 1] = note
+    end
+  end
+  return list
+end
+
+return Questions

@@ -1,0 +1,185 @@
+-- SPDX-License-Identifier: MIT
+--
+-- replay.lua - the process that applies the members' log to a watched machine.
+-- It follows the run, to read each entry before a snapshot removes it.
+
+local Questions = require "raft.chaos.audit.questions"
+local core = require "raft.core"
+local input = require "raft.support.input"
+local inspect = require "raft.inspect"
+local output = require "raft.support.output"
+local player = require "raft.upgrade.player"
+local version = require "raft.upgrade.version"
+local warnings = require "raft.sim.warnings"
+
+local replay = {}
+
+local need = player.need
+
+local PAUSE_US = 100 * 1000
+
+---@class AuditReport
+---@field notes table[] see sim/warnings.lua
+---@field entries integer how many were applied
+---@field missed integer how many were removed before they could be read
+---@field commands integer
+---@field commands_failed integer
+---@field broken string? describes a broken invariant
+---@field problem string? why the replay has stopped early
+---@field is_final boolean?
+
+local function publish(self)
+  local report, path = self.report, self.base .. ".report"
+  if self.player then
+    local notes = warnings.merge({}, self.earlier_notes)
+    warnings.merge(notes, self.player.machine:notes())
+    report.notes = self.questions:corrected(notes)
+    report.broken = self.player.machine:broken()
+  end
+  assert(output.write(path .. ".new", "own", { version.encode(report) }))
+  assert(os.rename(path .. ".new", path))
+  self.published = core.now()
+end
+
+-- ---- applying --------------------------------------------------------------
+
+-- Starts from the oldest state that a directory has. Unless that is the empty
+-- one, entries are missed.
+local function start(self, directory, last)
+  local index, first, has_commands = player.starts(directory)[1], nil, false
+  need(index, "no snapshot reaches the log", "busy")
+  need(directory:each({ to = last, raw = true }, function(entry)
+    if entry.kind == "version" and not first then
+      first = player.stored(entry.index, entry.payload)
+    end
+    has_commands = has_commands or entry.kind == "command"
+  end))
+  if first or has_commands or index > 0 or self.is_last then
+    local old = self.player
+    self.player = player.new(directory, index, self.machine, first)
+    self.report.missed = self.report.missed + index - (old and old.index or 0)
+    if old then
+      warnings.merge(self.earlier_notes, old.machine:notes())
+      old.machine:close()
+    end
+  end
+end
+
+local function apply(self, entry)
+  local playing, report = self.player, self.report
+  playing.machine:watch() -- the player may have opened another one
+  self.questions:ask(playing, entry.time)
+  local result = playing:apply(entry)
+  report.entries = report.entries + 1
+  if result and entry.kind == "command" then
+    report.commands = report.commands + 1
+    if result.status ~= "ok" then
+      report.commands_failed = report.commands_failed + 1
+    end
+  elseif entry.kind == "snapshot" then -- any member may restart from it
+    local ok, pieces = pcall(player.save, playing.machine)
+    if ok and pieces then
+      need(playing.machine:restore(pieces))
+    end
+  end
+  need(not playing.machine:broken(), "an invariant is broken")
+  if core.now() - self.published > PAUSE_US then
+    publish(self)
+  end
+end
+
+-- ---- reading ---------------------------------------------------------------
+
+local function position(self)
+  return self.player and self.player.index or 0
+end
+
+local function last_term(directory)
+  local term = 0
+  for _, segment in ipairs(directory.segments) do
+    term = segment.last_term or term
+  end
+  return term
+end
+
+-- Returns the logs with new entries, each with the 'last' that may be applied.
+-- In the end members may be down. The most up-to-date log then has all
+-- committed entries (Paper 5.4.1), and its others could yet be committed.
+local function open_logs(self)
+  local logs, newest = {}, { term = -1 }
+  for _, dir in ipairs(self.dirs) do
+    local status = core.ask(dir, "status", version.encode {}, PAUSE_US)
+    local last = status and math.min(status.commit, status.stable) or 0
+    if last > position(self) or self.is_last then
+      local ok, directory = inspect.open(dir)
+      if ok and not directory.problems[1] then
+        local log = { directory = directory, last = last,
+          term = last_term(directory), length = directory.log.last }
+        logs[#logs + 1] = log
+        if log.term > newest.term
+           or log.term == newest.term and log.length > newest.length then
+          newest = log
+        end
+      end
+    end
+  end
+  if self.is_last then
+    newest.last = need(newest.length, "no member has a readable log")
+  end
+  table.sort(logs, function(a, b)
+    return a.directory.log.base < b.directory.log.base
+  end)
+  return logs
+end
+
+local function read_log(self, directory, last)
+  if not self.player or directory.log.base > position(self) then
+    start(self, directory, last)
+  end
+  if self.player then
+    directory:each({ from = position(self) + 1, to = last, raw = true },
+      function(entry) apply(self, entry) end)
+    need(position(self) >= last, "the log cannot be read to its end", "busy")
+  end
+end
+
+local function catch_up(self)
+  local began = core.now()
+  local logs = open_logs(self)
+  self.pause_us = PAUSE_US + 4 * (core.now() - began) -- long logs cost more
+  for _, log in ipairs(logs) do
+    if log.last > position(self) then
+      read_log(self, log.directory, log.last)
+    end
+    log.directory.survey:close()
+  end
+  if self.is_last and self.player then
+    self.questions:ask(self.player, math.huge)
+  end
+end
+
+-- Members and faults remove files while they are read.
+local IS_PASSING = { busy = true, not_found = true }
+
+--- The main function of the process.
+---@param base string begins the paths of the files of audit/audit.lua
+function replay.run(base)
+  local self = version.decode((input.read(base .. ".options")))
+  local report = { notes = {}, entries = 0, missed = 0, commands = 0,
+    commands_failed = 0 }
+  self.base, self.report, self.published = base, report, 0
+  self.questions, self.earlier_notes = Questions.open(base .. ".questions"), {}
+  repeat
+    self.is_last = core.poll({ 0 }, {}, self.pause_us or PAUSE_US) > 0
+    local ok, failure = pcall(catch_up, self)
+    if not ok and not player.is_failure(failure) then
+      report.problem = tostring(failure)
+    elseif not ok and (self.is_last or not IS_PASSING[failure.code]) then
+      report.problem = failure.message
+    end
+    report.is_final = self.is_last or report.problem ~= nil
+    publish(self)
+  until report.is_final
+end
+
+return replay
