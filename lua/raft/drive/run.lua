@@ -247,7 +247,8 @@ end
 
 -- ---- the run ---------------------------------------------------------------
 
-local REAL_STEPS_MIN = 80 -- so that a busy computer tests something too
+-- A short run goes on to its first success, for at most so many steps.
+local TRIES_MAX = 40
 local REAL_SLEEP = "300ms"
 
 local function perform(self, step)
@@ -277,12 +278,13 @@ end
 --- Performs random steps on real members, where no time can be skipped.
 ---@param us integer for how long
 function Run:play_for(us)
-  local cluster = self.cluster
+  local cluster, report = self.cluster, self.report
   cluster:await_leader()
   local ends = cluster:now() + us
   while true do
     for _, step in ipairs(draw_steps(cluster)) do
-      if cluster:now() >= ends and #self.report.steps >= REAL_STEPS_MIN then
+      local has_tried = report.counts.succeeded > 0 or report.steps[TRIES_MAX]
+      if has_tried and cluster:now() >= ends then
         return
       end
       perform(self, step[1] == "sleep" and { "sleep", REAL_SLEEP } or step)

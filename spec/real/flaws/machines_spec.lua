@@ -112,7 +112,10 @@ describe("luaraft chaos on a user's service #slow", function()
   it("checks the state that a snapshot restores", function()
     local own = "function S:snapshot() return {} end"
       .. " function S:restore() self.n = %d end"
-    scenario(STORY .. "cluster:snapshot(1)")
+    scenario(STORY .. [[cluster:snapshot(1)
+      cluster:wait_until(function()
+        return (cluster:status(1).snapshot_index or 0) > 0
+      end)]])
     service("none", own:format(3))
     expect(1, "t.lua", "is broken after a restore")
     service("none", own:format(0))
@@ -163,7 +166,9 @@ describe("luaraft chaos on a user's service #slow", function()
   end)
 
   it("says that it cannot watch without the sandbox", function()
-    service "exceeds"
+    runs:write("s", [[local M = { apply = function() end }
+      function M.new() return setmetatable({}, { __index = M }) end
+      return M]])
     scenario(STORY, "sandbox = false,")
     assert.matches("without the sandbox", expect(0, "t.lua").unchecked[1])
     expect(3, "t.lua --strict", "could not be measured")
@@ -181,7 +186,7 @@ describe("luaraft chaos on a user's service #slow", function()
 
   it("drives a service with its generator and its callers", function()
     service("exceeds", GENERATOR)
-    expect(1, DRIVE, BROKEN)
+    expect(1, "s.lua --members 1", BROKEN)
     service("none", GENERATOR .. [[
       require("raft.callers").test_as(S, { "ann" })
       function S.command:add() assert(self:caller() == "ann") end]])

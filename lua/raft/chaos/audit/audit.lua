@@ -148,6 +148,7 @@ function Audit:conclude(result)
   result.commands_failed = report.commands_failed
   if report.broken then
     result.ok, result.violation = false, self.cluster.violation
+    result.violation.time = math.min(result.violation.time, result.now)
     result.unknown, result.traceback = nil, nil
   elseif result.ok and result.unchecked and needs_all(self) then
     result.ok = false

@@ -19,6 +19,7 @@ local warnings = require "raft.sim.warnings"
 ---@class AuditQuestions
 ---@field file file*
 ---@field corrections table[] notes, whose counts may be negative
+---@field has_succeeded table<string, true> handlers that failed only here
 local Questions = {}
 Questions.__index = Questions
 
@@ -32,8 +33,8 @@ end
 ---@param path string
 ---@return AuditQuestions
 function Questions.open(path)
-  return setmetatable({ file = assert(io.open(path, "rb")), corrections = {} },
-    Questions)
+  return setmetatable({ file = assert(io.open(path, "rb")), corrections = {},
+    has_succeeded = {} }, Questions)
 end
 
 -- A question that is later, or only partly written, stays in the file.
@@ -67,16 +68,22 @@ function Questions:ask(playing, time)
     if failure ~= question.failure then
       correct(self, question.failure, 1)
       correct(self, failure, -1)
+      if not question.failure and type(question.value) == "table" then
+        self.has_succeeded[tostring(question.value[1])] = true
+      end
     end
   end
 end
 
---- Returns the notes with the errors that the members' answers had.
+--- Returns the notes with the outcomes that the members' answers had.
 ---@param notes table[] are changed
 ---@return table[]
 function Questions:corrected(notes)
   local list = {}
   for _, note in ipairs(warnings.merge(notes, self.corrections)) do
+    if note.noun == "question" and self.has_succeeded[note.name] then
+      note.outcome = "ok"
+    end
     if note.kind ~= "error" or note.count > 0 then
       list[#list + 1] = note
     end

@@ -65,6 +65,17 @@ local function start(self, directory, last)
   end
 end
 
+-- A member may restart from its snapshot, so a restored state is checked too.
+local function maybe_restore(self)
+  if self.restored < self.snapshot and self.snapshot <= self.player.index then
+    self.restored = self.snapshot
+    local ok, pieces = pcall(player.save, self.player.machine)
+    if ok and pieces then -- if not, the watcher has warned
+      need(self.player.machine:restore(pieces))
+    end
+  end
+end
+
 local function apply(self, entry)
   local playing, report = self.player, self.report
   playing.machine:watch() -- the player may have opened another one
@@ -76,12 +87,8 @@ local function apply(self, entry)
     if result.status ~= "ok" then
       report.commands_failed = report.commands_failed + 1
     end
-  elseif entry.kind == "snapshot" then -- any member may restart from it
-    local ok, pieces = pcall(player.save, playing.machine)
-    if ok and pieces then
-      need(playing.machine:restore(pieces))
-    end
   end
+  maybe_restore(self)
   need(not playing.machine:broken(), "an invariant is broken")
   if core.now() - self.published > PAUSE_US then
     publish(self)
@@ -148,6 +155,9 @@ local function catch_up(self)
   local logs = open_logs(self)
   self.pause_us = PAUSE_US + 4 * (core.now() - began) -- long logs cost more
   for _, log in ipairs(logs) do
+    for _, snapshot in ipairs(log.directory.snapshots) do
+      self.snapshot = math.max(self.snapshot, snapshot.index)
+    end
     if log.last > position(self) then
       read_log(self, log.directory, log.last)
     end
@@ -155,6 +165,7 @@ local function catch_up(self)
   end
   if self.is_last and self.player then
     self.questions:ask(self.player, math.huge)
+    maybe_restore(self)
   end
 end
 
@@ -169,6 +180,7 @@ function replay.run(base)
     commands_failed = 0 }
   self.base, self.report, self.published = base, report, 0
   self.questions, self.earlier_notes = Questions.open(base .. ".questions"), {}
+  self.snapshot, self.restored = 0, 0 -- indexes of the members' snapshots
   repeat
     self.is_last = core.poll({ 0 }, {}, self.pause_us or PAUSE_US) > 0
     local ok, failure = pcall(catch_up, self)
