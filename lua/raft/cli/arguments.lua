@@ -19,7 +19,6 @@ local FORMS = { "text", "json" }
 
 local a_number = parsers.number()
 local a_cluster = parsers.number(address.MEMBERS_MAX)
-local a_port = parsers.number(65000) -- member N listens on this port plus N
 local directory, one_of = parsers.directory, parsers.one_of
 local one_address, one_duration = parsers.address, parsers.duration
 local named, seeds, whole_json = parsers.named, parsers.seed_range, parsers.json
@@ -239,48 +238,6 @@ local function add_sim(parser)
     :hidden(true)
 end
 
-local function add_chaos(parser)
-  local command = parser:command("chaos",
-    "Run scenarios or machines with real members on this computer.")
-  command:argument("files", "Lua files that return raft.scenario { ... }, or a"
-    .. " machine."):args("+"):argname("FILE")
-  command:option("--machine-options", "For a machine: the argument of its"
-    .. " new(), as JSON.")
-    :args(1):argname("JSON"):convert(named("--machine-options", whole_json))
-  command:flag("--no-sandbox", "For a machine: all of Lua's libraries.")
-  command:option("--time", "How long a workload or a machine runs; another"
-    .. " scenario is repeated until then."):args(1):argname("TIME")
-    :convert(named("--time", parsers.time))
-  command:option("--seed", "Seed of the random faults; default 1.")
-    :args(1):argname("N"):convert(named("--seed", parsers.seed))
-  command:option("--seeds", "Run these seeds, one after the other: 1..5.")
-    :args(1):argname("A..B"):convert(named("--seeds", seeds))
-  command:flag("--strict", "Count a warning about the machine as a failure.")
-  add_member_count(command)
-  command:option("--keep", "Keep all files in this directory; default: keep"
-    .. " them only after a failure."):args(1):argname("DIR")
-    :convert(named("--keep", directory))
-  command:option("--bug", "Members with this known bug: see luaraft bugs.")
-    :args(1):argname("NAME")
-  command:option("--level", "Log level of the members: info, debug or wire.")
-    :args(1):argname("LEVEL"):convert(named("--level",
-      one_of { "info", "debug", "wire" }))
-  command:option("--port", "Members use the ports after this one.")
-    :args(1):argname("N"):convert(named("--port", a_port))
-  command:flag("--plain", "Use the client in pure Lua, raft.plain.")
-  add_reports(command)
-  command:flag("--tls", "Use TLS, and renew certificates during the run.")
-  command:flag("--namespaces", "Give each member its own network namespace, so"
-    .. " that real TCP connections break.")
-  command:flag("--faults", "List the faults that the members can have on this"
-    .. " computer, and run nothing.")
-  command:option("--shrink", "After a failure, search fewer faults that fail"
-    .. " too, in at most this many runs."):args(1):argname("RUNS")
-    :convert(named("--shrink", a_number))
-  command:flag("--traceback", "Show the traceback of an error in luaraft.")
-  command:flag("--json", "Print JSON, one line per run.")
-end
-
 -- What the files that declare their own subcommands need from this one.
 local READ = {
   address = named("--listen", one_address),
@@ -290,6 +247,8 @@ local READ = {
   time = quantity.duration,
   tls = add_tls,
   to = add_to,
+  member_count = add_member_count,
+  reports = add_reports,
   named = named,
   number = a_number,
   one_of = one_of,
@@ -303,7 +262,7 @@ local USES = {
     "services", "status", "admin", "cert", "wal", "state.command", "backup",
     add_move, "recover" } },
   { title = "Test machines and clusters",
-    adds = { add_sim, add_chaos, add_check, "lint", "bugs" } },
+    adds = { add_sim, "chaos.arguments", add_check, "lint", "bugs" } },
   { title = "Learn", adds = { "lab", "play", "files", "help.command" } },
 }
 

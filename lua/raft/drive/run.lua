@@ -250,6 +250,7 @@ end
 -- A short run goes on to its first success, for at most so many steps.
 local TRIES_MAX = 40
 local REAL_SLEEP = "300ms"
+local REAL_BURST = 6 -- calls for each drawn one, as faults take much time
 
 local function perform(self, step)
   table.insert(self.report.steps, step)
@@ -275,6 +276,17 @@ function Run:play(steps)
   end
 end
 
+local function perform_real(self, step)
+  local word = step[1]
+  perform(self, word == "sleep" and { word, REAL_SLEEP } or step)
+  if word == "call" or word == "ask" then
+    for _ = 2, REAL_BURST do
+      table.insert(self.report.steps, step)
+      STEPS[word](self, self.commands.generator)
+    end
+  end
+end
+
 --- Performs random steps on real members, where no time can be skipped.
 ---@param us integer for how long
 function Run:play_for(us)
@@ -287,7 +299,7 @@ function Run:play_for(us)
       if has_tried and cluster:now() >= ends then
         return
       end
-      perform(self, step[1] == "sleep" and { "sleep", REAL_SLEEP } or step)
+      perform_real(self, step)
     end
   end
 end

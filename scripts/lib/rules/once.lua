@@ -26,6 +26,7 @@ local WRITERS = {
   ["lua/raft/chaos/disk.lua"] = true, -- damages the log of a member
   ["lua/raft/chaos/supervisor/damage.lua"] = true,
   -- These append to files in the directory of a run.
+  ["lua/raft/chaos/audit/audit.lua"] = true,
   ["lua/raft/chaos/service/output.lua"] = true,
   ["lua/raft/chaos/service/programs.lua"] = true,
   ["lua/raft/chaos/supervisor/handle.lua"] = true,

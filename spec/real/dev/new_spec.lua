@@ -26,7 +26,7 @@ describe("luaraft new", function ()
     local readme = assert(input.read(dir .. "/README.md"))
     assert.equal(11, select(2, readme:gsub("\n", "")))
     local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
-      :gsub("chaos seats.lua", "chaos scenarios/failover.lua") -- it is shorter
+      :gsub("chaos seats.lua", "%0 scenarios/failover.lua --time 1ms")
     local ok, out = shell.finish([[
       RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); export RAFT_LUA=%s
       PATH=$PWD/scripts:$PATH; unset LUA_PATH LUA_CPATH

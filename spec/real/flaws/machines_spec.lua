@@ -34,7 +34,7 @@ client:try("propose", { "reset" })
 ]]
 
 local GENERATOR = [[
-S.command.reset, S.question.get = nil, nil
+S.question.get = nil
 function S.timer:late() end
 function S.commands() return { "add" } end
 ]]
@@ -191,7 +191,8 @@ describe("luaraft chaos on a user's service #slow", function()
       require("raft.callers").test_as(S, { "ann" })
       function S.command:add() assert(self:caller() == "ann") end]])
     local line = expect(0, DRIVE .. " --strict", "succeeded (add ",
-      "timers: late 0", "not checked: the timer late")
+      "timers: late 0", "not checked: the timer late",
+      "not checked: the handler at s.lua:8")
     assert.is_true(line.driven.handlers.add > 0)
   end)
 

@@ -36,8 +36,7 @@ local function publish(self)
     report.notes = self.questions:corrected(notes)
     report.broken = self.player.machine:broken()
   end
-  assert(output.write(path .. ".new", "own", { version.encode(report) }))
-  assert(os.rename(path .. ".new", path))
+  assert(output.swap(path, "own", version.encode(report)))
   self.published = core.now()
 end
 

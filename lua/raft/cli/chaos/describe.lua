@@ -52,6 +52,10 @@ local function of_machine(result)
   if result.unchecked then
     unchecked[1] = "invariants and warnings: " .. result.unchecked
   end
+  for _, place in ipairs(result.untested or {}) do
+    unchecked[#unchecked + 1] = ("the handler at %s, which has not succeeded in"
+      .. " so few calls; raise --time"):format(place)
+  end
   for kind, count in ordered.pairs(warnings.timers_of(total.notes)) do
     if count == 0 and result.driven and result.ok then
       unchecked[#unchecked + 1] = ("the timer %s, which was never due; luaraft"
@@ -68,7 +72,7 @@ local function machine_lines(result)
   local total, unchecked = of_machine(result)
   local text = totals.commands_lines(total)
   if result.replayed > 0 then
-    text = ("%s  replayed for invariants and warnings: %d entries\n"):format(
+    text = ("%s  replayed and checked: %d entries\n"):format(
       text, result.replayed)
   end
   for _, what in ipairs(unchecked) do

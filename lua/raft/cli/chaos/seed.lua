@@ -74,11 +74,32 @@ local function keep_logs(io, subject, one, given)
   end
 end
 
+-- With fewer random calls than luaraft sim makes, chance explains why a handler
+-- has never succeeded.
+local ENOUGH_STEPS = 1200
+
+local function excuse_handlers(result, list)
+  local others = {}
+  result.untested = {}
+  for _, warning in ipairs(list) do
+    if warning.kind == "never_succeeded" and warning.file then
+      table.insert(result.untested, ("%s:%d"):format(warning.file,
+        warning.line))
+    else
+      table.insert(others, warning)
+    end
+  end
+  return others
+end
+
 -- Only the last run of a subject can tell that a handler never succeeds. A
 -- timer that outlasts the runs is no mistake, so it counts only if it has run.
 local function conclude_warnings(subject, result)
   subject.is_over = result.seed >= subject.last_seed
     or core.now() >= subject.ends
+  if result.driven then
+    subject.steps = (subject.steps or 0) + #result.driven.steps
+  end
   for _, note in ipairs(result.watched or {}) do
     if note.noun ~= "timer" or note.count > 0 then
       warnings.merge(subject.notes, { note })
@@ -86,7 +107,11 @@ local function conclude_warnings(subject, result)
   end
   if subject.is_over and result.ok and result.watched and not result.unchecked
   then
-    local list, excess = scenario_subject.warnings(subject, subject.notes)
+    local list = scenario_subject.warnings(subject, subject.notes)
+    if result.driven and subject.steps < ENOUGH_STEPS then
+      list = excuse_handlers(result, list)
+    end
+    local excess = warnings.excess(list, subject.most_warnings)
     result.warning_details = list
     if excess then
       result.ok = false
