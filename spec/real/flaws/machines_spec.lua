@@ -84,7 +84,7 @@ describe("luaraft chaos on a user's service #slow", function()
 
   for _, row in ipairs {
     { "that heals", STORY },
-    { "under raft.atomic", STORY, first = 'require "raft.atomic" ' },
+    { "under raft.atomic #full", STORY, first = 'require "raft.atomic" ' },
     { "in a cluster that stays down", STORY .. "cluster:kill(1)",
       "settle = false," },
     { "beside a wiped member #full", "ready(cluster) " .. STORY
