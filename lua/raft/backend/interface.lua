@@ -23,6 +23,7 @@ local random = require "raft.support.random"
 
 ---@class BackendRun: BackendRecords
 ---@field kind BackendKind
+---@field duration_us integer? of "processes": what the caller has asked for
 ---@field now fun(self): integer
 ---@field advance fun(self, time: integer): boolean runs until then, or until a
 --- call ends; false: the run has failed

@@ -33,7 +33,6 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field members MemberProcess[]
 ---@field calls Calls
 ---@field audit Audit
----@field duration_us integer? that the caller has asked for
 ---@field cuts table
 ---@field slow_links table
 ---@field generator raft.support.Random

@@ -48,6 +48,7 @@ local handle = require("raft.support.user_line").unwrap(cluster).handle
 local story = cluster:status(1).last
 repeat
   for _ = 1, 4 do client:propose { "reset", ("x"):rep(20000) } end
+  cluster:sleep "10ms" -- the cluster looks at the files every 5 ms
   cluster:snapshot(1)
   local _, found = require("raft.inspect").open(handle.members[1].dir)
 until found.log.base > story
@@ -122,10 +123,20 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua")
   end)
 
+  local LATE = AUDIT .. '.process:signal "STOP" ' .. STORY .. CUT
+    .. AUDIT .. '.process:signal "CONT"'
+
+  it("replays entries that snapshots have removed", function()
+    scenario(LATE, SMALL_LOG)
+    service "exceeds"
+    expect(1, "t.lua", BROKEN)
+    service "none"
+    expect(0, "t.lua --strict")
+  end)
+
   it("gives no pass if snapshots remove entries unseen", function()
     service "exceeds"
-    scenario(AUDIT .. '.process:signal "STOP" ' .. STORY .. CUT
-      .. AUDIT .. '.process:signal "CONT"', SMALL_LOG)
+    scenario(AUDIT .. ".linked = nil " .. LATE, SMALL_LOG)
     expect(3, "t.lua", "invariants were not checked: snapshots removed")
     runs:write("s", (SERVICE:format("", ""):gsub("service.invariant", "--")))
     expect(0, "t.lua", "not checked: invariants and warnings: snapshots")

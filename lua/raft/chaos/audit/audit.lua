@@ -13,6 +13,7 @@ local core = require "raft.core"
 local input = require "raft.support.input"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
+local shell = require "raft.support.shell"
 local version = require "raft.upgrade.version"
 
 ---@class Audit
@@ -21,6 +22,7 @@ local version = require "raft.upgrade.version"
 ---@field base string
 ---@field report AuditReport|table the latest
 ---@field read_time integer
+---@field linked table<string, true>? the log files that have a second name
 ---@field process any?
 ---@field questions file*?
 local Audit = {}
@@ -45,8 +47,8 @@ function Audit.new(cluster, member)
     sandbox = member.sandbox, memory = member.memory,
     instructions = member.instructions }
   return setmetatable({ cluster = cluster, machine = machine, read_time = 0,
-    base = cluster.dir .. "/audit", report = { notes = {}, entries = 0 } },
-    Audit)
+    base = cluster.dir .. "/audit", report = { notes = {}, entries = 0 },
+    linked = member.limits.retained_entries and {} }, Audit)
 end
 
 --- Starts the replay, unless it runs. Without the sandbox, a copy of the
@@ -83,8 +85,27 @@ local function read_report(self)
   end
 end
 
+-- With few retained entries, a member may remove a log file before the replay
+-- has read it. A hard link in a directory beside the member's keeps the file.
+local function link_log(self, dir)
+  for _, name in ipairs(core.file_list(dir) or {}) do
+    local path = dir .. "/" .. name
+    local _, id = core.file_look(path)
+    if id and name:find "^log%-%d+$" and not self.linked[path .. id] then
+      self.linked[path .. id] = true
+      shell.finish("mkdir -p -- %s.whole; ln -f -- %s %s.whole/", dir, path,
+        dir)
+    end
+  end
+end
+
 --- Fails the run if the replay has found a broken invariant.
 function Audit:check()
+  if self.process and self.linked then
+    for _, member in ipairs(self.cluster.members) do
+      link_log(self, member.dir)
+    end
+  end
   if self.process and core.now() - self.read_time >= READ_US then
     read_report(self)
   end
@@ -95,7 +116,7 @@ local function await_end(self)
   self.process:write "end\n"
   while not (self.process:ended(READ_US) or core.sim_interrupted()
              or cluster.violation) do
-    read_report(self)
+    self:check()
     if cluster.progress then
       cluster.progress(cluster:result())
     end

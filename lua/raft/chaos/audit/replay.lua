@@ -108,6 +108,25 @@ local function last_term(directory)
   return term
 end
 
+-- Falls back on the files that audit.lua has kept, if the next entry is gone.
+local function open_log(self, dir)
+  local ok, own = inspect.open(dir)
+  if not ok or own.problems[1] then
+    return nil
+  end
+  for _, snapshot in ipairs(own.snapshots) do
+    self.snapshot = math.max(self.snapshot, snapshot.index)
+  end
+  if own.log.base > position(self) then
+    local is_kept, whole = inspect.open(dir .. ".whole")
+    if is_kept and not whole.problems[1] and whole.log.base <= position(self)
+       and whole.log.last >= own.log.last then
+      return whole
+    end
+  end
+  return own
+end
+
 -- Returns the logs with new entries, each with the 'last' that may be applied.
 -- In the end members may be down. The most up-to-date log then has all
 -- committed entries (Paper 5.4.1), and its others could yet be committed.
@@ -117,8 +136,8 @@ local function open_logs(self)
     local status = core.ask(dir, "status", version.encode {}, PAUSE_US)
     local last = status and math.min(status.commit, status.stable) or 0
     if last > position(self) or self.is_last then
-      local ok, directory = inspect.open(dir)
-      if ok and not directory.problems[1] then
+      local directory = open_log(self, dir)
+      if directory then
         local log = { directory = directory, last = last,
           term = last_term(directory), length = directory.log.last }
         logs[#logs + 1] = log
@@ -154,9 +173,6 @@ local function catch_up(self)
   local logs = open_logs(self)
   self.pause_us = PAUSE_US + 4 * (core.now() - began) -- long logs cost more
   for _, log in ipairs(logs) do
-    for _, snapshot in ipairs(log.directory.snapshots) do
-      self.snapshot = math.max(self.snapshot, snapshot.index)
-    end
     if log.last > position(self) then
       read_log(self, log.directory, log.last)
     end
@@ -182,7 +198,7 @@ function replay.run(base)
   self.snapshot, self.restored = 0, 0 -- indexes of the members' snapshots
   repeat
     self.is_last = core.poll({ 0 }, {}, self.pause_us or PAUSE_US) > 0
-    local ok, failure = pcall(catch_up, self)
+    local ok, failure = pcall(catch_up, self) ---@type boolean, any
     if not ok and not player.is_failure(failure) then
       report.problem = tostring(failure)
     elseif not ok and (self.is_last or not IS_PASSING[failure.code]) then
