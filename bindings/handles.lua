@@ -63,7 +63,7 @@
 --- See machine/handle.c.
 ---@class raft.core.Machine
 ---@field apply fun(self, entries: table[]): table[]?, string?, string?, table?
----@field query fun(self, question: any): string?, any, string?
+---@field query fun(self, question: any, view: table?): string?, any, string?
 ---@field digest fun(self): string?, string?, string?
 ---@field snapshot fun(self): true?, string?, string?
 ---@field view fun(self, view: "state"|"fields"): string?, string

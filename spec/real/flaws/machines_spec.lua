@@ -134,7 +134,7 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua --strict")
   end)
 
-  it("gives no pass if snapshots remove entries unseen", function()
+  it("gives no pass if snapshots remove entries unseen #full", function()
     service "exceeds"
     scenario(AUDIT .. ".linked = nil " .. LATE, SMALL_LOG)
     expect(3, "t.lua", "invariants were not checked: snapshots removed")
@@ -176,7 +176,7 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua --strict")
   end)
 
-  it("says that it cannot watch without the sandbox", function()
+  it("says that it cannot watch without the sandbox #full", function()
     runs:write("s", [[local M = { apply = function() end }
       function M.new() return setmetatable({}, { __index = M }) end
       return M]])
@@ -185,7 +185,7 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(3, "t.lua --strict", "could not be measured")
   end)
 
-  it("judges handlers after the last of --seeds", function()
+  it("judges handlers after the last of --seeds #full", function()
     service "refuses"
     scenario 'client:try("propose", { "add" })'
     local line = expect(1, "t.lua --strict --seeds 4..5", "2 seeds ran",
