@@ -19,6 +19,7 @@ local json = require "raft.support.json"
 local machine_warnings = require "raft.sim.warnings"
 local prints = require "raft.support.prints"
 local processes = require "raft.scenario.processes"
+local recording = require "raft.scenario.result.recording"
 local results = require "raft.cli.sim.result"
 local scenario_result = require "raft.scenario.result"
 local scenario_subject = require "raft.scenario.result.subject"
@@ -221,6 +222,9 @@ local function run_one(io, subject, given)
   end
   print_text(totals.summary(total, subject, core.now() - began))
   write_warnings(warnings_of(subject, total, failure), given.all)
+  if not failure then
+    print_text(recording.remark(subject))
+  end
   local of_one_seed = failure and not failure.seeds and failure or nil
   if needs_output(given, of_one_seed) then
     prints.mute(true) -- the first run has already printed the scenario's output
@@ -228,7 +232,7 @@ local function run_one(io, subject, given)
       { io = io, print_text = print_text, progress = io.progress,
         files = files },
       subject,
-      failure and failure.seed or seeds.first, given, of_one_seed)
+      failure and failure.seed or seeds.first, given, failure)
     prints.mute(false)
     if not ok then
       io.err("luaraft sim: " .. message .. "\n")

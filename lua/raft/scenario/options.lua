@@ -43,6 +43,8 @@ scenario_options.NO_PLACE = 1000000
 --- scenario (see 'of') again, and takes only the random decisions from the
 --- schedule
 ---@field faults boolean? with 'live': false leaves out the original's nemesis
+---@field unchecked string? with 'schedule': names a failure of the recorded run
+--- that the replay cannot show. The replay then has no verdict.
 ---@field seed integer? the seed, unless the caller names one
 ---@field driver any runs a service other than luaraft, see
 --- lua/raft/chaos/driver.lua
@@ -88,6 +90,7 @@ local SCHEMA = {
   of = { "string" },
   live = { "boolean" },
   faults = { "boolean" },
+  unchecked = { "string" },
   seed = { "whole" },
   driver = { "any" },
   program = { "any" },

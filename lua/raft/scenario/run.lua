@@ -284,7 +284,13 @@ local function replay(self, read, handle)
           and handle:run_for(LAST_CALLS_US / 100) do -- luacheck: ignore
     end
   end
-  return verdict.of_replay(handle, read, self.place)
+  local result = verdict.of_replay(handle, read, self.place)
+  if result.ok and read.unchecked then
+    result.ok = false
+    result.unknown = ("the recorded run did not pass (%s), and a replay cannot"
+      .. " check that: run the original again"):format(read.unchecked)
+  end
+  return result
 end
 
 -- Completes a verdict. The observer of a program may still fail a run in which

@@ -165,7 +165,8 @@ end
 
 local FIELDS = { "name", "bug", "check", "of", "live", "nodes", "machine",
                  "seed", "seeds", "starts", "duration", "concurrency",
-                 "faults", "expect", "machine_options", "sandbox" }
+                 "faults", "expect", "machine_options", "sandbox",
+                 "unchecked" }
 
 -- Maps internal field names to the names used in scenario files.
 local NAMES = { nodes = "members", options = "sim_options" }

@@ -26,6 +26,7 @@ local KINDS = {
   schedule = { "a recorded schedule", function (text)
     return text:find '^local raft = require "raft"%s+return raft.scenario {\n'
       and text:find("\n  schedule = {", 1, true)
+      or text:find '^local raft = require "raft"%s+%-%- Recorded by its seed'
   end },
   history = { "a history", function (text)
     return text:find '^%s*%[?%s*{' and text:find("process", 1, true)

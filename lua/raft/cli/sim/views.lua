@@ -6,7 +6,7 @@
 
 local output = require "raft.support.output"
 local picture = require "raft.scenario.result.picture"
-local schedule = require "raft.schedule"
+local recording = require "raft.scenario.result.recording"
 local scenario_subject = require "raft.scenario.result.subject"
 local shrink_command = require "raft.scenario.result.shrink"
 
@@ -78,16 +78,18 @@ local function show_page(output_to, run, subject, seed, given)
   return ok, message
 end
 
--- Writes the schedule of a run (its recorded faults and requests), which can be
--- replayed without the scenario's code.
-local function record(print_text, subject, seed, path)
-  local recorded = shrink_command.plain(subject,
-    subject.run(seed, nil, true).schedule)
+local function record(print_text, subject, seed, path, failure)
+  local text, unchecked = recording.text(subject, seed, failure)
+  if not text then
+    return nil, "--record: the scenario has not run"
+  end
   local ok, message = output.keep(path, "schedule", function()
-    return output.write(path, "schedule", { schedule.text(recorded) })
+    return output.write(path, "schedule", { text })
   end)
   if ok then
-    print_text(("  schedule: %s%s\n"):format(path, message))
+    print_text(("  schedule: %s%s%s\n"):format(path, message,
+      unchecked and "; it cannot repeat the failure, so it has no verdict"
+        or ""))
   end
   return ok, message
 end
@@ -165,13 +167,14 @@ end
 ---@return string? message
 function views.show(output_to, subject, seed, given, failure)
   local ok, message = true, nil ---@type boolean?, string?
-  local has_failed = failure and failure.code == 1
+  local has_failed = failure and failure.code == 1 and not failure.seeds
     and failure.name ~= "determinism"
   if has_failed or given.trace or given.view or given.history then
     ok, message = show_run(output_to, subject, seed, given)
   end
   if ok and given.record then
-    ok, message = record(output_to.print_text, subject, seed, given.record)
+    ok, message = record(output_to.print_text, subject, seed, given.record,
+      failure)
     output_to.files.schedule = ok and given.record or nil
   end
   if ok and has_failed and not given.no_shrink then

@@ -51,7 +51,7 @@ end }
 -- be removed only if the workload is independent: otherwise a later call may
 -- carry an id from a removed one, or the judge may miss its final reads.
 METHODS[2] = { name = "history", of = function(_, given)
-  return given
+  return copied(given, function(row) return row end)
 end }
 
 -- Runs the scenario's Lua code with the recorded message losses, delays and
@@ -166,20 +166,18 @@ function shrink_command.repeating(subject, first)
   return candidate, method and method.name
 end
 
---- Converts a recorded schedule to the form that --record writes, in which only
---- the faults and requests are replayed (METHODS[1]).
+--- Returns a copy of a recorded schedule for one way to replay it.
+---@param name string a name in METHODS
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param recorded Schedule
----@return Schedule
-function shrink_command.plain(subject, recorded)
-  local plain = METHODS[1].of(subject, recorded)
-  plain.of = not subject.is_plain and subject.label or nil
-  plain.bug = subject.bug
-  if subject.is_machine then
-    local read = subject.scenario:resolved()
-    plain.machine_options, plain.sandbox = read.machine_options, read.sandbox
+---@return table
+function shrink_command.converted(name, subject, recorded)
+  for _, method in ipairs(METHODS) do
+    if method.name == name then
+      return method.of(subject, recorded)
+    end
   end
-  return plain
+  error("there is no method " .. name)
 end
 
 -- The shrinker's budget of events for programs, which are far slower than the
