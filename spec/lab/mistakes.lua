@@ -132,6 +132,15 @@ add(5, "learn_commit", "figure_8 1", "a heartbeat carries no commit",
   "  commit(math.min(message.commit, match > previous and match or 0))")
 add(5, "answer_clients", "alone 1", "a request waits at the wrong index",
   "waiting[last_index()] = request", "waiting[last_index() - 1] = request")
+add(5, "answer_each_request", "all_at_once 1",
+  "only the newest request of a commit is answered",
+  "if waiting[applied] then", "if waiting[applied] and applied == index then")
+add(5, "answer_each_request", "all_at_once 1",
+  "only the oldest request of a commit is answered",
+  "      waiting[applied] = nil\n",
+  "      waiting[applied], applied = nil, state.commit\n")
+add(5, "answer_each_request", "alone 1", "every tenth request is lost",
+  "if waiting[applied] then", "if waiting[applied] and applied % 10 > 0 then")
 
 add(6, "vote_survives_restart", "power_losses 1", "the vote is not stored",
   "{ term = term, vote = vote }", "{ term = term }")
@@ -148,6 +157,35 @@ add(6, "log_survives_restart", "shorter_log 1",
   "    node:store(last_index(), nil)\n", "")
 add(6, "log_survives_restart", "alone 1", "a leader counts an unsynced copy",
   "  node:sync() -- the leader's", "  -- the leader's")
+
+-- The whole log is under one key. 'also' runs before each sync for a message.
+local function add_same_length(found, name, also)
+  add(6, "log_survives_restart", found, name,
+    "  node:store(last_index(), entry)\n", "",
+    "    node:store(last_index(), nil)\n", "",
+    "local function set_term", [[
+local length = #(node.stored.log or {})
+local function flush()
+  if #state.log ~= length then
+    length = #state.log
+    node:store("log", state.log)
+  end
+  node:sync()
+end
+local function set_term]],
+    "  node:sync()\n  node:send", also .. " flush()\n  node:send",
+    "node:sync() -- the leader's", "flush() -- the leader's",
+    "local stored = node.stored\n",
+    "local stored = node.stored\nstate.log = stored.log or {}\n")
+end
+
+add_same_length("replaced 1", "a log of the same length is not stored", "")
+add_same_length("replaced 1", "only the term is stored for a log of one length",
+  "set_term(state.term, state.vote)")
+add(6, "log_survives_restart", "known_term 1",
+  "a member that never restarts stores no entry",
+  "  node:store(last_index(), entry)\n",
+  "  if node.id ~= 2 then node:store(last_index(), entry) end\n")
 
 add(7, "apply_once", "retries 2", "repeated commands are applied again",
   "if not last or entry.sequence > last.sequence then", "if true then")

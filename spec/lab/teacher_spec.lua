@@ -124,13 +124,17 @@ describe("luaraft lab #once", function()
   it("shows a script that has waited in vain as no plain pass", function()
     command:write("own/stages/01/no_winner.lua", [[
       return require "raft.lab".scenario(1, { program = "../../my_raft.lua",
-        members = 1, script = function(s) s:watch {}:await() end })]])
+        members = 1, script = function(s)
+          s:watch { type = "vote" }:await() end })]])
     local code, out, err = shell("luaraft lab solution 1 > my_raft.lua;"
       .. " luaraft lab check 1 --json --junit a.xml")
     local line = select(2, json.decode(sim_command.lines(out)[2]))
-    assert.same({ 0, true, "stages/01/no_winner.lua:2" },
+    assert.same({ 0, true, "stages/01/no_winner.lua:3" },
       { code, line.ok, line.missed })
     assert.matches("no_winner.lua proves nothing.*passes, but 1 scenario", err)
+    assert.equal('message 1 of those that match { type = "vote" }',
+      line.awaited)
+    assert.matches("waited in vain for " .. line.awaited, err)
     assert.matches('skipped="1"', command:read "own/a.xml")
   end)
 

@@ -190,4 +190,11 @@ variants["followers that help no candidate until they time out"] = {
       return
     end]] }
 
+variants["answers that leave late, and out of order"] = {
+  "      node:reply(waiting[applied], result)", [[
+      local request = waiting[applied]
+      node:after("answer " .. applied, { "1ms", "40ms" }, function()
+        node:reply(request, result)
+      end)]] }
+
 return variants

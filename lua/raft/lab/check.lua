@@ -225,8 +225,9 @@ end
 ---@return { messages: integer, bytes: integer, syncs: integer }? costs of the
 --- first seed, if all pass
 ---@return string? missed the line at which a script has waited in vain
+---@return string? awaited what it has waited for
 function check.run(scenario, seeds, progress)
-  local unknown, costs, missed = 0, nil, nil
+  local unknown, costs, missed, awaited = 0, nil, nil, nil
   for seed = 1, seeds do
     progress(("seed %d of %d"):format(seed, seeds))
     local result
@@ -242,7 +243,9 @@ function check.run(scenario, seeds, progress)
       prints.mute(false)
       return failure
     end
-    missed = missed or result.memory and result.memory.missed
+    if result.memory and not missed then
+      missed, awaited = result.memory.missed, result.memory.awaited
+    end
     if not result.ok then
       unknown = unknown + 1
     end
@@ -252,7 +255,7 @@ function check.run(scenario, seeds, progress)
       return { seed = seed, result = result }
     end
   end
-  return nil, costs, missed
+  return nil, costs, missed, awaited
 end
 
 return check

@@ -65,7 +65,7 @@ Monitor.__index = Monitor
 -- In the order in which their rules take precedence within one event.
 local CHECKS = {}
 for i, name in ipairs { "restarts", "elections", "logs", "voters", "commits",
-                        "clients", "costs", "progress" } do
+                        "stores", "clients", "answers", "costs", "progress" } do
   CHECKS[i] = require("raft.lab.checks." .. name)
 end
 

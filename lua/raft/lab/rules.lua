@@ -127,6 +127,9 @@ add("safety", "answer_after_commit", "Figure 2, section 5.3",
 add("safety", "refuse_without_effect", "section 8",
   [[A refusal promises that a request has no effect. A command that is in the
   log may still be committed by a later leader, so it cannot be refused.]])
+add("safety", "answer_each_request", "Figure 2",
+  [[The commit index may rise by several entries at once. The leader then
+  answers the request of each of them.]])
 add("progress", "commit_when_replicated", "Figure 2, section 5.3",
   "A leader commits an entry of its term as soon as a majority has it.")
 add("progress", "learn_commit", "Figure 2, section 5.3",

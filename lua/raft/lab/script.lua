@@ -21,6 +21,7 @@ local user_line = require "raft.support.user_line"
 ---@field process Process runs the scenario's function
 ---@field offered integer how many commands it has made up
 ---@field missed string? the line that has waited in vain
+---@field awaited string? what it has waited for
 local Script = {}
 Script.__index = Script
 
@@ -51,7 +52,8 @@ end
 
 -- ---- waiting and judging ----------------------------------------------------
 
-local function miss(self)
+local function miss(self, what)
+  self.awaited = what
   self.missed = (user_line.place() or ""):gsub(": $", "")
   self.process:stop()
   self.cluster:sleep "1ms" -- never returns
@@ -60,9 +62,10 @@ end
 --- Waits for a condition. If it does not come true, the script is missed.
 ---@param condition fun(): any
 ---@param timeout string? default: "2s"
-function Script:await(condition, timeout)
+---@param what string? continues the words "waited in vain for"
+function Script:await(condition, timeout, what)
   if not self.cluster:wait_until(condition, timeout or PATIENCE) then
-    miss(self)
+    miss(self, what or "the condition in that line")
   end
 end
 
@@ -85,7 +88,7 @@ function Script:await_log(id, other)
   local entry = members[other].log[last]
   self:await(function()
     return last == 0 or self.monitor.is_same(members[id].log[last], entry)
-  end)
+  end, nil, ("member %d to get entry %d of member %d"):format(id, last, other))
 end
 
 --- Fails the run for a rule, unless every correct Raft's behaviour has shown.
@@ -171,7 +174,7 @@ end
 
 -- Some Rafts help no candidate until they have timed out themselves. So if the
 -- first attempt fails, the others time out, unheard.
-local function campaign(self, id, condition)
+local function campaign(self, id, verb, condition)
   local usual, others = self.timers, self.cluster:others(id)
   self.timers = {}
   if not run_alone(self, id, condition, PATIENCE) then
@@ -187,7 +190,7 @@ local function campaign(self, id, condition)
     self.cluster:sleep "10ms" -- a last request for votes may wait for a sync
     unheard:stop()
     if not run_alone(self, id, condition, "4s") then
-      miss(self)
+      miss(self, ("member %d to %s an election"):format(id, verb))
     end
   end
   self.timers = usual
@@ -200,7 +203,7 @@ end
 function Script:time_out(id)
   local member = self.monitor.members[id]
   local term = member.term
-  campaign(self, id, function()
+  campaign(self, id, "start", function()
     return member.term > term and member.vote == id
   end)
 end
@@ -210,7 +213,7 @@ end
 ---@param id integer
 function Script:elect(id)
   local member = self.monitor.members[id]
-  campaign(self, id, function() return member.role == "leader" end)
+  campaign(self, id, "win", function() return member.role == "leader" end)
 end
 
 -- ---- clients and power ------------------------------------------------------
@@ -226,7 +229,8 @@ function Script:request(id, command, timeout)
   local call = self.cluster:client(id, { only = true,
     timeout = timeout or "200ms" }):start(
     command[1] == "get" and "query" or "propose", command)
-  self:await(function() return own.requests ~= before end)
+  self:await(function() return own.requests ~= before end, nil,
+    ("member %d to receive a request"):format(id))
   return call
 end
 
@@ -241,7 +245,8 @@ function Script:offer(id, count)
     local last = self:member(id).last
     self.offered = self.offered + 1
     call = self:request(id, { "set", "x", self.offered })
-    self:await(function() return self:member(id).last > last end)
+    self:await(function() return self:member(id).last > last end, nil,
+      ("member %d to append a command"):format(id))
   end
   return call
 end
@@ -270,7 +275,7 @@ function script.see(event, memory)
 end
 
 --- Runs a script. Afterwards the result's memory.missed has the line that has
---- waited in vain, if any.
+--- waited in vain, if any, and memory.awaited says for what.
 ---@param cluster Cluster
 ---@param fn fun(script: LabScript, cluster: Cluster)
 function script.run(cluster, fn)
@@ -284,7 +289,7 @@ function script.run(cluster, fn)
     look(self)
     cluster:sleep "1ms"
   end
-  memory.missed = self.missed
+  memory.missed, memory.awaited = self.missed, self.awaited
   -- A leader gets the time for a heartbeat, before overdue timers depose it.
   self.traps, self.timers = {}, {}
   look(self)

@@ -5,6 +5,8 @@
 -- A trap acts on the members' real messages, through actions of the simulator.
 -- So a recorded run has these actions, and replays without the script.
 
+local source = require "raft.schedule.source"
+
 --- Selects messages. Any other key must equal that field of the message.
 ---@class LabFilter
 ---@field from integer|integer[]|nil
@@ -57,6 +59,15 @@ local function matches(filter, sent)
   return not filter.when or filter.when(sent.message)
 end
 
+local function describe(filter)
+  local fields = {}
+  for key, wanted in pairs(filter) do
+    fields[key] = wanted
+  end
+  fields.when = nil
+  return source.value(fields) .. (filter.when and " and 'when'" or "")
+end
+
 local function catch(self, sent)
   local handle = self.script.handle
   self[#self + 1] = sent
@@ -86,7 +97,9 @@ end
 ---@param count integer? default: 1
 ---@return LabSent last the last of them
 function Trap:await(count)
-  self.script:await(function() return self[count or 1] end)
+  self.script:await(function() return self[count or 1] end, nil,
+    ("message %d of those that match %s"):format(count or 1,
+      describe(self.filter)))
   return self[count or 1]
 end
 

@@ -105,9 +105,8 @@ local function run_scenario(job, line)
     return cannot_run(job, line, why)
   end
   local progress = job.console.progress or function(_) end
-  local failure, costs, missed = check.run(scenario, line.seeds, function(text)
-    progress(("  %s: %s"):format(file, text))
-  end)
+  local failure, costs, missed, awaited = check.run(scenario, line.seeds,
+    function(text) progress(("  %s: %s"):format(file, text)) end)
   progress(nil)
   if failure then
     local violation = assert(failure.later or failure.result.violation)
@@ -122,9 +121,9 @@ local function run_scenario(job, line)
   costs = assert(costs)
   line.costs = costs
   if missed then
-    line.missed, job.missed = missed, job.missed + 1
+    line.missed, line.awaited, job.missed = missed, awaited, job.missed + 1
     job.say(("  %s proves nothing: its situation did not come about\n"
-      .. "    %s waited in vain\n"):format(file, missed))
+      .. "    %s waited in vain for %s\n"):format(file, missed, awaited))
     return OK
   end
   job.say(("  %s passes %s (the first: %s, %s, %s)\n"):format(file,
@@ -140,7 +139,7 @@ local function add_case(job, line)
     job.suite:add(line.scenario, line.failure.name, line.failure.text)
   elseif line.missed then
     job.suite:add(line.scenario, "not applicable",
-      line.missed .. " waited in vain")
+      line.missed .. " waited in vain for " .. line.awaited)
   else
     job.suite:add(line.scenario)
   end

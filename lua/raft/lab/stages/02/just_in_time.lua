@@ -10,7 +10,8 @@ local function script(s, cluster)
     trap:await()
     cluster:sleep "600ms"
     trap:deliver(1)
-    s:await(function() return s:member(3).vote == 1 end)
+    s:await(function() return s:member(3).vote == 1 end,
+      nil, "member 3 to vote for member 1")
     s:free(3)
     cluster:sleep "100ms"
     s:expect(s:member(3).role == "follower", "only_silence_starts_election", 3,

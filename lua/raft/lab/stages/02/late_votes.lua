@@ -19,7 +19,8 @@ local function script(s, cluster)
 
   local appends = s:watch { type = "append", to = 2 }
   new:deliver()
-  s:await(function() return s:member(1).role == "leader" end)
+  s:await(function() return s:member(1).role == "leader" end,
+    nil, "member 1 to lead")
   cluster:sleep "15ms"
   s:expect(appends[1], "leader_sends_heartbeats", 1,
     "is elected, but sends no append at once")

@@ -14,13 +14,15 @@ local function script(s, cluster)
   appends:await()
   s:freeze(1)
   s:elect(2)
-  s:await(function() return s:member(5).term == s:member(2).term end)
+  s:await(function() return s:member(5).term == s:member(2).term end,
+    nil, "member 5 to learn the term of member 2")
   local answers = s:drop { from = 5, type = "vote_result" }
   votes:deliver(1)
   cluster:sleep "10ms"
   answers:stop()
   appends:deliver(1)
-  s:await(function() return s:member(1).role ~= "leader" end)
+  s:await(function() return s:member(1).role ~= "leader" end,
+    nil, "member 1 to step down")
 
   cluster:sleep "10ms"
   cluster:cut(1, 5)

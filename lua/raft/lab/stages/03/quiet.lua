@@ -12,7 +12,8 @@ local function script(s, cluster)
   local lost = s:drop { type = "append" }
   lab.offer(cluster, 1, 60)
   lost:stop()
-  s:await(function() return s:member(2).last > 1 end)
+  s:await(function() return s:member(2).last > 1 end,
+    nil, "member 2 to get a second entry")
   local known = s:member(2).last
   cluster:sleep "300ms"
   local repeats = s:watch { type = "append", to = 2, when = function(message)

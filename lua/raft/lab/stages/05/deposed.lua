@@ -16,7 +16,8 @@ local function script(s, cluster)
   answers:stop()
   s:elect(2)
   s:offer(2, 2)
-  s:await(function() return s:member(2).commit == s:member(2).last end)
+  s:await(function() return s:member(2).commit == s:member(2).last end,
+    nil, "member 2 to commit all its entries")
   cluster:heal()
   s:await_log(1, 2)
 end

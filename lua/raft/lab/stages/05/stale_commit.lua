@@ -15,7 +15,8 @@ local function script(s, cluster)
   cluster:partition({ 2 }, { 1, 3 })
   s:elect(1)
   s:offer(1)
-  s:await(function() return s:member(1).commit > 41 end)
+  s:await(function() return s:member(1).commit > 41 end,
+    nil, "member 1 to commit entry 42")
   cluster:heal()
   s:await_log(2, 1)
 end

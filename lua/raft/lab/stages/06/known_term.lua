@@ -16,7 +16,8 @@ return lab.scenario(6, {
     local requests = s:hold { type = "vote", to = 3 }
     s:drop { type = "vote" }
     s:time_out(1)
-    s:await(function() return s:member(3).term == s:member(1).term end)
+    s:await(function() return s:member(3).term == s:member(1).term end,
+      nil, "member 3 to learn the term of member 1")
     cluster:sleep "10ms"
     local votes = s:watch { from = 3, type = "vote_result", granted = true }
     requests:deliver()

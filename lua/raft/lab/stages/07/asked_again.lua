@@ -19,7 +19,8 @@ return lab.scenario(7, {
       local last = s:member(1).last
       calls[i] = cluster:client(1, { timeout = "20s" }):start("propose",
         command)
-      s:await(function() return s:member(1).last > last end)
+      s:await(function() return s:member(1).last > last end,
+        nil, "member 1 to append the command")
     end
     s:await_log(2, 1)
     moves.reboot(s, { 1 })

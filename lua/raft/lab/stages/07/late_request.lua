@@ -20,7 +20,8 @@ return lab.scenario(7, {
     client:propose { "append", "x", "c" }
     local leader = s.monitor.members[1].kept
     local before = leader.requests
-    s:await(function() return leader.requests > before end, "3s")
+    s:await(function() return leader.requests > before end,
+      "3s", "the late request to arrive")
     moves.expect_x(s, 1, "abc", "apply_once")
   end,
 })

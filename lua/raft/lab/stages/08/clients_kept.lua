@@ -17,11 +17,13 @@ return lab.scenario(8, {
     local last = s:member(1).last
     local call = cluster:client(1, { timeout = "20s" }):start("propose",
       { "append", "x", "a" })
-    s:await(function() return s:member(1).last > last end)
+    s:await(function() return s:member(1).last > last end,
+      nil, "member 1 to append the command")
     cluster:partition({ "clients" }, { 1, 2, 3 })
     acks:stop()
     acks:deliver()
-    s:await(function() return s:member(2).base > last end)
+    s:await(function() return s:member(2).base > last end,
+      nil, "member 2 to have the command in a snapshot")
     lost:stop()
     s:await_log(3, 1)
     moves.reboot(s, { 1, 2 })

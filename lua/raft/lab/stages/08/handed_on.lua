@@ -19,7 +19,8 @@ return lab.scenario(8, {
       client:propose { "append", "x", letter }
     end
     lost:stop()
-    s:await(function() return s:member(4).commit == s:member(1).commit end)
+    s:await(function() return s:member(4).commit == s:member(1).commit end,
+      nil, "member 4 to learn the commit index")
     s:crash(1)
     for _, id in ipairs { 4, 5, 2 } do
       s:elect(id)

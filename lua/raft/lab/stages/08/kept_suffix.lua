@@ -22,7 +22,7 @@ return lab.scenario(8, {
     s:offer(1)
     s:await(function()
       return acks[1] and (acks[#acks].message.match or 0) > last
-    end)
+    end, nil, "an acknowledgement of the new entries")
     local first = #acks
     s:offer(1, 2)
     s:await_log(3, 1)
@@ -34,7 +34,8 @@ return lab.scenario(8, {
     unheard:stop()
     acks:stop()
     moves.ask(s, 1, { "set", "x", "last" })
-    s:await(function() return s:member(3).commit == s:member(1).commit end)
+    s:await(function() return s:member(3).commit == s:member(1).commit end,
+      nil, "member 3 to learn the commit index")
     early:deliver()
     cluster:sleep "20ms" -- or the snapshot waits behind a sync, until the crash
     late:copy()

@@ -22,7 +22,8 @@ return lab.scenario(8, {
       when = function(message) return (message.commit or 0) >= 4 end }
     commit_up_to(s, 7)
     news:stop()
-    s:await(function() return s:member(3).base == 7 end)
+    s:await(function() return s:member(3).base == 7 end,
+      nil, "member 3 to have a snapshot up to entry 7")
     cluster:sleep "10ms"
     local acks = s:hold { from = 3 }
     local late = s:hold { to = 3, type = "snapshot" }
@@ -31,7 +32,8 @@ return lab.scenario(8, {
     acks:stop()
     acks:deliver()
     commit_up_to(s, 9)
-    s:await(function() return s:member(3).commit == 9 end)
+    s:await(function() return s:member(3).commit == 9 end,
+      nil, "member 3 to commit entry 9")
     late:deliver()
   end,
 })

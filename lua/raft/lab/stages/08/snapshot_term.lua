@@ -19,11 +19,13 @@ return lab.scenario(8, {
       return (message.commit or message.last_index or 0) > last
     end }
     moves.ask(s, 1, { "set", "x", 2 })
-    s:await(function() return s:member(2).commit > last end)
+    s:await(function() return s:member(2).commit > last end,
+      nil, "member 2 to commit a new entry")
     moves.reboot(s, { 1 })
     s:drop { to = 2, type = "append_result" }
     s:elect(2)
-    s:await(function() return s:member(3).commit > last end)
+    s:await(function() return s:member(3).commit > last end,
+      nil, "member 3 to commit a new entry")
     moves.reboot(s, { 2 })
     s:drop { from = 3, to = { 1, 2 }, type = "append" }
     s:elect(3)
