@@ -139,6 +139,8 @@ local function remarks_of(path, given, drive, commands)
       remarks[#remarks + 1] = { place = ("%s:%d"):format(path, use.line),
         text = use.name .. ": " .. use.why }
     end
+    remarks[#remarks + 1] = { place = path, text = "without the sandbox, the"
+      .. " source is not checked for undeclared names and similar slips" }
   end
   local line = lint_source.second_result(commands.text or "")
   if line or drive.has_second_result then

@@ -143,20 +143,20 @@ end
 
 -- ---- all files --------------------------------------------------------------
 
--- Returns the user's files, and whether the machine is a service.
+-- Returns the user's files, whether the machine is a service, and the files
+-- that the parser cannot read.
 local function files_of(handle)
-  local stored, files = version.decode(handle:code()), {}
+  local stored, files, unread = version.decode(handle:code()), {}, {}
   for module, text in pairs(stored.sources) do
-    local syntax = module ~= "raft.kv" and not code.is_library(module)
-      and parser.read(text)
-    if syntax then
+    if module ~= "raft.kv" and not code.is_library(module) then
       local name = module:gsub("%.", "/") .. ".lua"
-      files[#files + 1] = { syntax = syntax,
+      local file = { syntax = parser.read(text),
         name = module == "" and stored.name or name }
+      table.insert(file.syntax and files or unread, file)
     end
   end
   table.sort(files, function(a, b) return a.name < b.name end)
-  return files, stored.sources["raft.service"] ~= nil
+  return files, stored.sources["raft.service"] ~= nil, unread
 end
 
 --- Returns the warnings about the files of a machine, as notes for
@@ -164,7 +164,7 @@ end
 ---@param handle raft.core.Machine in the sandbox
 ---@return table[]
 function slips.find(handle)
-  local files, is_service = files_of(handle)
+  local files, is_service, unread = files_of(handle)
   local notes, methods = {}, methods_of(files, is_service)
   for _, file in ipairs(files) do
     local function warn(kind, line, text)
@@ -175,6 +175,11 @@ function slips.find(handle)
     check_globals(file.syntax, warn)
     check_colons(file.syntax, methods, warn)
     check_copies(file.syntax, warn)
+  end
+  for _, file in ipairs(unread) do
+    notes[#notes + 1] = { kind = "unwatched", file = file.name, line = 1,
+      count = 0, key = "unwatched " .. file.name, text = "the source was not"
+        .. " checked, because luaraft does not know some of its syntax" }
   end
   return notes
 end

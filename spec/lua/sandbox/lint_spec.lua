@@ -92,6 +92,7 @@ describe("lint: a machine that is bad #long", function()
     local remarks = run("order", { sandbox = false }).remarks
     assert.equal(FOLDER .. "order.lua:15", remarks[1].place)
     assert.matches("^pairs: its order differs", remarks[1].text)
+    assert.matches("source is not checked", json.encode(remarks))
   end)
 
   it("gets a remark for a second result", function()

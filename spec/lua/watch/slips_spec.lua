@@ -42,6 +42,12 @@ describe("lint's parser", function()
       local t <const> = { k = 1, [b] = a } goto x ::x::]])
   end)
 
+  it("knows the declarations of Lua 5.5", function()
+    assert.equal("MSOT3", globals_of [[local <const> MOST, b <close> = 1
+      global <const> * global x, y <const> global function f(...rest)
+        return MOST, rest, MSOT end]])
+  end)
+
   it("skips comments, strings and numbers", function()
     assert.equal("z3", globals_of("#!lua\nlocal _ = 'a\\'b', [=[ ]] c ]=],"
       .. " 1e+3, 0xe+1 --[[ d\n ]] .. z -- e"))
@@ -52,6 +58,13 @@ describe("lint", function()
   it("lets a library probe for a global", function()
     assert.equal("undeclared", kinds_of "if host then host.log() end")
     assert.equal("", kinds_of("host.log(setfenv)", "if host then end"))
+  end)
+
+  it("warns of a file that it cannot read", function()
+    local read = parser.read
+    finally(function() parser.read = read end)
+    function parser.read(text) return read(text .. " x += 1") end
+    assert.equal("unwatched", kinds_of "return key")
   end)
 
   it("knows a method from a function", function()
