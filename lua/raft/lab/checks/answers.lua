@@ -5,6 +5,7 @@
 -- A correct leader may apply its entries slowly, forget a request that has
 -- waited long, and keep only one request of a client. So a request counts only
 -- if it is its client's latest, and a later entry was answered soon after it.
+-- Only stage 5 is judged: later, slow disks can delay an answer for any time.
 
 local on = {}
 
@@ -44,7 +45,7 @@ function on.turn(run, member, event)
         call.overtaken_by, call.index)
     end
   end
-  if event.request and event.request.client then
+  if run.stage == 5 and event.request and event.request.client then
     note_request(run, member, event.request)
   end
 end

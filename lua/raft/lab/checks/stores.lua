@@ -9,6 +9,11 @@
 local on = {}
 
 -- 'needs' says for each entry how many of the member's writes must be synced.
+local function disk_of(member)
+  member.kept.disk = member.kept.disk or { writes = 0, synced = 0, needs = {} }
+  return member.kept.disk
+end
+
 local function note(disk, index, entry, writes)
   local key = ("%d %d"):format(index, entry.term)
   disk.needs[key] = disk.needs[key] or writes
@@ -16,9 +21,7 @@ local function note(disk, index, entry, writes)
 end
 
 function on.turn(_, member, event)
-  local disk = member.kept.disk or { writes = 0, synced = 0, needs = {} }
-  local message = event.message
-  member.kept.disk = disk
+  local disk, message = disk_of(member), event.message
   if event.input == "start" then
     disk.synced = disk.writes
   elseif message and message.type == "append" then
@@ -32,15 +35,15 @@ function on.turn(_, member, event)
 end
 
 function on.store(_, member)
-  member.kept.disk.writes = member.kept.disk.writes + 1
+  disk_of(member).writes = disk_of(member).writes + 1
 end
 
 function on.sync(_, member)
-  member.kept.disk.synced = member.kept.disk.writes
+  disk_of(member).synced = disk_of(member).writes
 end
 
 function on.send(run, member, event)
-  local disk, message = member.kept.disk, event.message
+  local disk, message = disk_of(member), event.message
   if message.type ~= "append_result" or not message.success
      or message.term ~= member.term or not member.log[message.match] then
     return
