@@ -22,6 +22,7 @@
 #include "bindings/machine/call/holes.h"
 #include "bindings/machine/call/interrupt.h"
 #include "bindings/machine/call/journal.h"
+#include "bindings/machine/call/lines.h"
 #include "bindings/machine/call/steps.h"
 #include "bindings/machine/common/output.h"
 #include "bindings/machine/compact/compact.h"
@@ -52,6 +53,7 @@ struct lua_machine {
   bool has_ticks;
   uint64_t asked_semantics; /* the file asks for these: load it again */
   bool has_second_result; /* apply() has returned one, which was dropped */
+  bool is_loading;        /* MACHINE_OPEN is running */
   bool has_raised;        /* MACHINE_OPEN failed with an error of the code */
   /* Once *cancelled is true, the running Lua call is aborted and the machine
   ** halts. NULL: calls cannot be cancelled. */
@@ -97,6 +99,8 @@ struct lua_machine {
   struct machine_tracebacks tracebacks;
   struct sandbox_scan scan;
   struct machine_holes holes;
+  struct raft_buffer counted_files; /* see machine_lines_load */
+  enum machine_counting counting;
   struct machine_units units;
   struct machine_steps steps;
   struct machine_journal journal;

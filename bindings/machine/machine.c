@@ -111,6 +111,7 @@ static void close_state (struct lua_machine *self) {
     self->L = NULL;
   }
   machine_heap_clear (&self->heap);
+  raft_buffer_free (&self->counted_files);
 }
 
 /* Returns whether the last Lua error was a lack of memory. Only its text shows
@@ -159,7 +160,9 @@ static void perform_open (struct lua_machine *self,
     return;
   }
   fetch_slots (self);
+  self->is_loading = true;
   status = machine_protected_call (&job, machine_body_open);
+  self->is_loading = false;
   if (status == RAFT_EAPPLY_FAILED && is_lack_of_memory (self->L)) {
     machine_halt_memory (self);
     status = self->halted;
@@ -258,6 +261,7 @@ struct lua_machine *machine_state_new (
   raft_buffer_init (&self->image, &raft_memory_plain);
   raft_buffer_init (&self->code, &raft_memory_plain);
   raft_buffer_init (&self->label, &raft_memory_plain);
+  raft_buffer_init (&self->counted_files, &raft_memory_plain);
   machine_copy_init (&self->links.copy);
   self->given = options;
   self->options = *options;

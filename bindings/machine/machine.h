@@ -22,6 +22,7 @@
 #include "bindings/compat.h"
 #include "port/machine.h"
 
+struct machine_lines;
 struct machine_notes;
 
 struct binding_machine_options {
@@ -58,6 +59,7 @@ struct binding_machine_options {
   ** the file, but does not call new(). */
   bool describes;
   struct machine_notes *notes; /* see binding_machine_watch */
+  struct machine_lines *lines; /* see binding_machine_count_lines */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -84,6 +86,12 @@ int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
 ** add what they find to *notes (watch/notes.h), which must outlive them. */
 void binding_machine_watch (struct machine *machine,
                             struct machine_notes *notes);
+
+/* If the options at 'index' have 'lines', the machine and its later copies
+** count their lines in *lines (call/lines.h), which must outlive them. */
+void binding_machine_count_lines (lua_State *L, int index,
+                                  struct machine *machine,
+                                  struct machine_lines *lines);
 
 /* Loads the machine's file in a Lua state of its own, without calling new(),
 ** and returns whether the file asks for ticks and waiting queries. */

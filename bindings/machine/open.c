@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/call/call.h"
 #include "bindings/machine/call/methods.h"
 #include "bindings/machine/chunks.h"
 #include "bindings/machine/common/halt.h"
@@ -168,6 +169,8 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   lua_setfield (L, -2, "compiled");
   lua_pushcfunction (L, machine_rewritten);
   lua_setfield (L, -2, "rewritten");
+  lua_pushcfunction (L, machine_count_file);
+  lua_setfield (L, -2, "count_file");
   host = lua_gettop (L);
   lua_getglobal (L, "require");
   lua_pushliteral (L, "raft.machine");

@@ -21,6 +21,7 @@
 #include <stdlib.h>
 
 #include "base/checksum.h"
+#include "bindings/machine/call/lines.h"
 #include "bindings/machine/machine.h"
 #include "bindings/machine/watch/notes.h"
 #include "bindings/sim/sim.h"
@@ -36,6 +37,7 @@ struct lua_provider {
   ** different seed from process_salt. */
   uint64_t processes;
   struct machine_notes notes; /* of all machines of the run */
+  struct machine_lines lines;
 };
 
 struct checked_machine {
@@ -119,6 +121,8 @@ struct sim_provider *binding_sim_provider_new (lua_State *L, int index) {
   made->pattern = pattern;
   machine_notes_init (&made->notes);
   binding_machine_watch (pattern, &made->notes);
+  machine_lines_init (&made->lines);
+  binding_machine_count_lines (L, index, pattern, &made->lines);
   return &made->provider;
 }
 
@@ -137,11 +141,21 @@ void binding_sim_provider_push_notes (lua_State *L,
   machine_notes_push (L, &((struct lua_provider *)provider)->notes);
 }
 
+void binding_sim_provider_set_lines (lua_State *L,
+                                     struct sim_provider *provider) {
+  const struct lua_provider *own = (struct lua_provider *)provider;
+  if (own->lines.files.size > 0) {
+    machine_lines_push (L, &own->lines);
+    lua_setfield (L, -2, "line_hits");
+  }
+}
+
 void binding_sim_provider_free (struct sim_provider *provider) {
   struct lua_provider *own = (struct lua_provider *)provider;
   if (own != NULL) {
     own->pattern->free (own->pattern);
     machine_notes_free (&own->notes);
+    machine_lines_free (&own->lines);
     free (own);
   }
 }

@@ -345,6 +345,7 @@ static int method_result (lua_State *L) {
   if (sim->provider != NULL) {
     binding_sim_provider_push_notes (L, sim->provider);
     lua_setfield (L, -2, "watched");
+    binding_sim_provider_set_lines (L, sim->provider);
   }
   return 1;
 }

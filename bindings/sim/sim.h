@@ -78,6 +78,9 @@ void binding_sim_provider_join (struct sim_provider *provider,
                                 struct simulation *sim);
 /* Returns whether the machine asks for semantics 3, which need format 2. */
 bool binding_sim_provider_asks (const struct sim_provider *provider);
+/* Sets 'line_hits' in the table on top of the stack, if lines were counted. */
+void binding_sim_provider_set_lines (lua_State *L,
+                                     struct sim_provider *provider);
 /* Pushes the list of the notes of the run's machines (watch/notes.h). */
 void binding_sim_provider_push_notes (lua_State *L,
                                       struct sim_provider *provider);

@@ -35,8 +35,31 @@ struct lua_machine *machine_of (lua_State *L) {
   return self;
 }
 
+int machine_count_file (lua_State *L) {
+  struct lua_machine *self = machine_of (L);
+  if (self->given->lines != NULL
+      && !machine_lines_load (L, self->given->lines, &self->counted_files)) {
+    machine_halt_memory (self);
+  }
+  return 0;
+}
+
+static bool counts_lines (const struct lua_machine *self) {
+  return self->given->lines != NULL && self->counting != MACHINE_COUNT_NOTHING
+         && (self->counted_files.size > 0 || self->is_loading);
+}
+
 static void on_hook (lua_State *L, lua_Debug *debug) {
   struct lua_machine *self = machine_of (L);
+  if (debug->event == LUA_HOOKLINE) {
+    if (counts_lines (self)) {
+      machine_lines_hit (L, self->given->lines, &self->counted_files, debug,
+                         self->counting);
+    }
+    if ((self->holes.events & LUA_MASKLINE) == 0) {
+      return;
+    }
+  }
   if (debug->event != LUA_HOOKCOUNT) {
     bool was_counting = machine_steps_count (&self->steps, false);
     machine_holes_on_event (L, &self->holes, debug);
@@ -86,11 +109,17 @@ void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled) {
 }
 
 static bool is_counted (const struct lua_machine *self) {
-  return self->options.instructions > 0 || self->cancelled != NULL;
+  return self->options.instructions > 0 || self->cancelled != NULL
+         || self->given->lines != NULL;
 }
 
 void machine_reset_hook (lua_State *L, const struct lua_machine *self) {
   int mask = LUA_MASKCOUNT | self->holes.events;
+  /* Setting a hook restarts Lua's count of instructions. So the line hook stays
+  ** on while a call passes through luaraft's own files. */
+  if (counts_lines (self)) {
+    mask |= LUA_MASKLINE;
+  }
   lua_sethook (L, on_hook, is_counted (self) ? mask : 0, COUNT_STEP);
 }
 

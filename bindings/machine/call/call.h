@@ -38,6 +38,9 @@ void machine_resume (struct lua_machine *self);
 void machine_begin_call (struct lua_machine *self);
 /* Gives 'L' the hook that the machine's calls need, or none. */
 void machine_reset_hook (lua_State *L, const struct lua_machine *self);
+
+/* For Lua: announces a file of the user's, see machine_lines_load. */
+int machine_count_file (lua_State *L);
 /* Makes later calls abort as soon as *cancelled is true. Passing NULL switches
 ** this off. */
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);

@@ -46,10 +46,13 @@
 ** and 'has_migrate' whether a version after the first has that method.
 ** warnings () returns the list of the warnings that a member would log, or nil.
 ** After watch (), notes () returns the list of what the watcher has noted
-** (watch/notes.h), and broken () the text about a broken invariant, or nil. */
+** (watch/notes.h), and broken () the text about a broken invariant, or nil.
+** With the option 'lines', lines () and take_lines () return the hits of the
+** user's lines (call/lines.h). */
 
 #include <string.h>
 
+#include "bindings/machine/call/lines.h"
 #include "bindings/machine/handle/marshal.h"
 #include "bindings/machine/host.h"
 #include "bindings/machine/links/links.h"
@@ -71,6 +74,7 @@ struct machine_handle {
   struct machine_request request;
   uint64_t hash;
   struct machine_notes notes;
+  struct machine_lines lines;
 };
 
 static struct machine_handle *check (lua_State *L) {
@@ -102,6 +106,7 @@ static struct machine_handle *push_closed (lua_State *L) {
   raft_buffer_init (&self->request.bytes, &raft_memory_plain);
   raft_buffer_init (&self->request.signals.woken, &raft_memory_plain);
   machine_notes_init (&self->notes);
+  machine_lines_init (&self->lines);
   luaL_getmetatable (L, MACHINE);
   lua_setmetatable (L, -2);
   return self;
@@ -140,6 +145,7 @@ static int handle_open (lua_State *L) {
   if (status != RAFT_OK) {
     return binding_push_failure (L, status, NULL);
   }
+  binding_machine_count_lines (L, 1, self->machine, &self->lines);
   return open_it (L, self);
 }
 
@@ -478,6 +484,16 @@ static int machine_broken (lua_State *L) {
   return 1;
 }
 
+static int machine_lines (lua_State *L) {
+  machine_lines_push (L, &check (L)->lines);
+  return 1;
+}
+
+static int machine_take_lines (lua_State *L) {
+  machine_lines_take (L, &check (L)->lines);
+  return 1;
+}
+
 static int machine_close (lua_State *L) {
   struct machine_handle *self = luaL_checkudata (L, 1, MACHINE);
   if (self->machine != NULL) {
@@ -486,6 +502,7 @@ static int machine_close (lua_State *L) {
     self->machine = NULL;
   }
   machine_notes_free (&self->notes);
+  machine_lines_free (&self->lines);
   raft_buffer_free (&self->request.bytes);
   raft_buffer_free (&self->request.signals.woken);
   return 0;
@@ -510,6 +527,8 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "watch", machine_watch },
                                     { "notes", machine_notes },
                                     { "broken", machine_broken },
+                                    { "lines", machine_lines },
+                                    { "take_lines", machine_take_lines },
                                     { "reopen", machine_reopen },
                                     { "close", machine_close },
                                     { "__gc", machine_close },

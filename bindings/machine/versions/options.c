@@ -27,11 +27,12 @@ int binding_machine_from_lua (lua_State *L, int index,
   table = field_open (L, lua_absindex (L, index), "machine options",
                       "machine options sandbox memory instructions unsteady "
                       "commands unversioned semantics describes repairs "
-                      "interpreted ");
+                      "interpreted lines ");
   options.machine = field_string (&table, "machine");
   options.unversioned = field_boolean (&table, "unversioned");
   options.describes = field_boolean (&table, "describes");
-  options.interpreted = field_boolean (&table, "interpreted");
+  options.interpreted = field_boolean (&table, "interpreted")
+                        || field_boolean (&table, "lines");
   options.semantics = field_number (&table, "semantics", 0, WIRE_SEMANTICS);
   options.repairs = field_number (&table, "repairs", 0, RAFT_INDEX_MAX);
   if (options.machine == NULL && !options.unversioned) {

@@ -492,6 +492,16 @@ void binding_machine_watch (struct machine *machine,
   ((struct versioned_machine *)machine)->options.notes = notes;
 }
 
+void binding_machine_count_lines (lua_State *L, int index,
+                                  struct machine *machine,
+                                  struct machine_lines *lines) {
+  lua_getfield (L, index, "lines");
+  if (lua_toboolean (L, -1)) {
+    ((struct versioned_machine *)machine)->options.lines = lines;
+  }
+  lua_pop (L, 1);
+}
+
 bool binding_machine_asks (const struct machine *machine) {
   return machine_file_has_signals (machine_running (machine)->given);
 }

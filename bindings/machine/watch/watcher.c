@@ -109,6 +109,9 @@ static int host_checking (lua_State *L) {
   struct watcher *watcher = watcher_of (L);
   (void)snprintf (watcher->invariant, sizeof watcher->invariant, "%s",
                   luaL_optstring (L, 1, ""));
+  watcher->machine->counting = lua_isstring (L, 1) ? MACHINE_COUNT_TOTALS
+                                                   : MACHINE_COUNT_NOTHING;
+  machine_reset_hook (L, watcher->machine);
   return 0;
 }
 
@@ -330,10 +333,12 @@ static void call (struct lua_machine *self, struct watch_job *watch,
   if (instructions > 0 && instructions < INSTRUCTIONS_LEAST) {
     self->options.instructions = INSTRUCTIONS_LEAST;
   }
+  self->counting = MACHINE_COUNT_NOTHING;
   if (!machine_optional_call (&watch->job, body)) {
     report_failure (watch);
   }
   maybe_collect (&watch->job, bytes);
+  self->counting = MACHINE_COUNT_ALL;
   self->options.instructions = instructions;
   self->limit = limit;
   self->spent = spent;
@@ -372,7 +377,12 @@ static bool is_new (struct machine_notes *notes,
 static void perform_one (struct lua_machine *self,
                          struct machine_request *request) {
   struct watch_job watch = { .watched = request };
-  if (!is_new (self->given->notes, request) || !is_watched (self)) {
+  if (!is_new (self->given->notes, request)) {
+    self->counting = MACHINE_COUNT_NOTHING;
+    machine_state_perform (self, request);
+    self->counting = MACHINE_COUNT_ALL;
+    return;
+  } else if (!is_watched (self)) {
     machine_state_perform (self, request);
     return;
   }

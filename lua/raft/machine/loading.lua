@@ -96,6 +96,11 @@ end
 ---@return function chunk
 local function load_source(loader, module_name, source, path)
   loader.sources[module_name] = source
+  if not string_match(module_name == "" and loader.origin.module or module_name,
+    "^raft%.") then
+    loader.host.count_file(loading.chunk_of(loader, module_name), source,
+      loader.is_stored and "" or path)
+  end
   if string_sub(source, 1, 3) == "\239\187\191" then
     source = string_sub(source, 4) -- the byte order mark of some editors
   end

@@ -40,6 +40,9 @@ local KINDS = {
   tap = { "a TAP report", function (text)
     return text:find "^TAP version %d"
   end },
+  lcov = { "a tracefile of LCOV", function (text)
+    return text:find "^TN:" or text:find "^SF:"
+  end },
   metrics = { "metrics", function (text)
     return text:find "^# HELP raft_"
   end },

@@ -40,6 +40,20 @@ local set_of = require("raft.support.list").set_of
 ---@field jumps integer[] the tokens 'goto'
 ---@field joins { first: integer, last: integer }[] the expressions with '..'
 ---@field makers raft.syntax.Maker[]
+---@field spans raft.syntax.Span[] in the order in which they begin
+
+---@class raft.syntax.Span a statement, or an 'elseif' with its block
+---@field first integer the number of its first token
+---@field last integer
+---@field block { first: integer } the same for all statements of a block
+---@field within raft.syntax.Function? nil: it is at the top of the file
+---@field is_call boolean?
+---@field count integer? for coverage/statements.lua
+
+---@class raft.syntax.Function from its parameters to its 'end'
+---@field first integer
+---@field last integer?
+---@field line integer what Lua calls linedefined
 
 ---@class raft.syntax.Maker a statement that makes tables or functions; those of
 --- the statements inside it do not count
@@ -51,6 +65,7 @@ local set_of = require("raft.support.list").set_of
 ---@field at integer
 ---@field scope table variables by name; its element 1 is the outer scope
 ---@field depth integer of functions
+---@field within raft.syntax.Function?
 ---@field maker raft.syntax.Maker of the current statement
 local Parser = {}
 Parser.__index = Parser
@@ -203,8 +218,9 @@ function Parser:constructor()
   end
 end
 
-function Parser:function_body(is_method)
-  local outer = self:enter()
+function Parser:function_body(is_method, line)
+  local outer, around = self:enter(), self.within
+  self.within = { first = self.at, line = line or self:peek().line }
   self.depth = self.depth + 1
   self.maker.objects = self.maker.objects + 1
   if is_method then
@@ -218,6 +234,8 @@ function Parser:function_body(is_method)
   end
   self:begin_body()
   self:statements()
+  self.within.last = self.at
+  self.within = around
   self:expect "end"
   self.depth, self.scope = self.depth - 1, outer
 end

@@ -36,12 +36,25 @@ function Parser:new_names()
   return names
 end
 
+function Parser:begin_span(first, block)
+  local span = { first = first, block = block, within = self.within }
+  table.insert(self.spans, span)
+  return span
+end
+
+function Parser:branch()
+  self:expression().is_tested = true
+  self:expect "then"
+  self:block()
+end
+
 function Parser:if_statement()
-  repeat
-    self:expression().is_tested = true
-    self:expect "then"
-    self:block()
-  until not self:accept "elseif"
+  self:branch()
+  while self:accept "elseif" do
+    local span = self:begin_span(self.at - 1, { first = self.at - 1 })
+    self:branch()
+    span.last = self.at - 1
+  end
   if self:accept "else" then
     self:block()
   end
@@ -89,7 +102,7 @@ function Parser:function_statement()
     target = self:index(target, target.first) or self:expect "("
   end
   self:assign({ target }, {})
-  self:function_body(target.is_method)
+  self:function_body(target.is_method, self.tokens[target.first - 1].line)
   self:add_write("function", { target }, target.first - 1)
 end
 
@@ -138,6 +151,7 @@ function Parser:return_statement()
   end
 end
 
+-- Returns whether it was a call.
 function Parser:call_or_assignment()
   local targets = { self:suffixed() }
   if targets[1].kind ~= "call" then
@@ -148,6 +162,7 @@ function Parser:call_or_assignment()
     self:assign(targets, self:expressions())
     self:add_write("assignment", targets, targets[1].first)
   end
+  return targets[1].kind == "call"
 end
 
 local STATEMENTS = {
@@ -158,9 +173,10 @@ local STATEMENTS = {
 }
 
 function Parser:statements()
-  local outer = self.maker
+  local outer, block = self.maker, { first = self.at }
   while not ENDS_BLOCK[self:peek().kind] do
     self.maker = { first = self.at, objects = 0, fields = 0 }
+    local span = self:begin_span(self.at, block)
     local keyword = self:accept_any(STATEMENTS)
     if keyword then
       STATEMENTS[keyword.kind](self)
@@ -172,8 +188,9 @@ function Parser:statements()
     elseif self:peek().text == "global" and DECLARES[self:peek(1).kind] then
       self:global_statement()
     elseif not (self:accept ";" or self:accept "break") then
-      self:call_or_assignment()
+      span.is_call = self:call_or_assignment()
     end
+    span.last = self.at - 1
     if self.maker.objects > 0 then
       table.insert(self.makers, self.maker)
     end
@@ -187,7 +204,7 @@ end
 function parser.parse(text)
   local self = setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
     depth = 0, names = {}, calls = {}, assignments = {}, writes = {},
-    bodies = {}, jumps = {}, joins = {}, makers = {} }, Parser)
+    bodies = {}, jumps = {}, joins = {}, makers = {}, spans = {} }, Parser)
   self:statements()
   self:expect "eof"
   return self

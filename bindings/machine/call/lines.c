@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: MIT
+**
+** lines.c - see lines.h. */
+
+#include "bindings/machine/call/lines.h"
+
+#include <string.h>
+
+#include "bindings/value/field.h"
+
+#define PLACES_PER_LINE 4
+
+struct file {
+  size_t name, source, path; /* offsets in 'texts'; each text ends with a 0 */
+  size_t first, count;       /* of its places */
+};
+
+struct place {
+  uint64_t total, fresh;
+  size_t next; /* in the list of the places with fresh hits */
+};
+
+void machine_lines_init (struct machine_lines *lines) {
+  raft_buffer_init (&lines->files, &raft_memory_plain);
+  raft_buffer_init (&lines->texts, &raft_memory_plain);
+  raft_buffer_init (&lines->places, &raft_memory_plain);
+  lines->fresh = 0;
+}
+
+void machine_lines_free (struct machine_lines *lines) {
+  raft_buffer_free (&lines->files);
+  raft_buffer_free (&lines->texts);
+  raft_buffer_free (&lines->places);
+}
+
+/* Returns NULL after the last file. */
+static const struct file *file_at (const struct raft_buffer *files, size_t at) {
+  const struct file *all = (const void *)files->data;
+  return at < files->size / sizeof *all ? all + at : NULL;
+}
+
+static struct place *place_at (const struct machine_lines *lines, size_t at) {
+  return (struct place *)(void *)lines->places.data + at;
+}
+
+static const char *text_at (const struct machine_lines *lines, size_t at) {
+  return (const char *)lines->texts.data + at;
+}
+
+static bool append (struct raft_buffer *to, const void *data, size_t size) {
+  return raft_buffer_append (to, data, size) == RAFT_OK;
+}
+
+static bool keep_text (lua_State *L, int index, struct machine_lines *lines,
+                       size_t *offset) {
+  size_t size;
+  const char *text = luaL_checklstring (L, index, &size);
+  *offset = lines->texts.size;
+  return append (&lines->texts, text, size + 1);
+}
+
+bool machine_lines_load (lua_State *L, struct machine_lines *lines,
+                         struct raft_buffer *loaded) {
+  static const struct place line[PLACES_PER_LINE] = { { 0 } };
+  size_t size;
+  const char *name = luaL_checkstring (L, 1);
+  const char *source = luaL_checklstring (L, 2, &size);
+  const struct file *file;
+  struct file made = { .first = lines->places.size / sizeof (struct place) };
+  bool ok;
+  for (size_t at = 0; (file = file_at (&lines->files, at)) != NULL; at++) {
+    if (file->path - file->source == size + 1
+        && strcmp (text_at (lines, file->name), name) == 0
+        && memcmp (text_at (lines, file->source), source, size) == 0) {
+      return append (loaded, file, sizeof *file);
+    }
+  }
+  ok = append (&lines->places, line, sizeof line); /* there is no line 0 */
+  for (size_t at = 0; ok && at <= size; at++) {
+    if (at == size || source[at] == '\n' || source[at] == '\r') {
+      ok = append (&lines->places, line, sizeof line);
+    }
+  }
+  made.count = lines->places.size / sizeof (struct place) - made.first;
+  return ok && keep_text (L, 1, lines, &made.name)
+         && keep_text (L, 2, lines, &made.source)
+         && keep_text (L, 3, lines, &made.path)
+         && append (&lines->files, &made, sizeof made)
+         && append (loaded, &made, sizeof made);
+}
+
+void machine_lines_hit (lua_State *L, struct machine_lines *lines,
+                        const struct raft_buffer *loaded, lua_Debug *event,
+                        enum machine_counting counting) {
+  int line = event->currentline;
+  size_t number = PLACES_PER_LINE * (size_t)line;
+  const struct file *file;
+  if (line < 1 || !lua_getinfo (L, "S", event)) {
+    return;
+  }
+  number += line == event->linedefined ? 1u : 0u;
+  number += line == event->lastlinedefined ? 2u : 0u;
+  for (size_t at = 0; (file = file_at (loaded, at)) != NULL; at++) {
+    const char *name = text_at (lines, file->name);
+    if (number < file->count && strcmp (name, event->source) == 0) {
+      struct place *place = place_at (lines, file->first + number);
+      place->total++;
+      if (counting == MACHINE_COUNT_ALL && place->fresh++ == 0) {
+        place->next = lines->fresh;
+        lines->fresh = file->first + number;
+      }
+      return;
+    }
+  }
+}
+
+void machine_lines_take (lua_State *L, struct machine_lines *lines) {
+  lua_createtable (L, 0, 16);
+  while (lines->fresh != 0) {
+    struct place *place = place_at (lines, lines->fresh);
+    lua_pushinteger (L, (lua_Integer)place->fresh);
+    lua_rawseti (L, -2, (int)lines->fresh);
+    place->fresh = 0;
+    lines->fresh = place->next;
+  }
+}
+
+void machine_lines_push (lua_State *L, const struct machine_lines *lines) {
+  const struct file *file;
+  lua_newtable (L);
+  for (size_t at = 0; (file = file_at (&lines->files, at)) != NULL; at++) {
+    lua_newtable (L);
+    field_set_string (L, "name", text_at (lines, file->name) + 1);
+    field_set_string (L, "path", text_at (lines, file->path));
+    lua_pushlstring (L, text_at (lines, file->source),
+                     file->path - file->source - 1);
+    lua_setfield (L, -2, "source");
+    lua_newtable (L);
+    for (size_t number = 0; number < file->count; number++) {
+      uint64_t total = place_at (lines, file->first + number)->total;
+      if (total > 0) {
+        lua_pushinteger (L, (lua_Integer)total);
+        lua_rawseti (L, -2, (int)number);
+      }
+    }
+    lua_setfield (L, -2, "hits");
+    lua_rawseti (L, -2, (int)at + 1);
+  }
+}

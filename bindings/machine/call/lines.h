@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+**
+** lines.h - counts how often each line of the user's files runs, for
+** lua/raft/coverage.lua. The counts lie outside the machine's memory.
+**
+** A line may hold code of a function and of the one around it. So it has four
+** counters, called places. The place of a hit is 4 * line, plus 1 if the
+** running function begins on that line, plus 2 if it ends there. */
+
+#ifndef RAFT_BINDINGS_MACHINE_CALL_LINES_H
+#define RAFT_BINDINGS_MACHINE_CALL_LINES_H
+
+#include "base/buffer.h"
+#include "base/types.h"
+#include "bindings/compat.h"
+
+/* The counts of one bare machine, or of all machines of a simulated run. */
+struct machine_lines {
+  struct raft_buffer files;  /* an array of struct file (lines.c) */
+  struct raft_buffer texts;  /* their names, paths and sources */
+  struct raft_buffer places; /* an array of struct place, file after file */
+  size_t fresh;              /* heads the list of places to take; 0: empty */
+};
+
+enum machine_counting {
+  MACHINE_COUNT_ALL,
+  MACHINE_COUNT_TOTALS, /* machine_lines_take does not get these hits */
+  MACHINE_COUNT_NOTHING
+};
+
+RAFT_HIDDEN_BEGIN
+
+void machine_lines_init (struct machine_lines *lines);
+void machine_lines_free (struct machine_lines *lines);
+/* Adds a file to 'loaded', the files of one Lua state. The stack holds its
+** chunk name, its source, and its path or "". Returns false without memory. */
+bool machine_lines_load (lua_State *L, struct machine_lines *lines,
+                         struct raft_buffer *loaded);
+/* Handles the event of a line hook. */
+void machine_lines_hit (lua_State *L, struct machine_lines *lines,
+                        const struct raft_buffer *loaded, lua_Debug *event,
+                        enum machine_counting counting);
+/* Pushes the hits since the last call, by a number for the file and place. */
+void machine_lines_take (lua_State *L, struct machine_lines *lines);
+/* Pushes all hits, as a list of raft.coverage.File. */
+void machine_lines_push (lua_State *L, const struct machine_lines *lines);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,94 @@
+-- SPDX-License-Identifier: MIT
+--
+-- statements.lua - finds the statements of a file that a test should run, and
+-- how often each one has run. Versions of Lua disagree on which lines have
+-- code, so a hit on any line of a statement counts for its first line.
+
+local set_of = require("raft.support.list").set_of
+
+local statements = {}
+
+local NO_CODE = set_of "; :: break do repeat"
+
+-- Returns whether some Lua may compile a statement to nothing of its own.
+local function may_vanish(tokens, span)
+  local first, second = tokens[span.first], tokens[span.first + 1]
+  if first.kind == "local" and second.kind ~= "function" then
+    local at = span.first + 2
+    while tokens[at].kind == "," do
+      at = at + 2
+    end
+    return tokens[at].kind ~= "=" or tokens[span.last].source == "nil"
+  elseif first.kind == "name" and (second.kind == "=" or second.kind == ",")
+  then -- Lua joins neighbouring assignments of nil
+    return tokens[span.last].source == "nil" and span.block.first < span.first
+  elseif first.text == "goto" or first.text == "global" then
+    return true
+  end
+  return NO_CODE[first.kind]
+end
+
+-- bindings/machine/call/lines.h explains the four places of a line.
+local function count_of(tokens, span, hits)
+  local within = span.within
+  for line = tokens[span.first].line, tokens[span.last].line do
+    local place = 4 * line
+    if not within then -- raft.atomic wraps a file in a function at line 1
+      place = hits[place] and place or place + 1
+    else
+      place = place + (line == within.line and 1 or 0)
+        + (line == tokens[within.last].line and 2 or 0)
+    end
+    if hits[place] then
+      return hits[place]
+    end
+  end
+  return 0
+end
+
+-- Returns the statements that define invariants.
+local function invariants_of(syntax)
+  local tokens, found, named = syntax.tokens, {}, {}
+  for _, span in ipairs(syntax.spans) do
+    local third = tokens[math.min(span.first + 2, span.last)]
+    if third.text == "invariant" or tokens[span.first].text == "invariant" then
+      found[named[tokens[span.last - 1].text] or span] = true
+    elseif tokens[span.first + 1].kind == "function" then
+      named[third.text or ""] = span
+    end
+  end
+  return found
+end
+
+-- Returns the blocks in which an invariant fails. No passing test runs them.
+local function failing_blocks(syntax)
+  local tokens, invariants, blocks = syntax.tokens, invariants_of(syntax), {}
+  local invariant_ends = 0
+  for _, span in ipairs(syntax.spans) do
+    local word, value = tokens[span.first].text, tokens[span.first + 1].source
+    if invariants[span] then
+      invariant_ends = span.last
+    elseif span.first < invariant_ends and (word == "error"
+       or word == "return" and (value == "false" or value == "nil")) then
+      blocks[span.block] = true
+    end
+  end
+  return blocks
+end
+
+--- Sets 'count' in those of syntax.spans that a test should run.
+---@param syntax raft.syntax.Syntax
+---@param hits table<integer, integer> by place
+function statements.count(syntax, hits)
+  local failing, skipped_to = failing_blocks(syntax), 0
+  for _, span in ipairs(syntax.spans) do
+    local count = count_of(syntax.tokens, span, hits)
+    if failing[span.block] and count == 0 then
+      skipped_to = math.max(skipped_to, span.last)
+    elseif span.first > skipped_to and not may_vanish(syntax.tokens, span) then
+      span.count = count
+    end
+  end
+end
+
+return statements
