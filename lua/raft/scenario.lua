@@ -79,6 +79,7 @@ Scenario.__index = Scenario
 ---@field settings integer? overrides sim_options.settings, unless the scenario
 --- has a schedule
 ---@field strict boolean? a warning about the machine fails the run
+---@field lines boolean? the result has line_hits, for raft.coverage
 ---@field watch function? lets the caller inspect the finished run, for example
 --- to read its trace. It is called as watch(handle, result, cluster) before the
 --- runtime's handle is closed.
@@ -94,6 +95,7 @@ local RUN = {
   keep_steps = { "whole", min = 1, max = 10000000 },
   record = { "boolean" },
   strict = { "boolean" },
+  lines = { "boolean" },
   bug = { "string" },
   duration = { "duration", min = 1 },
   settings = { "whole", min = settings.FIRST, max = settings.REAL },
@@ -204,7 +206,7 @@ local function run_once(self, given)
         .. " luaraft sim" }
   end
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
-    new_runtime, watch ~= nil)
+    new_runtime, watch ~= nil, asked.lines)
   local ran, result, cluster = play(self, read, runtime, asked.keep_steps)
   -- Machine upgrades need stored format 2 (docs/formats.md), but settings 1
   -- default to format 1. If the scenario attempted an upgrade, it is therefore
@@ -212,7 +214,7 @@ local function run_once(self, given)
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2
-    runtime = run.new_runtime(source, read, runtime.flat)
+    runtime = run.new_runtime(source, read, runtime.flat, nil, nil, asked.lines)
     ran, result, cluster = play(self, read, runtime, asked.keep_steps)
   end
   if ran then

@@ -33,6 +33,7 @@ local user_line = require "raft.support.user_line"
 --- schedule names a wrong member; key: which warning or invariant it is
 ---@field warning_details raft.Warning[]? of a scenario's machine
 ---@field warnings string[]? their texts, if there are any
+---@field line_hits raft.coverage.File[]? with the option 'lines' of a run
 ---@field watched table[]? the notes behind them, see sim/warnings.lua
 ---@field commands_raised integer? the failed commands that were no refusals
 ---@field schedule Schedule? the recorded run, if the option 'record' is set

@@ -128,13 +128,17 @@ end
 ---@param flat table options of the simulator
 ---@param make function? creates real processes; nil: the cluster is simulated
 ---@param is_watched boolean? whether somebody will read the trace
+---@param counts_lines boolean? of the machine's files, in the simulator
 ---@return table runtime the cluster ('handle'), the options ('flat'), the
 --- initial network options ('initial'), and the 'machine' with its 'versions'
-function run.new_runtime(source, read, flat, make, is_watched)
+function run.new_runtime(source, read, flat, make, is_watched, counts_lines)
   local runtime = { flat = flat,
     counts_calls = read.expect ~= nil or make ~= nil or is_watched,
     machine = scenario_machine.of(read, source.folder, source.place) }
   local machine = runtime.machine
+  if machine and not make then
+    machine.lines = counts_lines
+  end
   runtime.versions = { machine = machine, folder = source.folder, codes = {},
     is_supported = make ~= nil or settings.fill(flat).format == 2 }
   local function simulate(real_time)
