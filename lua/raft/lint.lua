@@ -12,6 +12,7 @@
 
 local Commands = require "raft.lint.commands"
 local Drive = require "raft.lint.drive"
+local coverage = require "raft.coverage"
 local random = require "raft.support.random"
 local lint_source = require "raft.lint.source"
 local machine = require "raft.machine"
@@ -98,7 +99,8 @@ local function test_cluster(drive, path, given, commands, has_time)
     machine_options = given.machine_options, options = { apply_us = 2000 },
     run = new_run(commands, random.new(given.seed + 1), has_time, progress),
   }
-  local result = made:run { seed = given.seed }
+  local result = made:run { seed = given.seed, lines = true }
+  coverage.add(drive.lines, result.line_hits)
   drive.cluster_commands = progress.count
   drive.watchers:note(result.watched)
   if result.violation and result.violation.name == "invariant" then
@@ -185,6 +187,8 @@ end
 ---@field cluster_commands integer number of commands applied in the simulated
 --- cluster
 ---@field instructions integer the highest instruction count of any command
+---@field coverage raft.coverage.Summary?
+---@field line_hits raft.coverage.File[]?
 ---@field remarks { place: string, text: string }[]
 
 --- Tests a machine with generated commands, and reports the first problem
@@ -228,6 +232,7 @@ function lint.run(given)
     cluster_commands = drive.cluster_commands or 0,
     instructions = drive.worst.instructions, finding = finding,
     remarks = remarks, raised = raised, warnings = warned,
+    coverage = coverage.summary(drive.lines), line_hits = drive.lines,
   }
 end
 

@@ -6,6 +6,7 @@
 -- machine does not exist. The output contains the command that repeats a failed
 -- test.
 
+local cli_coverage = require("raft.cli.coverage")
 local json = require("raft.support.json")
 local parsers = require("raft.cli.parsers")
 local shell = require("raft.support.shell")
@@ -36,6 +37,7 @@ function cli_lint.add(parser, read)
     .. " machine's new(), as JSON; default for a replay: the stored ones.")
   command:flag("--no-sandbox", "Run the machine with all of Lua's libraries.")
   command:flag("--strict", "Count a warning as a failure.")
+  cli_coverage.add(command)
   command:flag("--json", "Print JSON.")
 end
 
@@ -53,6 +55,9 @@ local function finding_line(report, given)
   if given.machine_options then
     options = " --machine-options "
       .. shell.typed(json.encode(given.machine_options.value))
+  end
+  if given.min_coverage then
+    options = ("%s --min-coverage %g"):format(options, given.min_coverage)
   end
   return ("%s: %s\n%s  again: luaraft lint %s --seed %d --commands %d%s%s%s\n")
     :format(finding.kind, text, warnings.indented(finding.traceback),
@@ -101,6 +106,9 @@ local function as_text(console, report, given)
     console.out(("remark: %s: %s\n"):format(remark.place, remark.text))
   end
   console.out(warnings.text(report.warnings))
+  if report.ok or report.finding.kind == "coverage" then
+    console.out(require("raft.coverage").text(report.coverage))
+  end
   if report.finding then
     console.out(finding_line(report, given))
     if report.commands == 0 then -- the machine could not be loaded
@@ -129,6 +137,11 @@ end
 ---@param given table the parsed command line
 ---@return integer exit_code
 function cli_lint.run(console, given)
+  local problem = cli_coverage.write(given)
+  if problem then
+    console.err("luaraft lint: " .. problem .. "\n")
+    return 2
+  end
   local progress = console.progress or function() end
   progress(("%s: testing for up to %s"):format(given.machine,
     given.limit_time))
@@ -142,6 +155,12 @@ function cli_lint.run(console, given)
   if not report then
     console.err("luaraft lint: " .. message .. "\n")
     return 2
+  end
+  problem = cli_coverage.write(given, report.line_hits)
+    or cli_coverage.shortfall(given, report.coverage)
+  report.line_hits = nil
+  if problem and report.ok then
+    report.ok, report.finding = false, { kind = "coverage", text = problem }
   end
   if given.json then
     as_json(console, report)

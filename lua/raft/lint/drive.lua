@@ -9,6 +9,7 @@
 
 local Watchers = require "raft.lint.watchers"
 local core = require "raft.core"
+local coverage = require "raft.coverage"
 local explain = require "raft.lint.explain"
 local json = require "raft.support.json"
 local refusal = require "raft.support.refusal"
@@ -37,6 +38,7 @@ local warnings = require "raft.sim.warnings"
 ---@field watchers raft.lint.Watchers
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots
+---@field lines raft.coverage.File[] the hits of the closed instances
 ---@field finding table? the first problem, see raft.lint.Report
 ---@field cluster_commands integer? see raft.lint.Report
 local Drive = {}
@@ -67,7 +69,7 @@ function Drive.new(path, options)
   return setmetatable({
     path = path, options = options, opened = 0, entries = {}, answers = {},
     states = {}, handles = {}, errors = 0, worst = { instructions = 0 },
-    watchers = Watchers.new(),
+    watchers = Watchers.new(), lines = {},
   }, Drive)
 end
 
@@ -85,6 +87,7 @@ function Drive:open(code, number)
     options = self.options.machine_options,
     instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
     unsteady = self.options.seed * 1000 + self.opened,
+    lines = true,
   }, code, number)
   if handle then
     self.handles[#self.handles + 1] = handle
@@ -92,9 +95,10 @@ function Drive:open(code, number)
   return handle, message
 end
 
---- Closes all instances.
+--- Closes all instances, and adds up the lines that they have run.
 function Drive:close()
   for _, handle in ipairs(self.handles) do
+    coverage.add(self.lines, handle:lines())
     handle:close()
   end
   self.handles = {}

@@ -220,7 +220,7 @@ local function is_steady(drive, index, question, answer)
   for _ = 1, drive.options.sandbox and 0 or 12 do
     local other = original_at(drive, index)
     local is_equal = answer_to(other, question) == answer
-    other:close()
+    table.remove(drive.handles):close()
     if not is_equal then
       return false
     end
