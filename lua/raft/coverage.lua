@@ -3,6 +3,7 @@
 -- coverage.lua - sums the hits that machines have counted on the lines of the
 -- user's files (bindings/machine/call/lines.h), and says which lines never ran.
 
+local core = require "raft.core"
 local generator = require "raft.coverage.generator"
 local input = require "raft.support.input"
 local machine_files = require "raft.machine.files"
@@ -61,8 +62,9 @@ function coverage.add(all, more)
 end
 
 local function is_users(file)
+  local _, id = core.file_look(file.path)
   for _, folder in ipairs { "", "machines/", "services/" } do
-    if input.read(HERE .. folder .. file.name) == file.source then
+    if id and select(2, core.file_look(HERE .. folder .. file.name)) == id then
       return false
     end
   end

@@ -220,6 +220,9 @@ local function run_once(self, given)
   if ran then
     result.nodes = run.count_of(runtime.flat)
     watched.conclude(result, watched.most(read, asked.strict))
+    if result.line_hits then
+      require("raft.coverage").add(result.line_hits, runtime.versions.files)
+    end
     if asked.record then
       result.schedule = run.schedule_of(self, read, runtime, cluster)
     end

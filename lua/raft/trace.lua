@@ -41,6 +41,7 @@ local trace_fault = require "raft.trace.fault"
 ---@field operations table[]?
 ---@field faults table[]?
 ---@field notes table[]?
+---@field line_hits raft.coverage.File[]? for the page
 ---@field violation table?
 ---@field dropped integer?
 ---@field calls CountedCall[]? of a scenario's clients, in the whole run

@@ -12,7 +12,9 @@
 --             cannot be read or names a wrong member; 3: a run is inconclusive
 --             or not applicable, or the command was interrupted.
 
+local cli_coverage = require "raft.cli.coverage"
 local core = require "raft.core"
+local coverage = require "raft.coverage"
 local exit_code = require "raft.support.exit_code"
 local jobs = require "raft.cli.sim.jobs"
 local json = require "raft.support.json"
@@ -85,7 +87,7 @@ local function as_json(subject, total, failure, given, files)
     commands_refused = total.commands_failed - total.commands_raised,
     warnings = warnings_of(subject, total, failure),
     simulated_us = total.simulated, faults = total.faults,
-    driven = total.driven,
+    driven = total.driven, coverage = coverage.summary(total.line_hits),
     nemeses = total.nemeses, files = core.map(files),
     command = failure and again(subject, failure, given),
   })
@@ -211,6 +213,7 @@ local function run_one(io, subject, given)
   local failure = sweep(io, subject, seeds, total, given)
   local code = failure and failure.code or OK
   if given.lines then
+    totals.pack(total)
     io.out(json.encode { total = total, failure = failure } .. "\n")
     return code
   end
@@ -226,7 +229,7 @@ local function run_one(io, subject, given)
     prints.mute(true) -- the first run has already printed the scenario's output
     local ok, message = require("raft.cli.sim.views").show(
       { io = io, print_text = print_text, progress = io.progress,
-        files = files },
+        files = files, line_hits = total.line_hits },
       subject,
       failure and failure.seed or seeds.first, given, of_one_seed)
     prints.mute(false)
@@ -249,6 +252,32 @@ local function run_all(io, list, given)
     code = exit_code.worse(code, run_one(io, subject, given))
   end
   return code
+end
+
+-- Reports the lines of all subjects together. A failure ends the seeds early,
+-- so the share means little after one.
+local function conclude_lines(io, given, code)
+  local hits, print_text = {}, given.suite:tee(text_output(io, given))
+  for _, total in ipairs(given.all.totals) do
+    coverage.add(hits, total.line_hits)
+  end
+  local summary = coverage.summary(hits)
+  local problem = cli_coverage.write(given, hits)
+  if code ~= FAILED then
+    print_text(coverage.text(summary))
+    problem = problem or cli_coverage.shortfall(given, summary)
+  end
+  if given.json and (given.min_coverage or given.lcov) then
+    io.out(json.encode { type = "coverage", coverage = summary, text = problem,
+      ok = code ~= FAILED and not problem } .. "\n")
+  end
+  if not problem then
+    return code
+  end
+  print_text("coverage: " .. problem .. "\n")
+  totals.add_failure(given.all, "coverage", true)
+  given.suite:add("coverage", "coverage", problem)
+  return exit_code.worse(code, FAILED)
 end
 
 local function explain(problem)
@@ -276,8 +305,9 @@ function cli_sim.run(io, given)
     list, message = nil, "expected --trace json beside --json, got text"
   end
   if list and not given.lines then
-    local ok, why = require("raft.cli.sim.views").check_places(given)
-    list, message = ok and list, why
+    local _, why = require("raft.cli.sim.views").check_places(given)
+    message = why or cli_coverage.write(given)
+    list = not message and list or nil
   end
   if not list then
     io.err("luaraft sim: " .. message .. "\n")
@@ -299,6 +329,7 @@ function cli_sim.run(io, given)
     error(code, 0)
   end
   if not given.lines then
+    code = conclude_lines(io, given, code)
     text_output(io, given)(totals.last_line(given.all))
   end
   return given.suite:close(io, code)

@@ -273,6 +273,10 @@ function cli_upgrade.replay(console, given, failed)
     console.err(("luaraft lint: %s\n"):format(message
       or "--memory needs --replay"))
     return 2
+  elseif given.lcov or given.min_coverage then
+    console.err("luaraft lint: --replay counts no lines; leave out --lcov and"
+      .. " --min-coverage\n")
+    return 2
   end
   local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,
     cli_upgrade.options(given))

@@ -13,6 +13,7 @@ local report_anomalies = require "raft.report.anomalies"
 local report_calls = require "raft.report.calls"
 local report_logs = require "raft.report.logs"
 local report_output = require "raft.report.output"
+local report_source = require "raft.report.source"
 local stage = require "raft.report.stage"
 local trace = require "raft.trace"
 
@@ -152,6 +153,7 @@ $anomalies
 </div>
 $calls
 $output
+$source
 <p id="about" class="away">Members are lanes, time goes to the right; messages
 are arrows between lanes. The table below shows the same events as text.</p>
 <main>
@@ -185,6 +187,7 @@ function report_html.page(run)
     heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",
     anomalies = report_anomalies.section(run),
     calls = report_calls.section(run), output = report_output.section,
+    source = report_source.section(run),
     violation = violation and ('<button id="bad" type="button"><b>&#9873; '
       .. escape(violation.name) .. "</b><span>" .. escape(violation.text)
       .. "</span></button>") or "",
@@ -194,7 +197,7 @@ function report_html.page(run)
   return stage.page { title = title, film = frames,
     body = BODY:gsub("%$(%l+)", values),
     style = report_anomalies.style .. report_calls.style .. report_output.style
-      .. require "raft.report.style",
+      .. report_source.style .. require "raft.report.style",
     script = frames and input.installed(stage.DIRECTORY, { "lanes.js" }) }
 end
 

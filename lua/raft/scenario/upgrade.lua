@@ -2,7 +2,9 @@
 --
 -- upgrade.lua - cluster:upgrade: changes the machine's code in a scenario.
 
+local bare = require "raft.machine.bare"
 local core = require "raft.core"
+local coverage = require "raft.coverage"
 local options = require "raft.support.options"
 local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
@@ -36,6 +38,7 @@ local SCHEMA = {
 ---@field is_needed boolean? the scenario asked for an upgrade, but the data
 --- format does not support upgrades
 ---@field codes table<string, string> the code of each proposed version, by hash
+---@field files raft.coverage.File[]? of those versions, if lines are counted
 
 -- Waits for a leader that has the machine's code in its log and has caught up:
 -- it must have applied all entries that it had when it was first seen leading.
@@ -75,6 +78,12 @@ local function propose(cluster, path, o)
   end
   local id, hash = status.id, core.machine_hash(code)
   versions.codes[hash] = code
+  if first.lines then -- the log has the texts of the files, but not their paths
+    versions.files = versions.files or {}
+    bare.read({ machine = path, sandbox = first.sandbox, describes = true,
+      semantics = version.decode(code).semantics, lines = true }, nil,
+      function(machine) coverage.add(versions.files, machine:lines()) end)
+  end
   cluster.handle:upgrade(id, code, o.close_first and "close_first" or "beside",
     o.timeout)
   cluster:wait_until(function()

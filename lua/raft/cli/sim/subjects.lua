@@ -93,7 +93,7 @@ local function of_scenario(path, loaded, given)
   if not ok then
     return nil, (tostring(problem):gsub("[\r\n]+", " "))
   end
-  return scenario_subject.of(path, loaded, given)
+  return scenario_subject.of(path, loaded, given, true)
 end
 
 local function of_machine(name, given)

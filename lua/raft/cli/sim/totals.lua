@@ -7,6 +7,7 @@
 -- as JSON.
 
 local core = require "raft.core"
+local coverage = require "raft.coverage"
 local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
 local seed_ranges = require "raft.cli.sim.seeds"
@@ -24,7 +25,7 @@ local KINDS = { "crashes", "kills", "pauses", "partitions", "resets", "wipes",
 function totals.new()
   return { seeds = 0, events = 0, simulated = 0, faults = core.map {},
            nemeses = core.map {}, commands = 0, commands_failed = 0,
-           commands_raised = 0, notes = {} }
+           commands_raised = 0, notes = {}, line_hits = {} }
 end
 
 local function sum(counts, more)
@@ -72,6 +73,17 @@ function totals.add(self, result, start)
     sum(self.nemeses, { [row.name] = row.count })
   end
   warnings.merge(self.notes, result.watched)
+  coverage.add(self.line_hits, result.line_hits)
+end
+
+--- Prepares a worker's total for JSON, which has neither numbers as keys nor
+--- arbitrary bytes.
+---@param self table
+function totals.pack(self)
+  local _, bytes = assert(core.encode(self.line_hits))
+  self.line_hits = bytes:gsub(".", function(byte)
+    return ("%02x"):format(byte:byte())
+  end)
 end
 
 --- Adds the counters that a worker process has reported.
@@ -87,6 +99,10 @@ function totals.merge(self, other)
   sum(self.faults, other.faults)
   sum(self.nemeses, other.nemeses)
   warnings.merge(self.notes, other.notes)
+  local bytes = other.line_hits:gsub("..", function(digits)
+    return string.char(tonumber(digits, 16))
+  end)
+  coverage.add(self.line_hits, (select(2, assert(core.decode(bytes)))))
 end
 
 -- ---- output ---------------------------------------------------------------

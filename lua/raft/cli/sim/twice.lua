@@ -10,7 +10,7 @@ local twice = {}
 -- These fields of a result are left out of the field-by-field comparison. The
 -- history is compared separately, event by event.
 local SKIPPED = { history = true, traceback = true, detail = true,
-                  check = true, nemeses = true }
+                  check = true, nemeses = true, line_hits = true }
 
 local function lines_of(subject, seed)
   local lines = {}

@@ -147,6 +147,7 @@ local function show_run(output_to, subject, seed, given)
     ok, message = show_trace(output_to.io, run, given)
   end
   if ok and given.view then
+    run.line_hits = output_to.line_hits
     ok, message = show_page(output_to, run, subject, seed, given)
   end
   return ok, message
@@ -154,7 +155,8 @@ end
 
 --- Produces all outputs that the command line asks for.
 ---@param output_to { io: table, print_text: function, progress: function,
---- files: table } print_text prints human-readable lines. This function stores
+--- files: table, line_hits: raft.coverage.File[] }
+--- print_text prints human-readable lines. This function stores
 --- the path of each file that it writes in 'files', under the key history,
 --- page, schedule or small (the shrunk scenario).
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)

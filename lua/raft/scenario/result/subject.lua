@@ -16,8 +16,9 @@ subject.START_US = 1000000 -- default clock value at the start of a run
 ---@param loaded Scenario
 ---@param given { nodes: integer?, bug: string?, view: string?,
 --- settings: integer?, strict: boolean? }
+---@param counts_lines boolean? the results of run() have line_hits
 ---@return table subject
-function subject.of(path, loaded, given)
+function subject.of(path, loaded, given, counts_lines)
   local own, read = loaded.options, loaded:resolved()
   return {
     label = path, words = { path }, seed = own.seed,
@@ -33,7 +34,7 @@ function subject.of(path, loaded, given)
                           keep_traces = watch and picture.TRACES or nil,
                           keep_steps = watch and given.view and picture.STEPS
                             or nil,
-                          watch = watch, record = record }
+                          watch = watch, record = record, lines = counts_lines }
     end,
     replay = function(given_schedule)
       return loaded:of_schedule(given_schedule):run { record = true,
