@@ -53,7 +53,6 @@ struct lua_machine {
   bool has_ticks;
   uint64_t asked_semantics; /* the file asks for these: load it again */
   bool has_second_result; /* apply() has returned one, which was dropped */
-  bool is_loading;        /* MACHINE_OPEN is running */
   bool has_raised;        /* MACHINE_OPEN failed with an error of the code */
   /* Once *cancelled is true, the running Lua call is aborted and the machine
   ** halts. NULL: calls cannot be cancelled. */

@@ -130,6 +130,21 @@ static bool is_lack_of_memory (lua_State *L) {
 
 /* ---- requests ---------------------------------------------------------- */
 
+/* In the sandbox, the same code runs the same lines whenever it is opened. */
+static enum machine_counting counting_of_open (
+  const struct lua_machine *self, const struct machine_version *version) {
+  uint64_t key = 2 * self->options.semantics + self->given->describes;
+  if (self->given->lines == NULL) {
+    return MACHINE_COUNT_NOTHING;
+  } else if (version->number != 0) {
+    key = raft_checksum (version->code, version->code_size, 0);
+  }
+  if (self->given->sandbox && machine_lines_repeats (self->given->lines, key)) {
+    return MACHINE_COUNT_NOTHING;
+  }
+  return MACHINE_COUNT_LOADING;
+}
+
 static void perform_open (struct lua_machine *self,
                           struct machine_request *request) {
   struct machine_job job = { .self = self, .request = request };
@@ -160,9 +175,9 @@ static void perform_open (struct lua_machine *self,
     return;
   }
   fetch_slots (self);
-  self->is_loading = true;
+  self->counting = counting_of_open (self, &request->version);
   status = machine_protected_call (&job, machine_body_open);
-  self->is_loading = false;
+  self->counting = MACHINE_COUNT_ALL;
   if (status == RAFT_EAPPLY_FAILED && is_lack_of_memory (self->L)) {
     machine_halt_memory (self);
     status = self->halted;

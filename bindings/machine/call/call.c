@@ -21,17 +21,12 @@
 
 #define COUNT_STEP 1000 /* instructions between two checks of the limit */
 
-static const char self_key = 0; /* its address is the key in the registry */
-
 /* The chunk names of luaraft's own Lua files begin with this prefix. */
 static const char ours[] = "@raft/";
 
 struct lua_machine *machine_of (lua_State *L) {
-  struct lua_machine *self;
-  lua_pushlightuserdata (L, (void *)&self_key);
-  lua_rawget (L, LUA_REGISTRYINDEX);
-  self = lua_touserdata (L, -1);
-  lua_pop (L, 1);
+  void *self;
+  (void)lua_getallocf (L, &self);
   return self;
 }
 
@@ -45,8 +40,9 @@ int machine_count_file (lua_State *L) {
 }
 
 static bool counts_lines (const struct lua_machine *self) {
-  return self->given->lines != NULL && self->counting != MACHINE_COUNT_NOTHING
-         && (self->counted_files.size > 0 || self->is_loading);
+  return self->counting == MACHINE_COUNT_LOADING
+         || (self->counting != MACHINE_COUNT_NOTHING
+             && self->counted_files.size > 0);
 }
 
 static void on_hook (lua_State *L, lua_Debug *debug) {
@@ -146,9 +142,6 @@ static int run (lua_State *L) {
 }
 
 void machine_call_open (lua_State *L, struct lua_machine *self) {
-  lua_pushlightuserdata (L, (void *)&self_key);
-  lua_pushlightuserdata (L, self);
-  lua_rawset (L, LUA_REGISTRYINDEX);
   lua_pushlightuserdata (L, self);
   lua_pushcclosure (L, run, 1);
   machine_set_slot (L, MACHINE_SLOT_RUN);

@@ -24,6 +24,7 @@ void machine_lines_init (struct machine_lines *lines) {
   raft_buffer_init (&lines->files, &raft_memory_plain);
   raft_buffer_init (&lines->texts, &raft_memory_plain);
   raft_buffer_init (&lines->places, &raft_memory_plain);
+  raft_buffer_init (&lines->opened, &raft_memory_plain);
   lines->fresh = 0;
 }
 
@@ -31,6 +32,7 @@ void machine_lines_free (struct machine_lines *lines) {
   raft_buffer_free (&lines->files);
   raft_buffer_free (&lines->texts);
   raft_buffer_free (&lines->places);
+  raft_buffer_free (&lines->opened);
 }
 
 /* Returns NULL after the last file. */
@@ -49,6 +51,16 @@ static const char *text_at (const struct machine_lines *lines, size_t at) {
 
 static bool append (struct raft_buffer *to, const void *data, size_t size) {
   return raft_buffer_append (to, data, size) == RAFT_OK;
+}
+
+bool machine_lines_repeats (struct machine_lines *lines, uint64_t key) {
+  for (size_t at = 0; at < lines->opened.size; at += sizeof key) {
+    if (memcmp (lines->opened.data + at, &key, sizeof key) == 0) {
+      return true;
+    }
+  }
+  (void)append (&lines->opened, &key, sizeof key);
+  return false;
 }
 
 static bool keep_text (lua_State *L, int index, struct machine_lines *lines,
@@ -95,7 +107,8 @@ void machine_lines_hit (lua_State *L, struct machine_lines *lines,
   int line = event->currentline;
   size_t number = PLACES_PER_LINE * (size_t)line;
   const struct file *file;
-  if (line < 1 || !lua_getinfo (L, "S", event)) {
+  if (line < 1 || !lua_getinfo (L, "S", event)
+      || strncmp (event->source, "@raft/", 6) == 0) {
     return;
   }
   number += line == event->linedefined ? 1u : 0u;
@@ -105,7 +118,7 @@ void machine_lines_hit (lua_State *L, struct machine_lines *lines,
     if (number < file->count && strcmp (name, event->source) == 0) {
       struct place *place = place_at (lines, file->first + number);
       place->total++;
-      if (counting == MACHINE_COUNT_ALL && place->fresh++ == 0) {
+      if (counting != MACHINE_COUNT_TOTALS && place->fresh++ == 0) {
         place->next = lines->fresh;
         lines->fresh = file->first + number;
       }

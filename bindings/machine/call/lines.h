@@ -19,12 +19,14 @@ struct machine_lines {
   struct raft_buffer files;  /* an array of struct file (lines.c) */
   struct raft_buffer texts;  /* their names, paths and sources */
   struct raft_buffer places; /* an array of struct place, file after file */
+  struct raft_buffer opened; /* the keys of machine_lines_repeats */
   size_t fresh;              /* heads the list of places to take; 0: empty */
 };
 
 enum machine_counting {
   MACHINE_COUNT_ALL,
-  MACHINE_COUNT_TOTALS, /* machine_lines_take does not get these hits */
+  MACHINE_COUNT_LOADING, /* all, in files that are yet to be announced */
+  MACHINE_COUNT_TOTALS,  /* machine_lines_take does not get these hits */
   MACHINE_COUNT_NOTHING
 };
 
@@ -32,6 +34,8 @@ RAFT_HIDDEN_BEGIN
 
 void machine_lines_init (struct machine_lines *lines);
 void machine_lines_free (struct machine_lines *lines);
+/* Returns whether it has been called with this key before. */
+bool machine_lines_repeats (struct machine_lines *lines, uint64_t key);
 /* Adds a file to 'loaded', the files of one Lua state. The stack holds its
 ** chunk name, its source, and its path or "". Returns false without memory. */
 bool machine_lines_load (lua_State *L, struct machine_lines *lines,

@@ -1,0 +1,257 @@
+-- SPDX-License-Identifier: MIT
+--
+-- lines_spec.lua - which lines of a bare machine count, and which have run. In
+-- the sources here, exactly the lines that end in "--!" must be missed.
+
+local bare = require "raft.machine.bare"
+local coverage = require "raft.coverage"
+local sim_command = require "spec.support.sim_command"
+
+local SHAPES = [[
+local M = {}
+local unset
+local none = nil
+local function unused() return 1 end --!
+local function used() return 1 end
+local function maker()
+  return function() --!
+    return 2 end --!
+end
+local pair = { function()
+  return 1 end, function() return 2 end } --!
+function M.new()
+  return setmetatable({}, {
+    __index = M,
+  })
+end
+function M:apply(n)
+  local a, b
+  local text =
+    "a" ..
+    used()
+  while true do
+    if n then
+      break
+    end
+  end
+  repeat
+    a = nil
+    b = nil
+  until true
+  for i = 1, n do
+    if i == 1 then
+      a = pair[1]()
+    elseif i == 2
+    then
+      self.x,
+        self.y = 1, 2
+    elseif i > 0 then
+      do
+        b = true
+      end
+    elseif i < 0 then --!
+      a = nil --!
+    else
+      return --!
+    end
+  end
+  if true then
+    self
+      .z = text
+  end
+  coroutine.wrap(function()
+    a = 1
+  end)()
+  return
+    n
+end
+return M
+]]
+
+local SERVICE = [[
+local service = require "raft.service"
+local S = service.new()
+function S:init() self.n = 0 end
+function S.command:add(n)
+  for _ = 1, n do
+    self.n = self.n + 1
+  end
+end
+%s
+return S
+]]
+
+describe("the lines of a machine", function()
+  local folder
+  before_each(function() folder = sim_command.open() end)
+  after_each(function() folder:close() end)
+
+  local function open(source, options)
+    options = options or { lines = true }
+    options.machine = folder:write("m.lua", source)
+    return assert(bare.open(options))
+  end
+
+  local function apply(machine, command)
+    local result = assert(machine:apply { { command = command } })[1]
+    assert(result.status == "ok", result.value)
+  end
+
+  local function check(machine, command)
+    machine:watch()
+    apply(machine, command or { "add", 3 })
+    local files = coverage.lines(machine:lines())
+    machine:close()
+    for _, file in ipairs(files) do
+      local marked, missed, line = {}, {}, 0
+      for text in file.source:gmatch "([^\n]*)\n" do
+        line = line + 1
+        marked[line] = text:find "%-%-!$" and true
+      end
+      for _, row in ipairs(file.rows) do
+        missed[row.line] = row.count == 0 or nil
+      end
+      assert.same(marked, missed)
+    end
+    return #files[1].rows
+  end
+
+  it("are the same on every Lua, with and without the sandbox", function()
+    assert.equal(31, check(open(SHAPES), 3))
+    assert.equal(31, check(open(SHAPES, { lines = true, sandbox = false }), 3))
+  end)
+
+  it("are the same in rewritten code", function()
+    local source = SHAPES:gsub("coroutine.wrap", ";")
+    assert.equal(31, check(open('require "raft.atomic" ' .. source), 3))
+  end)
+
+  it("are the same with a byte order mark and other line ends", function()
+    for _, ending in ipairs { "\r\n", "\r" } do
+      local source = "\239\187\191" .. SHAPES:gsub("\n", ending)
+      assert.equal(31, check(open(source), 3))
+    end
+  end)
+
+  it("include invariants, but not their failures", function()
+    check(open(SERVICE:format [[
+service.invariant(S, "inline", function(self)
+  if self.n < 0 then
+    local text = "negative"
+    return false, text
+  elseif self.n > 9 then
+    return true --!
+  end
+end)
+local function named(self)
+  if self.n < 0 then
+    error "negative"
+  end
+end
+service.invariant(S, "named", named)
+function S.question:no()
+  return false --!
+end]]))
+  end)
+
+  it("leave out the generator and what only it uses", function()
+    folder:write("util.lua", [[
+local util = {}
+function util.pick() return 1 end
+function util.insert() return 1 end --!
+function util.both() return 1 end --!
+return util
+]])
+    check(open(SERVICE:format [[
+local util = require "util"
+local function deep(n) return n > 0 and deep(n - 1) end
+local function shared() return util.both() end --!
+local MAKERS = { function() return deep(1) end }
+function MAKERS.more() return util.pick() end
+function S.helper() return MAKERS end
+function S.question:commands() return shared() end --!
+function S.commands()
+  table.insert(S.helper(), shared(), util.both(), S.question)
+end]]))
+  end)
+
+  it("leave out a generator in a file or a constructor", function()
+    folder:write("gen.lua", "return function()\n return 1\nend\n")
+    check(open(SERVICE:format 'S.commands = require "gen"'))
+    check(open [[
+local function pick() return 1 end
+return {
+  commands = function() return pick() end,
+  new = function() return { apply = function() end } end,
+  other = function() return 1 end, --!
+}
+]])
+  end)
+
+  it("include a table of handlers that is named commands", function()
+    check(open [[
+local M = {}
+M.commands = {
+  add = function() return 1 end,
+  take = function() return 2 end, --!
+}
+function M.new() return { apply = M.commands.add } end
+return M
+]])
+  end)
+
+  it("are handed over once, without those of invariants", function()
+    local machine = open(SERVICE:format [[
+service.invariant(S, "long", function() for _ = 1, 99 do local _ = 1 end end)]])
+    local function most()
+      local found = 0
+      for _, count in pairs(machine:take_lines()) do
+        found = math.max(found, count)
+      end
+      return found
+    end
+    machine:watch()
+    apply(machine, { "add", 20 })
+    assert.equal(21, most())
+    assert.equal(0, most())
+    assert(machine:reopen())
+    apply(machine, { "add", 5 })
+    assert.equal(6, most())
+    machine:close()
+  end)
+
+  it("change no count of instructions or steps #slow", function()
+    for _, top in ipairs { "", 'require "raft.atomic" ' } do
+      local counts = {}
+      for i, lines in ipairs { false, true } do
+        local machine = open(top .. SERVICE:format "", { lines = lines })
+        apply(machine, { "add", 30000 })
+        local status = machine:status()
+        counts[i] = { status.instructions, status.steps }
+        machine:close()
+      end
+      assert.same(counts[1], counts[2])
+    end
+  end)
+
+  it("are kept apart when a file changes", function()
+    local all = {}
+    for _, source in ipairs { SHAPES, "\n" .. SHAPES } do
+      local machine = open(source)
+      coverage.add(all, machine:lines())
+      machine:close()
+    end
+    assert.matches("of 62 ran.*m.lua %(earlier text%):4",
+      coverage.text(coverage.summary(all)))
+    assert.equal(1, select(2, coverage.lcov(all):gsub("SF:", "")))
+  end)
+
+  it("are not counted in luaraft's own machines", function()
+    for _, name in ipairs { "raft.kv", "raft.services", "lua/raft/kv.lua",
+      "lua/raft/services.lua" } do
+      local machine = assert(bare.open { machine = name, lines = true })
+      assert.is_nil(coverage.summary(machine:lines()))
+      machine:close()
+    end
+  end)
+end)
