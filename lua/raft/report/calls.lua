@@ -24,7 +24,7 @@ report_calls.style = [==[
 #calls table { margin-top: 6px; }
 #calls th, #calls td { position: static; text-align: right; font: inherit; }
 #calls tr { cursor: auto; }
-#calls .text { text-align: left; white-space: normal; }
+#calls .text { text-align: left; white-space: normal; min-width: 12ch; }
 #calls .scroll { overflow-x: auto; }
 #calls td:not(.text) { white-space: nowrap; }
 .chart { display: block; width: 100%; cursor: pointer; }

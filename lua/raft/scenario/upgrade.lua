@@ -80,9 +80,10 @@ local function propose(cluster, path, o)
   versions.codes[hash] = code
   if first.lines then -- the log has the texts of the files, but not their paths
     versions.files = versions.files or {}
-    bare.read({ machine = path, sandbox = first.sandbox, describes = true,
-      semantics = version.decode(code).semantics, lines = true }, nil,
-      function(machine) coverage.add(versions.files, machine:lines()) end)
+    local files = bare.read({ machine = path, sandbox = first.sandbox,
+      semantics = version.decode(code).semantics, describes = true,
+      lines = true }, nil, function(machine) return machine:lines() end)
+    coverage.add(versions.files, files)
   end
   cluster.handle:upgrade(id, code, o.close_first and "close_first" or "beside",
     o.timeout)
