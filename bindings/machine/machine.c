@@ -111,6 +111,7 @@ static void close_state (struct lua_machine *self) {
     self->L = NULL;
   }
   machine_heap_clear (&self->heap);
+  raft_buffer_free (&self->counted_files);
 }
 
 /* Returns whether the last Lua error was a lack of memory. Only its text shows
@@ -128,6 +129,21 @@ static bool is_lack_of_memory (lua_State *L) {
 }
 
 /* ---- requests ---------------------------------------------------------- */
+
+/* In the sandbox, the same code runs the same lines whenever it is opened. */
+static enum machine_counting counting_of_open (
+  const struct lua_machine *self, const struct machine_version *version) {
+  uint64_t key = 2 * self->options.semantics + self->given->describes;
+  if (self->given->lines == NULL) {
+    return MACHINE_COUNT_NOTHING;
+  } else if (version->number != 0) {
+    key = raft_checksum (version->code, version->code_size, 0);
+  }
+  if (self->given->sandbox && machine_lines_repeats (self->given->lines, key)) {
+    return MACHINE_COUNT_NOTHING;
+  }
+  return MACHINE_COUNT_LOADING;
+}
 
 static void perform_open (struct lua_machine *self,
                           struct machine_request *request) {
@@ -159,7 +175,9 @@ static void perform_open (struct lua_machine *self,
     return;
   }
   fetch_slots (self);
+  self->counting = counting_of_open (self, &request->version);
   status = machine_protected_call (&job, machine_body_open);
+  self->counting = MACHINE_COUNT_ALL;
   if (status == RAFT_EAPPLY_FAILED && is_lack_of_memory (self->L)) {
     machine_halt_memory (self);
     status = self->halted;
@@ -258,6 +276,7 @@ struct lua_machine *machine_state_new (
   raft_buffer_init (&self->image, &raft_memory_plain);
   raft_buffer_init (&self->code, &raft_memory_plain);
   raft_buffer_init (&self->label, &raft_memory_plain);
+  raft_buffer_init (&self->counted_files, &raft_memory_plain);
   machine_copy_init (&self->links.copy);
   self->given = options;
   self->options = *options;

@@ -21,22 +21,41 @@
 
 #define COUNT_STEP 1000 /* instructions between two checks of the limit */
 
-static const char self_key = 0; /* its address is the key in the registry */
-
 /* The chunk names of luaraft's own Lua files begin with this prefix. */
 static const char ours[] = "@raft/";
 
 struct lua_machine *machine_of (lua_State *L) {
-  struct lua_machine *self;
-  lua_pushlightuserdata (L, (void *)&self_key);
-  lua_rawget (L, LUA_REGISTRYINDEX);
-  self = lua_touserdata (L, -1);
-  lua_pop (L, 1);
+  void *self;
+  (void)lua_getallocf (L, &self);
   return self;
+}
+
+int machine_count_file (lua_State *L) {
+  struct lua_machine *self = machine_of (L);
+  if (self->given->lines != NULL
+      && !machine_lines_load (L, self->given->lines, &self->counted_files)) {
+    machine_halt_memory (self);
+  }
+  return 0;
+}
+
+static bool counts_lines (const struct lua_machine *self) {
+  return self->counting == MACHINE_COUNT_LOADING
+         || (self->counting != MACHINE_COUNT_NOTHING
+             && self->counted_files.size > 0);
 }
 
 static void on_hook (lua_State *L, lua_Debug *debug) {
   struct lua_machine *self = machine_of (L);
+  if (debug->event == LUA_HOOKLINE) {
+    if (counts_lines (self)) {
+      machine_lines_hit (L, self->given->lines, &self->counted_files, debug,
+                         self->counting);
+    }
+    if ((self->holes.events & LUA_MASKLINE) == 0) {
+      return;
+    }
+  }
   if (debug->event != LUA_HOOKCOUNT) {
     bool was_counting = machine_steps_count (&self->steps, false);
     machine_holes_on_event (L, &self->holes, debug);
@@ -86,11 +105,17 @@ void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled) {
 }
 
 static bool is_counted (const struct lua_machine *self) {
-  return self->options.instructions > 0 || self->cancelled != NULL;
+  return self->options.instructions > 0 || self->cancelled != NULL
+         || self->given->lines != NULL;
 }
 
 void machine_reset_hook (lua_State *L, const struct lua_machine *self) {
   int mask = LUA_MASKCOUNT | self->holes.events;
+  /* Setting a hook restarts Lua's count of instructions. So the line hook stays
+  ** on while a call passes through luaraft's own files. */
+  if (counts_lines (self)) {
+    mask |= LUA_MASKLINE;
+  }
   lua_sethook (L, on_hook, is_counted (self) ? mask : 0, COUNT_STEP);
 }
 
@@ -117,9 +142,6 @@ static int run (lua_State *L) {
 }
 
 void machine_call_open (lua_State *L, struct lua_machine *self) {
-  lua_pushlightuserdata (L, (void *)&self_key);
-  lua_pushlightuserdata (L, self);
-  lua_rawset (L, LUA_REGISTRYINDEX);
   lua_pushlightuserdata (L, self);
   lua_pushcclosure (L, run, 1);
   machine_set_slot (L, MACHINE_SLOT_RUN);
