@@ -79,6 +79,7 @@ Scenario.__index = Scenario
 ---@field settings integer? overrides sim_options.settings, unless the scenario
 --- has a schedule
 ---@field strict boolean? a warning about the machine fails the run
+---@field lines boolean? the result has line_hits, for raft.coverage
 ---@field watch function? lets the caller inspect the finished run, for example
 --- to read its trace. It is called as watch(handle, result, cluster) before the
 --- runtime's handle is closed.
@@ -94,6 +95,7 @@ local RUN = {
   keep_steps = { "whole", min = 1, max = 10000000 },
   record = { "boolean" },
   strict = { "boolean" },
+  lines = { "boolean" },
   bug = { "string" },
   duration = { "duration", min = 1 },
   settings = { "whole", min = settings.FIRST, max = settings.REAL },
@@ -141,7 +143,7 @@ end
 -- option 'of'). If the recording omits one of them, the original's value
 -- applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
-              "concurrency", "bug", "nemesis", "expect" }
+              "concurrency", "bug", "nemesis", "expect", "unchecked" }
 
 -- Returns the scenario's options, including those inherited from the original
 -- scenario of a recording (the option 'of'). Also returns the scenario whose
@@ -204,7 +206,7 @@ local function run_once(self, given)
         .. " luaraft sim" }
   end
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
-    new_runtime, watch ~= nil)
+    new_runtime, watch ~= nil, asked.lines)
   local ran, result, cluster = play(self, read, runtime, asked.keep_steps)
   -- Machine upgrades need stored format 2 (docs/formats.md), but settings 1
   -- default to format 1. If the scenario attempted an upgrade, it is therefore
@@ -212,12 +214,16 @@ local function run_once(self, given)
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2
-    runtime = run.new_runtime(source, read, runtime.flat)
+    runtime = run.new_runtime(source, read, runtime.flat, nil, nil, asked.lines)
     ran, result, cluster = play(self, read, runtime, asked.keep_steps)
   end
   if ran then
     result.nodes = run.count_of(runtime.flat)
+    runtime.handle:add_findings(result)
     watched.conclude(result, watched.most(read, asked.strict))
+    if result.line_hits then
+      require("raft.coverage").add(result.line_hits, runtime.versions.files)
+    end
     if asked.record then
       result.schedule = run.schedule_of(self, read, runtime, cluster)
     end

@@ -34,7 +34,12 @@ local user_line = require "raft.support.user_line"
 --- warning or invariant it is; compare_from: the option that finds the entry
 ---@field warning_details raft.Warning[]? of a scenario's machine
 ---@field warnings string[]? their texts, if there are any
+---@field line_hits raft.coverage.File[]? with the option 'lines' of a run
 ---@field watched table[]? the notes behind them, see sim/warnings.lua
+---@field replayed integer? on real members: the entries that were watched
+---@field unchecked string? why others were not
+---@field commands integer? that were applied
+---@field commands_failed integer?
 ---@field commands_raised integer? the failed commands that were no refusals
 ---@field schedule Schedule? the recorded run, if the option 'record' is set
 ---@field seed integer
