@@ -229,6 +229,29 @@ function Workload:finish(cluster, as)
     end })
 end
 
+-- The operations that store something whatever the state is, unlike a "cas".
+local STORES = { add = true, append = true, enqueue = true, transfer = true,
+  txn = true, write = true }
+
+-- With this in place of chance, a transaction appends, and a transfer is small.
+local function draw_second(n)
+  return math.min(n, 2)
+end
+
+--- Returns a function that makes further commands which store something.
+---@param cluster Cluster
+---@return (fun(): table)? writer nil: the option mix has no such operation
+function Workload:writer(cluster)
+  local run = run_of(self, cluster)
+  for _, word in ipairs(self.kind.words) do
+    if STORES[word] and self.weights[word] > 0 then
+      return function ()
+        return self.kind[word](draw_second, run, self.options).command
+      end
+    end
+  end
+end
+
 -- ---- checks ----------------------------------------------------------------
 
 --- Extracts the operations of one workload from a history that several
@@ -297,14 +320,15 @@ function Workload:judge(whole, as)
     return ok, message and name .. ": " .. message, detail
   end
   local invariant = judges[self.name]
+  local search = { model = self.kind.model, states = self.options.states }
   if invariant then
     local ok, message, detail = invariant(record.operations, self.kind)
     if ok == false or ok == nil and not whole.is_cut_short then
-      return false, name .. ": " .. message, detail
+      -- Of a wrong sum, only the search can say when it went wrong.
+      return false, name .. ": " .. message, detail or record:check(search)
     end
   end
-  local result = record:check { model = self.kind.model,
-    states = self.options.states }
+  local result = record:check(search)
   if result.verdict == "not" then
     return false, name .. ": not linearizable", result
   elseif result.verdict ~= "linearizable" then

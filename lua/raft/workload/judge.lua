@@ -35,6 +35,19 @@ local function name_of(operation, value)
   return ("%s of %s"):format(shown(value), shown(operation.key))
 end
 
+-- Returns the detail that makes reports show some operations, and their time.
+local function pointing_at(identity, ...)
+  local operations, lines = { ... }, {}
+  for i, operation in ipairs(operations) do
+    lines[i] = objects.named(operation)
+    if operation.output ~= nil then
+      lines[i] = lines[i] .. " returned " .. objects.shown(operation.output)
+    end
+  end
+  return { verdict = "not", identity = identity, counterexample = {
+    operations = operations, text = table.concat(lines, "\n") } }
+end
+
 --- Checks that the balances in every read add up to the bank's initial total.
 function judge.bank(operations, kind)
   for _, operation in ipairs(operations) do
@@ -46,7 +59,7 @@ function judge.bank(operations, kind)
       if sum ~= kind.total then
         return false, ("the total is lost: expected %d, got %s (%s), %s")
           :format(kind.total, shown(sum), table.concat(parts, " "),
-            at(operation))
+            at(operation)), pointing_at("total", operation)
       end
     end
   end
@@ -78,6 +91,23 @@ local function none_lost(operations, model)
   return true
 end
 
+-- Returns the first read of a key that has an element so many times.
+local function first_read(operations, key, element, times)
+  for _, operation in ipairs(operations) do
+    if operation.f == "read" and operation.key == key then
+      local count = 0
+      for _, value in ipairs(operation.output or {}) do
+        if shown(value) == shown(element) then
+          count = count + 1
+        end
+      end
+      if count >= times then
+        return operation
+      end
+    end
+  end
+end
+
 -- Returns the check for a workload whose operation 'word' adds an element. Each
 -- final read must contain each acknowledged element exactly once, and no
 -- element that cannot have been added.
@@ -90,11 +120,13 @@ local function collection(word, model)
         for _, value in ipairs(operation.output or {}) do
           local name = name_of(operation, value)
           if not tried[name] then
-            return false, ("%s was never added: %s"):format(name,
-              at(operation))
+            local read = first_read(operations, operation.key, value, 1)
+            return false, ("%s was never added: %s"):format(name, at(read)),
+              pointing_at("never added", read)
           elseif seen[name] then
-            return false, ("%s is there twice: %s"):format(name,
-              at(operation))
+            local read = first_read(operations, operation.key, value, 2)
+            return false, ("%s is there twice: %s"):format(name, at(read)),
+              pointing_at("twice", tried[name], read)
           end
           seen[name] = true
         end
@@ -140,10 +172,11 @@ function judge.queue(operations)
         local name = name_of(operation, operation.output)
         if not tried[name] then
           return false, ("%s was never enqueued: %s"):format(name,
-            at(operation))
+            at(operation)), pointing_at("never enqueued", operation)
         elseif taken[name] then
           return false, ("%s was dequeued twice: %s, and %s"):format(name,
-            at(taken[name]), at(operation))
+            at(taken[name]), at(operation)),
+            pointing_at("dequeued twice", tried[name], taken[name], operation)
         end
         taken[name] = operation
       end

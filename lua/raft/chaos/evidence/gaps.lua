@@ -7,7 +7,12 @@
 -- its data. A member that was never heard, or faults that could not reach the
 -- service, leave the run without a verdict. Each gap is also a warning.
 
+local Workload = require "raft.workload.clients"
+local core = require "raft.core"
 local facts = require "raft.chaos.evidence.facts"
+local last_write = require "raft.chaos.evidence.last_write"
+local printable = require "raft.support.printable"
+local readiness = require "raft.chaos.service.readiness"
 
 local gaps = {}
 
@@ -17,6 +22,8 @@ local IS_SILENCE = { timeout = true, unreachable = true }
 -- A shorter cut, such as one that begins as the run ends, may fall between two
 -- heartbeats.
 local CUT_MIN_US = 200 * 1000
+
+local FAILED_WRITES_MIN = 20 -- in a row, for a warning
 
 local function warn(result, text)
   table.insert(result.evidence.warnings, text)
@@ -195,6 +202,53 @@ function gaps.conclude(result, service, has_workload, plan)
   check_cuts(result, service)
   if plan and not plan.faults[1] and result.ok then
     warn(result, "the nemesis has injected no fault")
+  end
+end
+
+-- ---- writes after the faults -----------------------------------------------
+
+-- Only the user can make up a further command of the user's own workload.
+local function warn_of_failed_writes(result, service)
+  local count = 0
+  for _, call in ipairs(service:operations()) do
+    if call.kind == "write" then
+      count = call.code == "ok" and 0 or count + 1
+    end
+  end
+  if count >= FAILED_WRITES_MIN then
+    warn(result, ("the last %d writes have failed; write in the workload's"
+      .. " finish to test that the service recovers"):format(count))
+  end
+end
+
+--- Fails a run that would pass, if its service no longer accepts writes. After
+--- a fault of its disk, a service may rightly wait for an operator.
+---@param result SimResult after gaps.conclude
+---@param service ServiceCluster not closed yet
+---@param read table the options of the scenario
+---@param cluster Cluster
+function gaps.check_writes(result, service, read, cluster)
+  local workload = read.workload
+  if not (result.ok and workload and read.settle) then
+    return
+  end
+  local writer = getmetatable(workload) == Workload and workload:writer(cluster)
+  if not writer then
+    return warn_of_failed_writes(result, service)
+  end
+  local report, limit_us = fail, readiness.recovery.limit_us
+  for id = 1, service.nodes do
+    if service.parts.devices:excuses_exit(id) then
+      report, limit_us = warn, 0
+    end
+  end
+  local failure = last_write.try(service, writer, limit_us)
+  if failure and core.sim_interrupted() then
+    doubt(result, "the run was interrupted before its last checks")
+    result.interrupted = true
+  elseif failure then
+    report(result, ("no write succeeds after the faults have ended (%s)")
+      :format(printable.line(failure)))
   end
 end
 

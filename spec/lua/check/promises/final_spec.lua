@@ -52,6 +52,27 @@ describe("the judge of a workload", function ()
     end)
   end
 
+  it("points at a duplicate's write and its first read", function ()
+    local h = history_of { { 1, "append", 7 }, { 1, "read", nil, { 7 } },
+      { 1, "read", nil, { 7, 7 } }, { "final", "read", nil, { 7, 7 } } }
+    local _, message, detail = workload.append {}:judge(h)
+    assert.matches("is there twice: operation 3,", message)
+    assert.same({ h:operation(1), h:operation(3) },
+      detail.counterexample.operations)
+  end)
+
+  it("points at the operations that break other invariants", function ()
+    for name, rows in pairs {
+      set = { { 1, "read", nil, { 7 } }, { "final", "read", nil, { 7 } } },
+      counter = { { 1, "read", nil, 7 }, { "final", "read", nil, 7 } },
+      queue = { { 1, "dequeue", nil, 7 } },
+      bank = { { 1, "read", nil, { 7 } } },
+    } do
+      local _, _, detail = workload[name] {}:judge(history_of(rows))
+      assert.equal(1, detail.counterexample.operations[1].process, name)
+    end
+  end)
+
   it("prints no control characters of an answer", function ()
     assert.matches('set: "\\u001b[2J" of 1 was never added', select(2,
       workload.set {}:judge(history_of {
