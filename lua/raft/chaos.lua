@@ -274,6 +274,7 @@ local function maker(asked, own)
       local warn = not own.is_repeated and asked.warn or function(_) end
       local service = new_service(asked, given, warn)
       own.service, own.has_workload = service, given.read.workload ~= nil
+      own.read = given.read
       service:open(given.read.nemesis, own.missed)
       equip(service, asked, given, own)
       return service, set_rates(service, flat, warn)
@@ -336,6 +337,7 @@ local function attempt(scenario, asked, own)
     watch = function(handle, so_far, cluster)
       if own.service then
         gaps.conclude(so_far, own.service, own.has_workload, own.plan)
+        gaps.check_writes(so_far, own.service, own.read, cluster)
       end
       collect = evidence.collector(handle, so_far, cluster)
       if asked.watch and not must_repeat(own, so_far) then
