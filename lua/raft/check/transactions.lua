@@ -50,16 +50,16 @@ local function counterexample_of(history, examples)
     text = explain.text(examples) }
 end
 
--- Without a read, or without a committed append, no result could be wrong.
+-- Unless a key with a committed append is read, no result could be wrong.
 local function has_tested(orders)
-  local has_read, has_append = false, false
   for _, order in pairs(orders) do
-    has_read = has_read or order.reads > 0
     for _, txn in pairs(order.key.writer) do
-      has_append = has_append or txn.is_committed
+      if txn.is_committed and order.reads > 0 then
+        return true
+      end
     end
   end
-  return has_read and has_append
+  return false
 end
 
 local function check_level(history, all, level)
@@ -175,7 +175,7 @@ function transactions.summary(result)
   elseif result.valid == false then
     return ("not %s: %s"):format(result.isolation, anomalies)
   elseif result.reason == "untested" then
-    return "no append committed or no read succeeded, so nothing was tested"
+    return "no key with a committed append was read, so nothing was tested"
   elseif not result.strongest then
     return "no level held: " .. anomalies
   elseif anomalies == "" then

@@ -176,7 +176,11 @@ end
 local function weigh(io, path, h, checked)
   local result, why, warning = checked.result, nil, nil
   if result.verdict == "linearizable" then
-    why, warning = check_evidence.missing(h, check.known(h.model) ~= nil)
+    local is_built_in = check.known(h.model) ~= nil
+    why, warning = check_evidence.missing(h, is_built_in)
+    if is_built_in and not warning then
+      warning = check_evidence.unanswered(h, true)
+    end
   elseif result.verdict == "not" and h.ignored and h.ignored[1] then
     warning = "these fields were ignored: " .. table.concat(h.ignored, ", ")
   end

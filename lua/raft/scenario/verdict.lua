@@ -9,6 +9,7 @@
 
 local user_line = require "raft.support.user_line"
 local active_faults = require "raft.nemesis.active"
+local check_evidence = require "raft.check.evidence"
 local evidence = require "raft.scenario.evidence"
 local nemesis = require "raft.nemesis"
 local processes = require "raft.scenario.processes"
@@ -102,6 +103,15 @@ local function has_only_met_faults(cluster, read, result)
     and (commands == 0 or result.commands_failed < commands)
 end
 
+-- A user's own model or judge may expect that some operation always fails.
+local function untested_kind(history, workload, errors)
+  local is_built_in = workload.judge_so_far ~= nil
+  if is_built_in or type(history.model) == "string" then
+    local why = check_evidence.unanswered(history, not is_built_in)
+    return why and why .. evidence.commonest(errors)
+  end
+end
+
 --- Completes the result of a run that executed the scenario's code.
 ---@param cluster Cluster
 ---@param read table the options of the scenario
@@ -131,6 +141,7 @@ function verdict.of_cluster(cluster, read)
                or has_only_met_faults(cluster, read, result)) then
       result.unknown = evidence.missing(result.history, cluster.errors)
         or result.unknown
+        or untested_kind(result.history, read.workload, cluster.errors)
     end
   end
   result_calls.conclude(result, cluster, read)

@@ -34,6 +34,44 @@ local function expect(code, part, text)
   assert.equal(code, got, out)
 end
 
+describe("luaraft check: a faulty recorder", function()
+  local APPEND, READ = '["append",1,5]', '["r",1,[5]]'
+
+  local function txn(invoked, completed)
+    return check(lines { { "txn", '"value":[' .. invoked .. "]",
+      '"value":[' .. completed .. "]" } }, "--isolation", "serializable")
+  end
+
+  it("may not drop a step from a completion", function()
+    local both = APPEND .. "," .. READ
+    for _, rest in ipairs { APPEND, READ, '["append",1,6],["r",1,[6]]' } do
+      local code, out = txn(both, rest)
+      assert.equal(2, code)
+      assert.matches("FILE:%d: expected the completion to repeat the step", out)
+    end
+    assert.equal(0, (txn(both, both)))
+    assert.equal(0, (txn("", both)))
+  end)
+
+  it("is noticed if it reads only other keys", function()
+    local steps = APPEND .. ',["r","1",[]]'
+    assert.equal(3, (txn(steps, steps)))
+    expect(0, "no key was both written and read", lines {
+      { "write", '"key":1,"value":1' }, { "read", '"key":2' } })
+  end)
+
+  it("is noticed if one kind always fails, but not in an outage", function()
+    local good = lines { { "write", '"value":1' },
+      { "read", nil, '"value":1' } }
+    local lost = lines { { "cas", '"value":[2,3]', nil, "info" } }
+    local unequal = lines { { "cas", '"value":[2,3]', nil, "fail" } }
+    expect(0, "no cas succeeded (20 tried)", (good .. lost):rep(20))
+    for _, text in ipairs { good .. lost:rep(30), (good .. unequal):rep(30) } do
+      assert.matches("^FILE: linearizable[^\n]*\n$", (select(2, check(text))))
+    end
+  end)
+end)
+
 describe("luaraft check: unknown fields", function()
   it("are refused in place of the value", function()
     for _, name in ipairs { "val", "Value", "wert" } do

@@ -21,6 +21,7 @@ local shorten = require "raft.support.shorten"
 ---@field name number|string
 ---@field appends any[] all elements, also those of failed transactions
 ---@field writer table<any, Transaction> by element
+---@field last_reader Transaction?
 ---@field previous table<any, any> the element that the same transaction
 --- appended before this one
 ---@field is_intermediate table<any, boolean> it appended another after this one
@@ -95,6 +96,25 @@ local function add(keys, named, txn)
         key.previous[element], key.is_intermediate[last] = last, true
       end
       key.appends[#key.appends + 1], key.writer[element] = element, txn
+    else
+      key.last_reader = txn
+    end
+  end
+end
+
+-- Returns a message if a completion lacks a step of its invocation. Some
+-- recorders learn the steps only as they run, so it may have further ones.
+local function missing_step(named, txn, invoked)
+  for _, step in ipairs(is_list(invoked) and invoked or {}) do
+    local key, by = type(step) == "table" and named[step[2]], nil
+    if key and step[1] == "r" then
+      by = key.last_reader
+    elseif key then
+      by = key.writer[step[3]]
+    end
+    if by ~= txn and is_step(step) then
+      return ("expected the completion to repeat the step %s of its"
+        .. " invocation, got %s"):format(shown(step), shown(txn.steps))
     end
   end
 end
@@ -120,6 +140,7 @@ function collect.of(history)
       txn.steps = operation.output
     end
     local message = add(keys, named, txn)
+      or missing_step(named, txn, operation.input)
     if message then
       return nil, message, operation
     end
