@@ -25,6 +25,7 @@ local WRITERS = {
   [OUTPUT] = true,
   ["lua/raft/chaos/disk.lua"] = true, -- damages the log of a member
   ["lua/raft/chaos/supervisor/damage.lua"] = true,
+  ["lua/raft/chaos/supervisor/image.lua"] = true,
   -- These append to files in the directory of a run.
   ["lua/raft/chaos/service/output.lua"] = true,
   ["lua/raft/chaos/service/programs.lua"] = true,

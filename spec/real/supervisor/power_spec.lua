@@ -20,6 +20,8 @@ local SURVIVES = {
   o_sync = "new", o_dsync = "new", rwf_dsync = "new", msync = "new",
   mmap_fsync = "new", rename = "new", replace = "new",
   exchange = "new", replace_mapped = "new", o_direct = n:rep(4096),
+  mmap_grown = "old\0\0", mmap_cut = "ol", mmap_truncate = "old\0\0",
+  mmap_fallocate = "old\0\0", mmap_grown_synced = "ned\0\0",
   noappend = "new" .. o:rep(39997),
   pwrite_append = o:rep(40000) .. "new",
   emptied = "", ftruncate = "old", regrown = n .. zero:rep(4),
@@ -155,6 +157,12 @@ memory.flush() if sys.argv[2] == "linked" else os.fsync(fd)]]):format(story),
       disk:lose_power()
       assert.equal("new", read(dir .. "/data/" .. name):sub(-3), name)
     end
+  end)
+
+  it("lets a program with LeakSanitizer exit as usual #slow", function()
+    assert.equal(0, (Cluster.sh(("echo 'int main (void) { return 0; }' |"
+      .. " gcc -fsanitize=address -x c -o %s/data/tool -"):format(dir))))
+    sh "./tool; ASAN_OPTIONS=detect_leaks=1 ./tool; LSAN_OPTIONS= ./tool"
   end)
 
   it("remembers unsynced writes from before a restart", function()

@@ -83,6 +83,21 @@ for name in "mmap", "msync", "mmap_fsync":
     elif name == "mmap_fsync":
         os.fsync(fd)
 
+for name, resize in {
+    "mmap_grown": lambda: memory.resize(5),
+    "mmap_cut": lambda: memory.resize(2),
+    "mmap_truncate": lambda: os.truncate(name, 5),
+    "mmap_fallocate": lambda: os.posix_fallocate(fd, 0, 5),
+    "mmap_grown_synced": lambda: memory.resize(5),
+}.items():
+    fd = new(name, b"old")
+    memory = mmap.mmap(fd, 3)
+    resize()
+    new(name + ".commit", b"old")  # ext4 writes the last block with the size
+    memory[:2] = b"ne"
+    if name == "mmap_grown_synced":
+        memory.flush()
+
 new("rename", b"old")
 os.write(new("rename.tmp"), b"new")
 os.rename("rename.tmp", "rename")

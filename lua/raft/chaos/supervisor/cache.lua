@@ -193,13 +193,26 @@ function Cache:write(call, from, to, is_durable)
   entry.writes[call.thread], entry.had_data = write, true
 end
 
+-- No call announces the next store to a mapping, so the file must keep a copy.
+local function resize_mapped(self, call, entry, size)
+  local file = call.file
+  save(self, file, entry, call.thread)
+  return entry.saved == file.size and self.image:resize(file, size)
+end
+
 --- A call is about to change the size or the blocks of a file, from an offset
 --- on. The journal has such changes; the data written before them is kept too.
 ---@param call SupervisedCall
 ---@param from number
-function Cache:reshape(call, from)
+---@param size integer? the new size, if the call changes nothing else
+function Cache:reshape(call, from, size)
   local entry, write = begin_change(self, call, from, math.huge)
-  keep(self, call.file.key, entry)
+  if size and size > 0 and entry.is_mapped and not entry.is_kept
+     and resize_mapped(self, call, entry, size) then
+    entry.saved = size
+  else
+    keep(self, call.file.key, entry)
+  end
   entry.writes[call.thread] = write
   self.journal:commit()
 end

@@ -92,6 +92,12 @@ local function accept_changes(self)
   end
 end
 
+-- LeakSanitizer traces its own process at the exit, and fails if that has a
+-- tracer already. Either variable switches it off, and a driver may set one.
+local function without_leak_check(variable)
+  return ("%s=%s:detect_leaks=0"):format(variable, os.getenv(variable) or "")
+end
+
 --- Prepares a start of the program. Returns the command line that runs it under
 --- a supervisor.
 ---@param words (string|number)[] the program's own command line
@@ -107,7 +113,9 @@ function Handle:command(words)
   assert(output.write(self.shared .. "/orders", "own", orders))
   accept_changes(self)
   self.versions = nil
-  return { process.interpreter(), "-e", CODE:format(package.path, package.cpath,
+  return { "/usr/bin/env", without_leak_check "ASAN_OPTIONS",
+    without_leak_check "LSAN_OPTIONS",
+    process.interpreter(), "-e", CODE:format(package.path, package.cpath,
     self.dir, self.shared, tostring(self.with_clock), tostring(self.is_strict),
     table.concat(quoted, ", ")) }
 end

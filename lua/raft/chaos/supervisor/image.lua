@@ -131,6 +131,25 @@ function Image:save(file, from, to)
   os.remove(aside)
 end
 
+--- Cuts the copy of a file, or fills it up with zeros.
+---@param file SupervisedFile as long as its copy
+---@param size integer
+---@return boolean ok
+function Image:resize(file, size)
+  local path = self.copies .. "/" .. file.key
+  if size <= file.size then
+    return supervisor.mirror(file.path, path, 0, 0, size) == size
+  end
+  local copy = io.open(path, "r+b")
+  if copy then
+    if copy:seek("set", size - 1) then
+      copy:write "\0"
+    end
+    copy:close()
+  end
+  return self:size_of(file.key) == size
+end
+
 --- Removes the copies of all files whose key is not in a set.
 ---@param is_wanted table<string, any>
 function Image:retain(is_wanted)
