@@ -182,6 +182,24 @@ local function client_function(loaded, made, called, name)
   return name == "call" and client.call or client.hook(name)
 end
 
+-- An older driver may have a helper of this name, with other arguments. So the
+-- field is removed if its first call raises an error.
+local function put_on_trial(loaded, called, name)
+  local own = loaded[name]
+  if type(own) ~= "function" then
+    return
+  end
+  loaded[name] = function(...)
+    local ok, result = pcall(own, ...)
+    if ok then
+      loaded[name] = own
+      return result
+    end
+    loaded[name] = nil
+    ignore(called, name, tostring(result))
+  end
+end
+
 local function read_hooks(loaded, made, called)
   for name, kind in pairs(HOOKS) do
     local value = made[name]
@@ -197,6 +215,8 @@ local function read_hooks(loaded, made, called)
       complain(called, name, "a " .. kind, value)
     end
   end
+  put_on_trial(loaded, called, "may_exit")
+  put_on_trial(loaded, called, "serves_clients")
   for at, name in pairs(loaded.ports or {}) do
     if type(at) ~= "number" or at > PORTS_MAX or type(name) ~= "string" then
       complain(called, "ports", "a list of up to 16 names", name)

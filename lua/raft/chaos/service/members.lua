@@ -44,7 +44,10 @@ function members.serves(parts, id)
   if not parts.places.is_in[id] then
     return false
   elseif driver.serves_clients then
-    return not not driver.serves_clients(parts.places:of(id))
+    local serves = driver.serves_clients(parts.places:of(id))
+    if driver.serves_clients then -- see put_on_trial in driver/fields.lua
+      return not not serves
+    end
   end
   return not driver.has_leader or id == parts.places.primary
 end
