@@ -6,6 +6,7 @@
 local check_report = require "raft.check.report"
 local evidence = require "raft.chaos.directory.evidence"
 local picture = require "raft.scenario.result.picture"
+local trace_fault = require "raft.trace.fault"
 
 local summary = {}
 
@@ -22,9 +23,32 @@ local function fault_line(fault)
   return line
 end
 
+local function is_part_of_any(band, faults)
+  for _, fault in ipairs(faults) do
+    if fault.from <= band.to and fault.to >= band.from then
+      return true
+    end
+  end
+  return false
+end
+
+-- Beside a ready-made nemesis, the faults of a script are only in the trace.
+local function all_faults(run)
+  local faults = {}
+  for i, fault in ipairs(run.faults) do
+    faults[i] = fault
+  end
+  for _, band in ipairs(trace_fault.bands(run)) do
+    if not is_part_of_any(band, run.faults) then
+      table.insert(faults, band)
+    end
+  end
+  return faults
+end
+
 local function near_faults(run, first, moment)
   local lines = {}
-  for _, fault in ipairs(run.faults) do
+  for _, fault in ipairs(all_faults(run)) do
     if fault.from <= moment and fault.to >= first - evidence.BEFORE_US then
       lines[#lines + 1] = fault_line(fault)
     end
@@ -36,13 +60,13 @@ end
 local function faults_of_write(run, which, write)
   local lines = { ("  faults during the %s lost write, at %s, and the next:")
     :format(which, seconds(write.call_time)) }
-  local next_time = math.huge
-  for _, fault in ipairs(run.faults) do
+  local faults, next_time = all_faults(run), math.huge
+  for _, fault in ipairs(faults) do
     if fault.from > write.end_time then
       next_time = math.min(next_time, fault.from)
     end
   end
-  for _, fault in ipairs(run.faults) do
+  for _, fault in ipairs(faults) do
     if fault.from <= next_time and fault.to >= write.call_time then
       lines[#lines + 1] = fault_line(fault)
     end
