@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
 """registers.py FLAW ID START HOST PORT DIR PEER...: quorum registers (ABD).
 
-With the flaw "none" the service is correct. Each other flaw breaks it in one
+With "none" or "maps" the service is correct. Each other flaw breaks it in one
 way, which does no harm while nothing fails; look for its name below.
 """
 import asyncio
 import json
+import mmap
 import os
 import random
 import socket
@@ -39,12 +40,23 @@ os.fsync(log)
 os.fsync(os.open(folder, os.O_RDONLY))
 
 
+def append_by_mapping(line):
+    os.write(log, line[:1])  # an empty file cannot be mapped
+    with mmap.mmap(log, 0) as memory:
+        memory.resize(len(memory) + len(line) - 1)
+        memory[-len(line):] = line
+
+
 def store(record):
     line = (json.dumps(record) + "\n").encode()
     try:
+        if flaw in ("maps", "maps_unsynced"):
+            append_by_mapping(line)
+            line = b""
         while line:
             line = line[os.write(log, line):]
-        if flaw not in ("never_syncs", "syncs_late", "writes_elsewhere"):
+        if flaw not in ("never_syncs", "syncs_late", "writes_elsewhere",
+                        "maps_unsynced"):
             os.fdatasync(log)
         data[record[0]] = record[1], record[2]
     except OSError:
@@ -96,6 +108,15 @@ async def answer(verb, rest):
     if is_last and flaw in ("refuses", "errs"):
         return "refused" if flaw == "refuses" else "error not the leader"
     key, *value = rest.split()
+    if verb == "cas" and flaw == "lacks_cas":
+        return "error unknown command"
+    if verb == "cas":  # atomic only with one member and one client
+        if await answer("get", key) != value[0]:
+            return "false"
+        await answer("set", f"{key} {value[1]}")
+        return "true"
+    if verb == "set" and start != "first" and flaw == "stays_locked":
+        return "error locked"
     stamp, old = max(await quorum(["get", key]), key=lambda one: one[0])
     if verb == "set":
         number = time.time_ns() if flaw == "trusts_clock" else stamp[0] + 1

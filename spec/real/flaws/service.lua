@@ -27,6 +27,7 @@ function driver.call(conn, command)
   local line = conn:line()
   if line == "refused" then conn:refuse(line) end
   if line:find "^error" then conn:fail(line) end
+  if command[1] == "cas" then return line == "true" end
   return tonumber(line)
 end
 %s
@@ -34,16 +35,18 @@ return raft.scenario { driver = driver, members = %d, %s }
 ]]
 
 local LOAD = [[duration = "2s", concurrency = %d, nemesis = %s,
-  workload = raft.workload.register { keys = 12, pause = "10ms" }]]
+  workload = %s]]
+local REGISTER = 'raft.workload.register { keys = 12, pause = "10ms" }'
 
 --- Writes a scenario, and returns its path.
 ---@param runs table see chaos_runs.lua
 ---@param given table flaw, members, and as Lua code: 'driver', which changes
---- the driver, and either 'run' or 'nemesis' with a 'concurrency'; 'wanted'
---- is the evidence that ends the workload (see enough.lua)
+--- the driver, and either 'run' or 'nemesis' with a 'concurrency' and a
+--- 'workload'; 'wanted' is the evidence that ends the workload (see enough.lua)
 ---@return string
 function service.scenario(runs, given)
-  local options = LOAD:format(given.concurrency or 6, given.nemesis or "nil")
+  local options = LOAD:format(given.concurrency or 6, given.nemesis or "nil",
+    given.workload or REGISTER)
   if given.run then
     options = ("run = function(cluster) %s end"):format(given.run)
   end
