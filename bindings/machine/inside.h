@@ -22,6 +22,7 @@
 #include "bindings/machine/call/holes.h"
 #include "bindings/machine/call/interrupt.h"
 #include "bindings/machine/call/journal.h"
+#include "bindings/machine/call/lines.h"
 #include "bindings/machine/call/steps.h"
 #include "bindings/machine/common/output.h"
 #include "bindings/machine/compact/compact.h"
@@ -97,6 +98,8 @@ struct lua_machine {
   struct machine_tracebacks tracebacks;
   struct sandbox_scan scan;
   struct machine_holes holes;
+  struct raft_buffer counted_files; /* see machine_lines_load */
+  enum machine_counting counting;
   struct machine_units units;
   struct machine_steps steps;
   struct machine_journal journal;

@@ -19,7 +19,6 @@ local FORMS = { "text", "json" }
 
 local a_number = parsers.number()
 local a_cluster = parsers.number(address.MEMBERS_MAX)
-local a_port = parsers.number(65000) -- member N listens on this port plus N
 local directory, one_of = parsers.directory, parsers.one_of
 local one_address, one_duration = parsers.address, parsers.duration
 local named, seeds, whole_json = parsers.named, parsers.seed_range, parsers.json
@@ -231,47 +230,13 @@ local function add_sim(parser)
     :args(1):argname("FILE")
   add_reports(command)
   command:flag("--strict", "Count a warning about the machine as a failure.")
+  require("raft.cli.coverage").add(command)
   command:flag("--twice", "Run each seed twice and compare the traces.")
   command:flag("--no-shrink", "Do not search a shorter failing schedule.")
   command:flag("--traceback", "Show the traceback of an error in luaraft.")
   command:flag("--json", "Print JSON, one line per file or profile.")
   command:flag("--lines", "Print JSON lines, as --jobs reads them.")
     :hidden(true)
-end
-
-local function add_chaos(parser)
-  local command = parser:command("chaos",
-    "Run scenarios with real members on this computer.")
-  command:argument("files", "Lua files that return raft.scenario { ... }.")
-    :args("+"):argname("FILE")
-  command:option("--time", "How long a workload runs; a scenario without"
-    .. " one is repeated until then."):args(1):argname("TIME")
-    :convert(named("--time", parsers.time))
-  command:option("--seed", "Seed of the random faults; default 1.")
-    :args(1):argname("N"):convert(named("--seed", parsers.seed))
-  add_member_count(command)
-  command:option("--keep", "Keep all files in this directory; default: keep"
-    .. " them only after a failure."):args(1):argname("DIR")
-    :convert(named("--keep", directory))
-  command:option("--bug", "Members with this known bug: see luaraft bugs.")
-    :args(1):argname("NAME")
-  command:option("--level", "Log level of the members: info, debug or wire.")
-    :args(1):argname("LEVEL"):convert(named("--level",
-      one_of { "info", "debug", "wire" }))
-  command:option("--port", "Members use the ports after this one.")
-    :args(1):argname("N"):convert(named("--port", a_port))
-  command:flag("--plain", "Use the client in pure Lua, raft.plain.")
-  add_reports(command)
-  command:flag("--tls", "Use TLS, and renew certificates during the run.")
-  command:flag("--namespaces", "Give each member its own network namespace, so"
-    .. " that real TCP connections break.")
-  command:flag("--faults", "List the faults that the members can have on this"
-    .. " computer, and run nothing.")
-  command:option("--shrink", "After a failure, search fewer faults that fail"
-    .. " too, in at most this many runs."):args(1):argname("RUNS")
-    :convert(named("--shrink", a_number))
-  command:flag("--traceback", "Show the traceback of an error in luaraft.")
-  command:flag("--json", "Print JSON, one line per run.")
 end
 
 -- What the files that declare their own subcommands need from this one.
@@ -283,6 +248,8 @@ local READ = {
   time = quantity.duration,
   tls = add_tls,
   to = add_to,
+  member_count = add_member_count,
+  reports = add_reports,
   named = named,
   number = a_number,
   one_of = one_of,
@@ -296,7 +263,7 @@ local USES = {
     "services", "status", "admin", "cert", "wal", "state.command", "backup",
     add_move, "recover" } },
   { title = "Test machines and clusters",
-    adds = { add_sim, add_chaos, add_check, "lint", "bugs" } },
+    adds = { add_sim, "chaos.arguments", add_check, "lint", "bugs" } },
   { title = "Learn", adds = { "lab", "play", "files", "help.command" } },
 }
 

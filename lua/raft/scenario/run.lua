@@ -128,13 +128,17 @@ end
 ---@param flat table options of the simulator
 ---@param make function? creates real processes; nil: the cluster is simulated
 ---@param is_watched boolean? whether somebody will read the trace
+---@param counts_lines boolean? of the machine's files, in the simulator
 ---@return table runtime the cluster ('handle'), the options ('flat'), the
 --- initial network options ('initial'), and the 'machine' with its 'versions'
-function run.new_runtime(source, read, flat, make, is_watched)
+function run.new_runtime(source, read, flat, make, is_watched, counts_lines)
   local runtime = { flat = flat,
     counts_calls = read.expect ~= nil or make ~= nil or is_watched,
     machine = scenario_machine.of(read, source.folder, source.place) }
   local machine = runtime.machine
+  if machine and not make then
+    machine.lines = counts_lines
+  end
   runtime.versions = { machine = machine, folder = source.folder, codes = {},
     is_supported = make ~= nil or settings.fill(flat).format == 2 }
   local function simulate(real_time)
@@ -284,7 +288,13 @@ local function replay(self, read, handle)
           and handle:run_for(LAST_CALLS_US / 100) do -- luacheck: ignore
     end
   end
-  return verdict.of_replay(handle, read, self.place)
+  local result = verdict.of_replay(handle, read, self.place)
+  if result.ok and read.unchecked then
+    result.ok = false
+    result.unknown = ("the recorded run did not pass (%s), and a replay cannot"
+      .. " check that: run the original again"):format(read.unchecked)
+  end
+  return result
 end
 
 -- Completes a verdict. The observer of a program may still fail a run in which
@@ -306,10 +316,12 @@ function run.play(self, read, runtime)
   end
   local cluster = new_cluster(self, read, runtime)
   run_processes(cluster, read)
+  local result
   if is_cut_short(runtime.handle) then
-    return interrupted_verdict(cluster, read), cluster
+    result = interrupted_verdict(cluster, read)
+  else
+    result = verdict.of_cluster(cluster, read)
   end
-  local result = verdict.of_cluster(cluster, read)
   if read.conclude then -- of raft.drive
     read.conclude(result)
   end

@@ -26,6 +26,7 @@ local KINDS = {
   schedule = { "a recorded schedule", function (text)
     return text:find '^local raft = require "raft"%s+return raft.scenario {\n'
       and text:find("\n  schedule = {", 1, true)
+      or text:find '^local raft = require "raft"%s+%-%- Recorded by its seed'
   end },
   history = { "a history", function (text)
     return text:find '^%s*%[?%s*{' and text:find("process", 1, true)
@@ -39,6 +40,9 @@ local KINDS = {
   end },
   tap = { "a TAP report", function (text)
     return text:find "^TAP version %d"
+  end },
+  lcov = { "a tracefile of LCOV", function (text)
+    return text:find "^TN:" or text:find "^SF:"
   end },
   metrics = { "metrics", function (text)
     return text:find "^# HELP raft_"
