@@ -5,6 +5,7 @@
 #include "bindings/machine/chunks.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,6 +30,7 @@ struct source {
   const char *name, *text;
   size_t size;
   const char *package_path; /* of the rewriter; NULL: the source is compiled */
+  bool is_installed;        /* it is one of our modules, whatever its name */
 };
 
 struct chunk {
@@ -63,6 +65,7 @@ static int run_rewriter (lua_State *L) {
   lua_getglobal (L, "package");
   lua_pushstring (L, job->source->package_path);
   lua_setfield (L, -2, "path");
+  machine_push_searcher (L);
   lua_getglobal (L, "require");
   lua_pushliteral (L, "raft.machine.atomic.rewrite");
   lua_call (L, 1, 1);
@@ -138,7 +141,8 @@ static bool is_of (const struct chunk *chunk, const struct source *source) {
 }
 
 static const struct chunk *chunk_of (const struct source *source) {
-  bool is_ours = strncmp (source->name, "@raft/", 6) == 0;
+  bool is_ours
+    = source->is_installed || strncmp (source->name, "@raft/", 6) == 0;
   if (atomic_load (&compiled_chunks[0]) == NULL) {
     real_keep_module_loaded (); /* unloading it would leak the chunks */
   }
@@ -160,19 +164,81 @@ static const struct chunk *chunk_of (const struct source *source) {
   return NULL;
 }
 
+static const struct chunk *bytecode_of (const struct source *source) {
+  /* A source may come from the log, so it must not be bytecode itself. */
+  if (!IS_BYTECODE_EXACT || source->size == 0 || source->size > SOURCE_BYTES_MAX
+      || source->text[0] == LUA_SIGNATURE[0]) {
+    return NULL;
+  }
+  return chunk_of (source);
+}
+
+static bool load_chunk (lua_State *L, const struct chunk *chunk) {
+  return chunk != NULL
+         && luaL_loadbuffer (
+              L, (const char *)chunk->bytes.data + chunk->code_at,
+              chunk->bytes.size - chunk->code_at, "") == LUA_OK;
+}
+
+/* Returns whether the file exists. Its text never enters the machine's Lua
+** state, where it would be garbage. */
+static bool read_chunk (const char *path, const char *name,
+                        const struct chunk **chunk) {
+  FILE *file = fopen (path, "re");
+  char *text;
+  if (file == NULL) {
+    return false;
+  }
+  text = malloc (SOURCE_BYTES_MAX);
+  if (text != NULL) {
+    struct source source = { .name = name, .text = text, .is_installed = true };
+    source.size = fread (text, 1, SOURCE_BYTES_MAX, file);
+    *chunk = feof (file) ? bytecode_of (&source) : NULL;
+  }
+  free (text);
+  (void)fclose (file);
+  return true;
+}
+
+static int search (lua_State *L) {
+  const char *name = luaL_optstring (L, 2, NULL);
+  const char *file = luaL_gsub (L, luaL_checkstring (L, 1), ".", "/");
+  const char *rest = lua_tostring (L, lua_upvalueindex (1));
+  while (IS_BYTECODE_EXACT && strncmp (file, "raft/", 5) == 0 && *rest != 0) {
+    size_t size = strcspn (rest, ";");
+    const struct chunk *chunk = NULL;
+    const char *path;
+    lua_pushlstring (L, rest, size);
+    path = luaL_gsub (L, lua_tostring (L, -1), "?", file);
+    lua_pushfstring (L, "@%s", path);
+    if (read_chunk (path, name != NULL ? name : lua_tostring (L, -1), &chunk)) {
+      return load_chunk (L, chunk) ? 1 : 0;
+    }
+    lua_pop (L, 3);
+    rest += size + strspn (rest + size, ";");
+  }
+  return 0;
+}
+
+void machine_push_searcher (lua_State *L) {
+  lua_getglobal (L, "package");
+  lua_getfield (L, -1, "path");
+  lua_pushcclosure (L, search, 1);
+  lua_getfield (L, -2, LUA_VERSION_NUM < 502 ? "loaders" : "searchers");
+  for (int at = (int)lua_rawlen (L, -1); at >= 2; at--) {
+    lua_rawgeti (L, -1, at);
+    lua_rawseti (L, -2, at + 1);
+  }
+  lua_pushvalue (L, -2);
+  lua_rawseti (L, -2, 2);
+  lua_pop (L, 1);
+  lua_remove (L, -2);
+}
+
 int machine_compiled (lua_State *L) {
   struct source source = { .name = luaL_checkstring (L, 2) };
-  const struct chunk *chunk = NULL;
   source.text = luaL_checklstring (L, 1, &source.size);
-  /* A source may come from the log, so it must not be bytecode itself. */
-  if (IS_BYTECODE_EXACT && source.size <= SOURCE_BYTES_MAX
-      && source.text[0] != LUA_SIGNATURE[0]) {
-    chunk = chunk_of (&source);
-  }
-  if (chunk == NULL
-      || luaL_loadbuffer (L, (const char *)chunk->bytes.data + chunk->code_at,
-                          chunk->bytes.size - chunk->code_at, source.name)
-           != LUA_OK) {
+  if (!load_chunk (L, bytecode_of (&source))) {
     return 0;
   }
   lua_pushvalue (L, 3);

@@ -14,6 +14,10 @@
 
 RAFT_HIDDEN_BEGIN
 
+/* Makes require take luaraft's modules from the compiled files. Pushes the Lua
+** function that does so: search (module, chunk name?) -> function. It keeps the
+** present package.path, and returns nothing if the caller must search. */
+void machine_push_searcher (lua_State *L);
 /* The Lua function compiled (source, name, env) -> function. It returns nothing
 ** if the caller must compile the source itself, as after a syntax error. */
 int machine_compiled (lua_State *L);

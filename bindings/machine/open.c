@@ -168,6 +168,8 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   lua_setfield (L, -2, "compiled");
   lua_pushcfunction (L, machine_rewritten);
   lua_setfield (L, -2, "rewritten");
+  machine_push_searcher (L);
+  lua_setfield (L, -2, "search");
   host = lua_gettop (L);
   lua_getglobal (L, "require");
   lua_pushliteral (L, "raft.machine");

@@ -10,6 +10,7 @@
 
 local error_text = require "raft.machine.error_text"
 local guard = require "raft.machine.guard"
+local loading = require "raft.machine.loading"
 local revision_4 = require "raft.machine.revision_4"
 local rewrite = require "raft.machine.atomic.rewrite"
 
@@ -107,14 +108,7 @@ end
 
 local function replace_compile(loader, in_c)
   local host, env = loader.host, loader.sandbox.env
-  local function compile_file(source, name)
-    local chunk = string.find(name, "^@raft/")
-      and host.compiled(source, name, env)
-    if chunk then
-      return chunk
-    end
-    return compile(source, name, env)
-  end
+  local compile_file = loading.reusing(host, compile, env)
   function loader.compile(source, name)
     if name == UNCOUNTED then
       return compile_file(source, name)

@@ -19,6 +19,7 @@ local semantics = require "raft.machine.semantics"
 local loading = {}
 
 local error, type = error, type
+local searchers = package.searchers or rawget(package, "loaders")
 local string_gsub, string_match = string.gsub, string.match
 local string_sub, table_concat = string.sub, table.concat
 
@@ -75,16 +76,20 @@ function loading.chunk_of(loader, module_name)
   return "@" .. chunk_name(module_name)
 end
 
--- Returns a function that compiles as 'compile' does, with the globals 'env'.
--- Other machines of this process have mostly compiled luaraft's own files.
-local function reusing(host, compile, env)
+--- Returns a function that compiles as 'compile' does, with the globals 'env'.
+--- Other machines of this process have mostly compiled luaraft's own files.
+---@param host table
+---@param compile fun(source: string, name: string, env: table): function?, any
+---@param env table
+---@return fun(source: string, name: string): function?, string
+function loading.reusing(host, compile, env)
   return function(source, name)
     local chunk = string_match(name, "^@raft/")
       and host.compiled(source, name, env)
     if chunk then
       return chunk
     end
-    return compile(source, name)
+    return compile(source, name, env)
   end
 end
 
@@ -183,7 +188,7 @@ end
 -- Makes Lua's own require call 'searcher' before it searches package.path.
 ---@param searcher fun(name: string): function?, string?
 local function add_searcher(searcher)
-  table.insert(package.searchers or rawget(package, "loaders"), 2, searcher)
+  table.insert(searchers, 2, searcher)
 end
 
 -- Prepares the lua_State for a machine without a sandbox: it uses Lua's own
@@ -226,8 +231,15 @@ end
 -- Changes require in this lua_State so that error messages identify modules by
 -- chunk_name instead of by their full path.
 local function name_modules(host)
-  local load = reusing(host, rawget(_G, "loadstring") or load, _G)
+  local load = rawget(_G, "loadstring") or load
+  local templates = package.path
+  table.remove(searchers, 2) -- host.search, which has loaded this file
   add_searcher(function(name)
+    local compiled = package.path == templates
+      and host.search(name, "@" .. chunk_name(name))
+    if compiled then
+      return compiled
+    end
     local path = files.search(name, package.path)
     local source = path and input.read(path)
     if not source then
@@ -259,7 +271,7 @@ local function prepare_sandbox(loader, host)
   local made = require("raft.machine.sandbox").new(host)
   semantics.apply(made, loader.origin.semantics, host)
   loader.sandbox = made
-  loader.compile = reusing(host, made.compile, made.env)
+  loader.compile = loading.reusing(host, made.compile, made.env)
   loader.tostring = made.tostring
   reset_modules(loader)
 end
