@@ -12,7 +12,10 @@
 #include "bindings/machine/life.h"
 #include "bindings/machine/links/links.h"
 #include "bindings/machine/memory/spare.h"
+#include "bindings/machine/watch/notes.h"
 #include "bindings/value/value.h"
+
+#define DENSE_TRIALS 32
 
 struct change_job {
   struct machine_job job; /* must be the first field */
@@ -182,6 +185,23 @@ static bool is_due (uint64_t doubts) {
   return doubts <= 3;
 }
 
+/* Each member of a simulated run, after each restart, tries the same restore()
+** on the same states. So once they have often found nothing, they try it only
+** when their doubts have grown eightfold. */
+static bool take_trial (struct lua_machine *self) {
+  struct machine_notes *notes = self->given->notes;
+  uint64_t doubts = ++self->links.doubts;
+  if (!is_due (doubts)) {
+    return false;
+  } else if (notes == NULL || ++notes->trials <= DENSE_TRIALS) {
+    return true;
+  }
+  while (doubts > 8 && doubts % 8 == 0) {
+    doubts /= 8;
+  }
+  return doubts == 8;
+}
+
 /* ---- a service --------------------------------------------------------- */
 
 /* The search for the place is slow, so it is not repeated. */
@@ -212,8 +232,7 @@ static void find_change (lua_State *L, struct lua_machine *self, int instance,
     search (L, self, instance, survey);
   } else if (!survey->has_unnamed && (links->is_on || survey->repeats <= 0)) {
     links->change[0] = '\0';
-  } else if (may_restore && links->change[0] == '\0'
-             && is_due (++links->doubts)) {
+  } else if (may_restore && links->change[0] == '\0' && take_trial (self)) {
     try_restore (L, self, instance);
   }
 }

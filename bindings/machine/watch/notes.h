@@ -19,6 +19,7 @@
 
 struct machine_notes {
   raft_index index;           /* of the last entry that was watched */
+  uint64_t trials;            /* of this version's restore() (links/change.c) */
   struct raft_buffer list;    /* an array of struct note (notes.c) */
   struct raft_buffer records; /* their encoded tables */
   char broken[512];           /* describes the first broken invariant, or "" */

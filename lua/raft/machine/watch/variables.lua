@@ -112,6 +112,8 @@ local function change_of(watcher, variable)
   if not variable.copy then
     local _, value = getupvalue(variable.user, variable.number)
     return not is_same(value, variable.value), value
+  elseif watcher.host.are_alike(variable.value, variable.copy) then
+    return false
   end
   for key, value in watcher.host.next, variable.value do
     if not is_same(value, variable.copy[key]) then
