@@ -13,7 +13,7 @@ local tokens = {}
 ---@field last integer
 
 -- In a machine's Lua state, the methods of strings belong to the machine.
-local find, gmatch, gsub = string.find, string.gmatch, string.gsub
+local find, gmatch = string.find, string.gmatch
 local match, sub = string.match, string.sub
 
 local KEYWORDS = {}
@@ -61,6 +61,8 @@ local function read_one(text, at)
   local word = match(text, "^[%a_\128-\255][%w_\128-\255]*", at)
   if word then
     return at + #word, KEYWORDS[word] or "name", word
+  elseif find(text, "^[(){},%]]", at) then -- the commonest symbols
+    return at + 1, sub(text, at, at)
   elseif find(text, "^%s", at) then
     return match(text, "^%s+()", at)
   elseif find(text, "^%-%-", at) then
@@ -83,7 +85,7 @@ end
 ---@param text string
 ---@return raft.machine.Token[]
 function tokens.read(text)
-  local list, line = {}, 1
+  local list, line, line_end = {}, 1, find(text, "\n", 1, true)
   local at = match(text, "^\239\187\191()") or 1
   at = match(text, "^#[^\n]*()", at) or at
   while at <= #text do
@@ -95,8 +97,10 @@ function tokens.read(text)
     if kind == "literal" then
       list[#list].source = sub(text, at, after - 1)
     end
-    line = line + select(2, gsub(sub(text, at, after - 1), "\n", ""))
-    at = after
+    at = match(text, "^%s*()", after)
+    while line_end and line_end < at do
+      line, line_end = line + 1, find(text, "\n", line_end + 1, true)
+    end
   end
   list[#list + 1] = { kind = "eof", line = line, first = at, last = #text }
   return list
