@@ -31,12 +31,14 @@ local warnings = require "raft.sim.warnings"
 ---@field named table<string, Client> the client of each caller. Its calls
 --- occupy a client of 'free' too, which limits how many calls overlap
 ---@field busy integer how many calls and faults have not ended
+---@field waiting Process? it waits for one of them to end
 ---@field is_random boolean the steps come from the seed
 ---@field report DriveReport
 local Run = {}
 Run.__index = Run
 
 local PAUSE_US = 30000 -- the longest before a step
+local POLL_US, AWAIT_MAX_US = 1000, 3600 * 1000000
 local TIMEOUT = "5s" -- of a call; longer than any fault
 local LASTS = { "50ms", "1500ms" }
 local WAITS = { "100ms", "1s", "3s" }
@@ -76,12 +78,31 @@ local function check_runaway(cluster)
   end
 end
 
+-- Waits for a condition that only the end of a call or a fault makes true. It
+-- returns when cluster:wait_until would, as saved runs need, but does not poll.
+local function await(self, condition)
+  local cluster = self.cluster
+  local processes, began = cluster.processes, cluster:now()
+  while not condition() and cluster:now() < began + AWAIT_MAX_US do
+    self.waiting = processes:current "drive"
+    processes:sleep_until(began + AWAIT_MAX_US, "drive")
+    self.waiting = nil
+  end
+  local rest = (began - cluster:now()) % POLL_US
+  if rest > 0 then
+    processes:sleep_until(cluster:now() + rest, "drive")
+  end
+end
+
 local function in_background(self, body)
   self.busy = self.busy + 1
   self.cluster:spawn(function()
     body()
     check_runaway(self.cluster)
     self.busy = self.busy - 1
+    if self.waiting then
+      self.cluster.processes:interrupt(self.waiting)
+    end
   end)
 end
 
@@ -141,7 +162,7 @@ local function send(self, generator, verb, value)
 end
 
 local function await_client(self, generator)
-  self.cluster:wait_until(function() return self.free[1] ~= nil end, "1h")
+  await(self, function() return self.free[1] ~= nil end)
   self.commands.generator = generator
 end
 
@@ -224,9 +245,25 @@ local function leader_status(cluster)
   return cluster:status(cluster:leader() or 1)
 end
 
-local function sleep(self, us)
+-- Members need this long to confirm that their clocks have all jumped.
+local CONFIRM_US = 3 * 1000000
+
+local function is_idle(status)
+  return status.role == "leader" and status.applied == status.last
+    and not status.next_tick_us
+end
+
+-- Lets time pass without its heartbeats.
+local function jump(cluster, us)
+  for id = 1, cluster.nodes do
+    cluster.handle:jump(id, us - CONFIRM_US)
+  end
+  cluster:sleep(CONFIRM_US .. "us")
+end
+
+local function sleep(self, us, may_jump)
   local cluster = self.cluster
-  cluster:wait_until(function() return self.busy == 0 end, "1h")
+  await(self, function() return self.busy == 0 end)
   local first, slept = leader_status(cluster).commit or 0, 0
   while slept < us do
     local slice = math.min(us - slept, slept + 1000000, SLICE_MAX_US)
@@ -234,7 +271,9 @@ local function sleep(self, us)
     slept = slept + slice
     check_runaway(cluster)
     local status = leader_status(cluster)
-    if (status.commit or 0) - first > TICKS_MAX
+    if may_jump and us - slept > CONFIRM_US and is_idle(status) then
+      return jump(cluster, us - slept)
+    elseif (status.commit or 0) - first > TICKS_MAX
        or slept >= IDLE_MAX_US and not status.next_tick_us then
       self.report.texts[#self.report.steps] = ("ends after %.0f s"):format(
         slept / 1e6)
@@ -252,7 +291,7 @@ function Run:play(steps)
   for number, step in ipairs(steps) do
     self.report.steps[number] = step
     if step[1] == "sleep" then
-      sleep(self, quantity.duration(step[2]))
+      sleep(self, quantity.duration(step[2]), step[3] == "jump")
     else
       local generator = random.new(step[2] --[[@as integer]])
       cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))

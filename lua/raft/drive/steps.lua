@@ -8,8 +8,9 @@ local quantity = require "raft.support.quantity"
 local steps = {}
 
 --- { "sleep", DURATION }, or a word of WEIGHTS and the seed of all that is
---- random about the step: { "call", 1837 }.
----@alias DriveStep { [1]: string, [2]: integer|string }
+--- random about the step: { "call", 1837 }. With a third item "jump", the wall
+--- clocks jump over that part of a sleep in which the machine has no timer.
+---@alias DriveStep { [1]: string, [2]: integer|string, [3]: "jump"? }
 
 local WEIGHTS = {
   { "call", 170 }, -- what the generator returns
@@ -48,15 +49,15 @@ function steps.draw(cluster)
         word = "call"
       end
       if word == "sleep" then
-        list[#list + 1] = { word, cluster:random(SLEEPS) }
+        list[#list + 1] = { word, cluster:random(SLEEPS), "jump" }
       else
         list[#list + 1] = { word, cluster:random(SEED_MAX) }
       end
     end
     if round == ROUNDS - 1 and cluster:random(DAY_ODDS) == 1 then
-      list[#list + 1] = { "sleep", DAY_SLEEP }
+      list[#list + 1] = { "sleep", DAY_SLEEP, "jump" }
     else
-      list[#list + 1] = { "sleep", ROUND_SLEEP }
+      list[#list + 1] = { "sleep", ROUND_SLEEP, "jump" }
     end
   end
   return list
