@@ -160,7 +160,7 @@
 ---@field counts fun(self): integer, integer
 ---@field forget_schedule fun(self)
 ---@field begin fun(self)
----@field notes fun(self): table[]
+---@field notes fun(self, skipped: integer?): table[]
 ---@field observer_memory fun(self): table see raft/sim/backend.lua
 ---@field program_commit function
 ---@field program_fail function

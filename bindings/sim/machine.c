@@ -133,8 +133,9 @@ void binding_sim_provider_join (struct sim_provider *provider,
 }
 
 void binding_sim_provider_push_notes (lua_State *L,
-                                      struct sim_provider *provider) {
-  machine_notes_push (L, &((struct lua_provider *)provider)->notes);
+                                      struct sim_provider *provider,
+                                      size_t skipped) {
+  machine_notes_push (L, &((struct lua_provider *)provider)->notes, skipped);
 }
 
 void binding_sim_provider_free (struct sim_provider *provider) {

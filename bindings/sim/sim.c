@@ -343,7 +343,7 @@ static int method_result (lua_State *L) {
   }
   binding_sim_push_result (L, sim);
   if (sim->provider != NULL) {
-    binding_sim_provider_push_notes (L, sim->provider);
+    binding_sim_provider_push_notes (L, sim->provider, 0);
     lua_setfield (L, -2, "watched");
   }
   return 1;

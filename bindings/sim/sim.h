@@ -80,7 +80,8 @@ void binding_sim_provider_join (struct sim_provider *provider,
 bool binding_sim_provider_asks (const struct sim_provider *provider);
 /* Pushes the list of the notes of the run's machines (watch/notes.h). */
 void binding_sim_provider_push_notes (lua_State *L,
-                                      struct sim_provider *provider);
+                                      struct sim_provider *provider,
+                                      size_t skipped);
 void binding_sim_provider_free (struct sim_provider *provider);
 
 /* ---- state.c: the state of a member's machine --------------------------- */

@@ -39,12 +39,13 @@ static int method_tick (lua_State *L) {
   return 0;
 }
 
-/* notes () -> what the watchers of the machines have noted. Unlike result (),
+/* notes (skipped?) -> what the watchers have noted. Unlike result (),
 ** this compares no states, and so is cheap. */
 static int method_notes (lua_State *L) {
   struct simulation *sim = binding_simulation (L);
   luaL_argcheck (L, sim->provider != NULL, 1, "expected a machine in Lua");
-  binding_sim_provider_push_notes (L, sim->provider);
+  binding_sim_provider_push_notes (L, sim->provider,
+                                   (size_t)luaL_optinteger (L, 2, 0));
   return 1;
 }
 

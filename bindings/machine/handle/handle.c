@@ -468,7 +468,7 @@ static int machine_watch (lua_State *L) {
 }
 
 static int machine_notes (lua_State *L) {
-  machine_notes_push (L, &check (L)->notes);
+  machine_notes_push (L, &check (L)->notes, 0);
   return 1;
 }
 

@@ -57,9 +57,10 @@ void machine_notes_add (lua_State *L, struct machine_notes *notes, uint64_t key,
   }
 }
 
-void machine_notes_push (lua_State *L, const struct machine_notes *notes) {
-  lua_createtable (L, (int)count_of (notes), 0);
-  for (size_t at = 0; at < count_of (notes); at++) {
+void machine_notes_push (lua_State *L, const struct machine_notes *notes,
+                         size_t skipped) {
+  lua_newtable (L);
+  for (size_t at = skipped; at < count_of (notes); at++) {
     const struct note *note = note_at (notes, at);
     struct raft_detail detail = { "" };
     if (binding_value_decode (L, notes->records.data + note->offset, note->size,
@@ -67,6 +68,6 @@ void machine_notes_push (lua_State *L, const struct machine_notes *notes) {
       (void)luaL_error (L, "a note cannot be decoded: %s", detail.text);
     }
     field_set_number (L, "count", note->count);
-    lua_rawseti (L, -2, (int)at + 1);
+    lua_rawseti (L, -2, (int)(at - skipped) + 1);
   }
 }

@@ -33,8 +33,10 @@ void machine_notes_free (struct machine_notes *notes);
 ** index 'record'. May raise a Lua error. */
 void machine_notes_add (lua_State *L, struct machine_notes *notes, uint64_t key,
                         int record, uint64_t count);
-/* Pushes the list of the notes, oldest first. Each has the field 'count'. */
-void machine_notes_push (lua_State *L, const struct machine_notes *notes);
+/* Pushes the list of the notes, oldest first, without the first 'skipped'.
+** Each has the field 'count'. */
+void machine_notes_push (lua_State *L, const struct machine_notes *notes,
+                         size_t skipped);
 
 RAFT_HIDDEN_END
 

@@ -13,6 +13,7 @@ local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
 local show = require("raft.lint.drive").show
+local user_line = require "raft.support.user_line"
 local warnings = require "raft.sim.warnings"
 
 ---@class DriveReport
@@ -32,6 +33,7 @@ local warnings = require "raft.sim.warnings"
 --- occupy a client of 'free' too, which limits how many calls overlap
 ---@field busy integer how many calls and faults have not ended
 ---@field waiting Process? it waits for one of them to end
+---@field notes_read integer so many notes of the watchers show no runaway
 ---@field is_random boolean the steps come from the seed
 ---@field report DriveReport
 local Run = {}
@@ -51,8 +53,9 @@ function Run.new(cluster, read)
   local path = assert(files.find(cluster.versions.machine.machine,
     package.path))
   local commands = Commands.new(path, { seed = 1, sandbox = read.sandbox })
-  local self = setmetatable({ cluster = cluster, commands = commands, free = {},
-    named = {}, busy = 0, is_random = read.steps == nil,
+  local self = setmetatable({ cluster = user_line.unwrap(cluster),
+    commands = commands, free = {}, named = {}, busy = 0, notes_read = 0,
+    is_random = read.steps == nil,
     report = { steps = {}, texts = {},
       is_guessed = not (commands.source or commands.handlers.is_declared),
       handlers = core.map {}, counts = { commands = 0, succeeded = 0,
@@ -71,8 +74,11 @@ local function pick(generator, list)
 end
 
 -- Each member would spend the whole limit of steps on each further such call.
-local function check_runaway(cluster)
-  local text = cluster.handle.notes and warnings.runaway(cluster.handle:notes())
+local function check_runaway(self)
+  local handle = self.cluster.handle
+  local notes = handle.notes and handle:notes(self.notes_read) or {}
+  local text = warnings.runaway(notes)
+  self.notes_read = self.notes_read + #notes
   if text then
     error(text, 0)
   end
@@ -98,7 +104,7 @@ local function in_background(self, body)
   self.busy = self.busy + 1
   self.cluster:spawn(function()
     body()
-    check_runaway(self.cluster)
+    check_runaway(self)
     self.busy = self.busy - 1
     if self.waiting then
       self.cluster.processes:interrupt(self.waiting)
@@ -269,7 +275,7 @@ local function sleep(self, us, may_jump)
     local slice = math.min(us - slept, slept + 1000000, SLICE_MAX_US)
     cluster:sleep(("%.0fus"):format(slice))
     slept = slept + slice
-    check_runaway(cluster)
+    check_runaway(self)
     local status = leader_status(cluster)
     if may_jump and us - slept > CONFIRM_US and is_idle(status) then
       return jump(cluster, us - slept)
