@@ -50,7 +50,7 @@ describe("luaraft sim on a machine #once", function()
     command:write("shop.lua", SHOP)
     local code, out = command:sim "shop.lua --seeds 1..2 --jobs 2 --strict"
     assert.equal(0, code, out)
-    assert.matches("^shop.lua: 2 seeds, %d+ events, [%d.]+ h simulated", out)
+    assert.matches("^shop.lua: 2 seeds, %d+ events, [%d.]+ %a+ simulated", out)
     assert.matches("nemeses: crash %d+, .*partition isolate %d+, pause %d+,"
       .. " snapshot %d+\n", out)
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"

@@ -13,7 +13,6 @@ local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
 local show = require("raft.lint.drive").show
-local user_line = require "raft.support.user_line"
 local warnings = require "raft.sim.warnings"
 
 ---@class DriveReport
@@ -53,9 +52,8 @@ function Run.new(cluster, read)
   local path = assert(files.find(cluster.versions.machine.machine,
     package.path))
   local commands = Commands.new(path, { seed = 1, sandbox = read.sandbox })
-  local self = setmetatable({ cluster = user_line.unwrap(cluster),
-    commands = commands, free = {}, named = {}, busy = 0, notes_read = 0,
-    is_random = read.steps == nil,
+  local self = setmetatable({ cluster = cluster, commands = commands, free = {},
+    named = {}, busy = 0, notes_read = 0, is_random = read.steps == nil,
     report = { steps = {}, texts = {},
       is_guessed = not (commands.source or commands.handlers.is_declared),
       handlers = core.map {}, counts = { commands = 0, succeeded = 0,
@@ -251,8 +249,9 @@ local function leader_status(cluster)
   return cluster:status(cluster:leader() or 1)
 end
 
--- Members need this long to confirm that their clocks have all jumped.
-local CONFIRM_US = 3 * 1000000
+-- Members need this long to confirm that their clocks have all jumped: more
+-- than RAFT_IDLE_PROBE_US.
+local CONFIRM_US = 6 * 1000000
 
 local function is_idle(status)
   return status.role == "leader" and status.applied == status.last
@@ -297,7 +296,8 @@ function Run:play(steps)
   for number, step in ipairs(steps) do
     self.report.steps[number] = step
     if step[1] == "sleep" then
-      sleep(self, quantity.duration(step[2]), step[3] == "jump")
+      sleep(self, quantity.duration(step[2]),
+        step[3] == "jump" and cluster.handle.kind == "simulator")
     else
       local generator = random.new(step[2] --[[@as integer]])
       cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))

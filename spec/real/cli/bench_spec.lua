@@ -32,6 +32,7 @@ describe("scripts/bench sim #once #full", function ()
     assert.equal(0, code, out)
     local operations = out:match "\n  dense +%d+ +%d+ +%d+ +([%d.]+)\n"
     assert.is_true(tonumber(operations) > 20, out) -- per simulated second
+    assert.matches("everything.lua +[%d.]+ +[%d.]+ s\n  template +%d", out)
   end)
 end)
 

@@ -43,6 +43,6 @@ describe("the README's first service #once", function()
     check "luaraft dev"
     local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`")
     assert.equal(0, code, out .. err)
-    assert.matches(" h simulated in ", out)
+    assert.matches(" min simulated in ", out)
   end)
 end)

@@ -122,6 +122,48 @@ describe("a watched machine", function()
     assert.same({ 1, "restore_changes", 6, '{"act"}' },
       { #result.warning_details, warning.kind, warning.line, warning.call })
   end)
+
+  describe("whose restore has long lost nothing", function()
+    local SOUND = machine("self.a.n = 1", "setmetatable(self.b, Class)")
+      :gsub("b = {}", "b = setmetatable({}, Class)")
+    local LOSES = SOUND:gsub("self.a.n = 1", OBJECT)
+
+    local function kind_after(text, finish)
+      local first, second = workshop.write(text), workshop.write(LOSES)
+      local result = raft.scenario { machine = first, run = function(cluster)
+        local client = cluster:client()
+        for i = 1, 120 do
+          client:propose { "idle" }
+          if i % 20 == 0 then
+            local id = cluster:await_leader()
+            cluster:crash(id)
+            cluster:restart(id)
+          end
+        end
+        finish(cluster, client, second)
+      end }:run()
+      os.remove(first)
+      os.remove(second)
+      assert(result.ok, result.unknown or (result.violation or {}).text)
+      return (result.warning_details[1] or {}).kind
+    end
+
+    it("is still tried #slow", function()
+      assert.equal("restore_changes", kind_after(LOSES, function(_, client)
+        for _ = 1, 64 do
+          client:propose { "act" }
+        end
+      end))
+    end)
+
+    it("is tried at once after an upgrade #slow", function()
+      assert.equal("restore_changes", kind_after(SOUND,
+        function(cluster, client, path)
+          assert(cluster:upgrade { machine = path })
+          client:propose { "act" }
+        end))
+    end)
+  end)
 end)
 
 describe("the shape of a state", function()
