@@ -144,7 +144,7 @@ describe("a watched machine", function()
       end }:run()
       os.remove(first)
       os.remove(second)
-      assert(result.ok, result.unknown or (result.violation or {}).text)
+      assert.is_true(result.ok)
       return (result.warning_details[1] or {}).kind
     end
 
@@ -159,7 +159,7 @@ describe("a watched machine", function()
     it("is tried at once after an upgrade #slow", function()
       assert.equal("restore_changes", kind_after(SOUND,
         function(cluster, client, path)
-          assert(cluster:upgrade { machine = path })
+          assert(cluster:upgrade(path))
           client:propose { "act" }
         end))
     end)
