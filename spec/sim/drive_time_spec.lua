@@ -39,7 +39,7 @@ describe("a sleep of a driven run", function()
     end
   end)
 
-  it("jumps only after the last timer, even without a leader #slow", function()
+  it("jumps only after the last timer, also after crashes #slow", function()
     for seed = 1, 2 do
       local result = run(ALARM, { seed = seed, steps = { { "call", 1 },
         { "sleep", "1s" }, { "crash_all", 1 }, { "sleep", "25h", "jump" },
