@@ -219,6 +219,7 @@ local function run_once(self, given)
   end
   if ran then
     result.nodes = run.count_of(runtime.flat)
+    runtime.handle:add_findings(result)
     watched.conclude(result, watched.most(read, asked.strict))
     if result.line_hits then
       require("raft.coverage").add(result.line_hits, runtime.versions.files)
