@@ -59,6 +59,7 @@ struct binding_machine_options {
   ** the file, but does not call new(). */
   bool describes;
   struct machine_notes *notes; /* see binding_machine_watch */
+  uint64_t *trials; /* that field of 'notes', or NULL */
   struct machine_lines *lines; /* see binding_machine_count_lines */
 };
 

@@ -12,7 +12,6 @@
 #include "bindings/machine/life.h"
 #include "bindings/machine/links/links.h"
 #include "bindings/machine/memory/spare.h"
-#include "bindings/machine/watch/notes.h"
 #include "bindings/value/value.h"
 
 #define DENSE_TRIALS 32
@@ -189,11 +188,11 @@ static bool is_due (uint64_t doubts) {
 ** on the same states. So once they have often found nothing, they try it only
 ** when their doubts have grown eightfold. */
 static bool take_trial (struct lua_machine *self) {
-  struct machine_notes *notes = self->given->notes;
+  uint64_t *trials = self->given->trials;
   uint64_t doubts = ++self->links.doubts;
   if (!is_due (doubts)) {
     return false;
-  } else if (notes == NULL || ++notes->trials <= DENSE_TRIALS) {
+  } else if (trials == NULL || ++*trials <= DENSE_TRIALS) {
     return true;
   }
   while (doubts > 8 && doubts % 8 == 0) {

@@ -28,6 +28,7 @@
 #include "bindings/machine/versions/migrate.h"
 #include "bindings/machine/versions/normalise.h"
 #include "bindings/machine/versions/revision.h"
+#include "bindings/machine/watch/notes.h"
 #include "bindings/machine/watch/watcher.h"
 #include "wire/machine_version.h"
 
@@ -490,6 +491,7 @@ int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
 void binding_machine_watch (struct machine *machine,
                             struct machine_notes *notes) {
   ((struct versioned_machine *)machine)->options.notes = notes;
+  ((struct versioned_machine *)machine)->options.trials = &notes->trials;
 }
 
 void binding_machine_count_lines (lua_State *L, int index,

@@ -81,7 +81,7 @@ end
 ---@param host table
 ---@param compile fun(source: string, name: string, env: table): function?, any
 ---@param env table
----@return fun(source: string, name: string): function?, string
+---@return fun(source: string, name: string): function?, string?
 function loading.reusing(host, compile, env)
   return function(source, name)
     local chunk = string_match(name, "^@raft/")
