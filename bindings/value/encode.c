@@ -2,8 +2,8 @@
 **
 ** encode.c - encoding a Lua value as canonical MessagePack.
 **
-** Most tables are arrays of scalars or small records, which are encoded after a
-** single pass. Any other table is first traversed to see whether it must be
+** Most tables are arrays or small records, which are encoded after a single
+** traversal. Any other table is first traversed to see whether it must be
 ** encoded as an array or as a map. For a map, a second traversal collects its
 ** keys in a C array, held in a userdata, and that array is then sorted. The
 ** keys are also stored in a Lua table, so that they stay alive if a finalizer
@@ -174,6 +174,8 @@ static int key_order (const void *left, const void *right) {
 struct table_shape {
   uint32_t count;
   bool is_array; /* the keys are 1 … count */
+  bool is_begun; /* the array's head and 'done' elements are encoded */
+  uint32_t done;
 };
 
 static int find_shape (struct encoder *encoder, int table,
@@ -218,12 +220,14 @@ static int encode_member (struct encoder *encoder,
   return status;
 }
 
-static int encode_array (struct encoder *encoder, int table, uint32_t count) {
+static int encode_array (struct encoder *encoder, int table,
+                         const struct table_shape *shape) {
   struct encode_key key;
   uint32_t i;
-  int status = wire_value_array (encoder->out, count);
+  int status = shape->is_begun ? RAFT_OK
+                               : wire_value_array (encoder->out, shape->count);
   memset (&key, 0, sizeof key);
-  for (i = 1; i <= count && status == RAFT_OK; i++) {
+  for (i = shape->done + 1; i <= shape->count && status == RAFT_OK; i++) {
     key.integer = i;
     lua_rawgeti (encoder->L, table, (int)i);
     status = encode_member (encoder, &key);
@@ -298,42 +302,41 @@ static int encode_shaped (struct encoder *encoder, int table,
              ? wire_value_map (encoder->out, 0)
              : wire_value_array (encoder->out, 0);
   }
-  return shape->is_array ? encode_array (encoder, table, shape->count)
+  return shape->is_array ? encode_array (encoder, table, shape)
                          : encode_map (encoder, table, shape->count);
 }
 
-/* Returns whether the pair that lua_next just pushed has the integer key
-** 'position' and a string, number or boolean as its value. */
-static bool is_scalar_at (lua_State *L, size_t position) {
-  int type = lua_type (L, -1);
-  return (type == LUA_TSTRING || type == LUA_TNUMBER || type == LUA_TBOOLEAN)
-         && lua_type (L, -2) == LUA_TNUMBER
-         && lua_tonumber (L, -2) == (lua_Number)position;
+static bool is_scalar (int type) {
+  return type == LUA_TSTRING || type == LUA_TNUMBER || type == LUA_TBOOLEAN;
 }
 
-/* Fast path for an array of scalars whose keys lua_next yields in order.
-** Encodes it, sets *status and returns true. For any other table, returns false
-** and appends nothing. */
-static bool encode_scalars (struct encoder *encoder, int table, int *status) {
+/* Fast path for an array whose keys lua_next yields in order. Encodes its head
+** and its leading scalars, and sets *shape. For any other table, appends
+** nothing. */
+static int maybe_begin_array (struct encoder *encoder, int table,
+                              struct table_shape *shape) {
   lua_State *L = encoder->L;
-  size_t count = (size_t)lua_rawlen (L, table);
-  size_t start = encoder->out->size, done = 0;
-  int top = lua_gettop (L);
+  size_t count = (size_t)lua_rawlen (L, table), start = encoder->out->size;
+  uint32_t done = 0;
+  int top = lua_gettop (L), status;
   if (count == 0 || count > INT32_MAX) {
-    return false;
+    return RAFT_OK;
   }
-  *status = wire_value_array (encoder->out, (uint32_t)count);
+  status = wire_value_array (encoder->out, (uint32_t)count);
   lua_pushnil (L);
-  while (*status == RAFT_OK && lua_next (L, table) != 0) {
-    if (!is_scalar_at (L, ++done)) {
+  for (uint32_t at = 1; status == RAFT_OK && lua_next (L, table) != 0; at++) {
+    if (lua_type (L, -2) != LUA_TNUMBER || lua_tonumber (L, -2) != at) {
       lua_settop (L, top);
       encoder->out->size = start;
-      return false;
+      return RAFT_OK;
+    } else if (at == done + 1 && is_scalar (lua_type (L, -1))) {
+      status = encode_value (encoder, top + 2);
+      done++;
     }
-    *status = encode_value (encoder, top + 2);
     lua_pop (L, 1);
   }
-  return true;
+  *shape = (struct table_shape){ (uint32_t)count, true, true, done };
+  return status;
 }
 
 /* Pushes the pairs of a record: a table with a few keys, all of them strings.
@@ -393,9 +396,9 @@ static bool was_encoded (struct encoder *encoder, int table) {
 
 static int encode_table (struct encoder *encoder, int table) {
   const void *self = lua_topointer (encoder->L, table);
-  struct table_shape shape = { 0, false };
+  struct table_shape shape = { .count = 0 };
   struct encode_key keys[RECORD_MAX];
-  uint32_t fields;
+  uint32_t fields = 0;
   unsigned i;
   int status;
   if (encoder->out->size > encoder->size_max) {
@@ -410,14 +413,17 @@ static int encode_table (struct encoder *encoder, int table) {
     return encode_fail (encoder, "deeper than 64 tables", "");
   }
   luaL_checkstack (encoder->L, 2 * RECORD_MAX + 8, "value");
-  if (encode_scalars (encoder, table, &status)) {
+  status = maybe_begin_array (encoder, table, &shape);
+  if (status != RAFT_OK || (shape.is_begun && shape.done == shape.count)) {
     return status;
   }
   if (encoder->depths != 0 && was_encoded (encoder, table)) {
     return RAFT_OK;
   }
-  fields = push_record (encoder->L, table, keys);
-  status = fields > 0 ? RAFT_OK : find_shape (encoder, table, &shape);
+  if (!shape.is_begun) {
+    fields = push_record (encoder->L, table, keys);
+    status = fields > 0 ? RAFT_OK : find_shape (encoder, table, &shape);
+  }
   if (status == RAFT_OK) {
     encoder->tables[encoder->depth] = self;
     encoder->depth++;
@@ -443,7 +449,7 @@ static int encode_number (struct encoder *encoder, int index) {
                             (double)lua_tonumber (encoder->L, index));
 }
 
-struct binding_compact *binding_value_compact (lua_State *L, int index) {
+static struct binding_compact *to_compact (lua_State *L, int index) {
   bool is_compact = false;
   if (lua_type (L, index) == LUA_TUSERDATA && lua_getmetatable (L, index)) {
     luaL_getmetatable (L, BINDING_COMPACT);
@@ -459,7 +465,7 @@ static int encode_userdata (struct encoder *encoder, int index) {
   if (binding_value_is_null (encoder->L, index)) {
     return wire_value_nil (encoder->out);
   }
-  map = binding_value_compact (encoder->L, index);
+  map = to_compact (encoder->L, index);
   if (map == NULL) {
     return encode_refuse (encoder, index, " cannot be encoded");
   }

@@ -56,9 +56,6 @@ bool binding_value_is_null (lua_State *L, int index);
 ** Neovim's vim.empty_dict. */
 bool binding_value_is_map (lua_State *L, int index);
 
-/* Returns NULL if the value at 'index' is not a compact map. */
-struct binding_compact *binding_value_compact (lua_State *L, int index);
-
 /* Appends the encoding of the value at 'index' to 'out'. Metatables other than
 ** that of raft.map are ignored. The stack stays unchanged, and after an error
 ** so does 'out'.

@@ -165,6 +165,8 @@ static void push_value (lua_State *L, const struct compact_map *map,
     binding_value_push_null (L);
   } else if (head.type == WIRE_STRING) {
     lua_pushlstring (L, (const char *)head.data, head.count);
+  } else if (head.type == WIRE_INTEGER && LUA_VERSION_NUM >= 503) {
+    lua_pushinteger (L, (lua_Integer)head.integer);
   } else if (binding_value_decode (L, tree_record_value (record).data,
                                    record->value_size, NULL) != RAFT_OK) {
     (void)luaL_error (L, "a value of a compact map cannot be decoded");
@@ -202,19 +204,12 @@ static struct wire_view encode (lua_State *L, struct machine_compact *shared,
 
 /* ---- making maps ------------------------------------------------------- */
 
-static int encode_map (const struct binding_compact *head, unsigned depth,
-                       struct raft_buffer *out) {
-  const struct compact_map *map = &((const struct map_userdata *)head)->map;
-  return depth + compact_map_depth (map) > WIRE_VALUE_DEPTH
-           ? RAFT_EINVALID : compact_map_encode (map, out);
-}
-
 void machine_compact_push (lua_State *L, struct machine_compact *shared,
                            struct wire_view table) {
   struct map_userdata *made = lua_newuserdata (L, sizeof *made);
   struct wire_cursor cursor = { table.data, table.size, 0 };
   struct wire_value head;
-  made->head.encode = encode_map;
+  made->head.encode = machine_compact_encode;
   compact_map_init (&made->map, &shared->memory);
   luaL_getmetatable (L, BINDING_COMPACT);
   lua_setmetatable (L, -2);
@@ -238,7 +233,12 @@ void machine_compact_push (lua_State *L, struct machine_compact *shared,
 /* ---- functions for Lua ------------------------------------------------- */
 
 static struct compact_map *check_map (lua_State *L) {
-  return &((struct map_userdata *)luaL_checkudata (L, 1, BINDING_COMPACT))->map;
+  struct compact_map *map = machine_compact_test (L, 1);
+  if (map == NULL) {
+    (void)luaL_checkudata (L, 1, BINDING_COMPACT); /* raises Lua's own error */
+    (void)luaL_argerror (L, 1, "only its metatable is that of a compact map");
+  }
+  return map;
 }
 
 static int map_new (lua_State *L) {
@@ -395,10 +395,14 @@ static int map_count (lua_State *L) {
   };
   struct compact_map *map = check_map (L);
   lua_Integer count = 0;
+  if (lua_isnoneornil (L, 2)) {
+    lua_pushinteger (L, (lua_Integer)compact_map_count (map));
+    return 1;
+  }
   lua_settop (L, 2);
   for (int type = 0; type <= WIRE_MAP; type++) {
     lua_pushstring (L, names[type]);
-    count += lua_isnil (L, 2) || lua_rawequal (L, 2, 3) ? map->types[type] : 0;
+    count += lua_rawequal (L, 2, 3) ? map->types[type] : 0;
     lua_pop (L, 1);
   }
   lua_pushinteger (L, count);

@@ -5,6 +5,7 @@
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_VALUE_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_VALUE_H
 
+#include "bindings/compat.h"
 #include "bindings/machine/compact/map.h"
 #include "bindings/value/value.h"
 
@@ -13,11 +14,25 @@ struct map_userdata {
   struct compact_map map;
 };
 
-/* Returns NULL if the value at 'index' is not a compact map. */
+RAFT_HIDDEN_BEGIN
+
+/* The head.encode of every map. */
+int machine_compact_encode (const struct binding_compact *head, unsigned depth,
+                            struct raft_buffer *out);
+
+RAFT_HIDDEN_END
+
+/* Returns NULL if the value at 'index' is not a compact map. A map is known by
+** its size and its head: finding its metatable by name would take as long as
+** finding a key. */
 static inline struct compact_map *machine_compact_test (lua_State *L,
                                                         int index) {
-  struct binding_compact *head = binding_value_compact (L, index);
-  return head != NULL ? &((struct map_userdata *)head)->map : NULL;
+  struct map_userdata *given = lua_touserdata (L, index);
+  if (given == NULL || lua_rawlen (L, index) != sizeof *given
+      || given->head.encode != machine_compact_encode) {
+    return NULL;
+  }
+  return &given->map;
 }
 
 #endif

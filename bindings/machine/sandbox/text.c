@@ -98,8 +98,14 @@ static void to_text (lua_State *L, int index) {
 }
 
 static int text_tostring (lua_State *L) {
-  if (lua_gettop (L) == 0) {
+  int type = lua_type (L, 1);
+  if (type == LUA_TNONE) {
     return luaL_error (L, "bad argument #1 to 'tostring' (value expected)");
+  } else if (type == LUA_TNUMBER) {
+    char room[NUMBER_BYTES];
+    const char *text = number_text (L, 1, room);
+    lua_pushlstring (L, text, strlen (text));
+    return 1;
   }
   lua_settop (L, 1);
   to_text (L, 1);

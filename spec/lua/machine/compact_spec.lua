@@ -30,6 +30,13 @@ describe("a compact map", function()
     return assert(machine:apply { { command = code } })[1].value
   end
 
+  it("is not mistaken for another value by its iterator", function()
+    for _, other in ipairs { "raft.null", "{}", "1" } do
+      assert.matches("raft.compact expected",
+        run("return pairs(map)(" .. other .. ")"))
+    end
+  end)
+
   -- Begins a snapshot, applies the command 'code', and then reads the snapshot.
   -- Returns the snapshot's bytes and whether the machine forked.
   local function take(code)
