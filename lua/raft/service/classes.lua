@@ -10,6 +10,9 @@ local classes = {
   names = {}, ---@type table<table, string>
   is_closed = false, -- an instance has been made
   standard = {}, -- the library's methods 'snapshot' and 'restore'
+  is_standard = false, -- the instance has both
+  -- A restore makes a compact map here, which the next event unpacks again.
+  MAY_BE_PLAIN = "state._service.topics.counters",
 }
 
 --- Names a class, so that the objects which have it as their metatable keep it
@@ -53,6 +56,7 @@ end
 ---@param instance table
 function classes.close(instance)
   classes.is_closed = true
+  classes.is_standard = select(2, classes.is_kept(instance))
   if next(classes.by_name) and not classes.is_kept(instance) then
     error("service.class: expected the library's snapshot, got the service's"
       .. " own, which keeps no classes", 0)
