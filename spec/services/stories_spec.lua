@@ -153,7 +153,8 @@ end)
 describe("the workloads of services #once", function()
   for _, row in ipairs {
     { "a timer that starts at its command", "two ", 7, "service/timers.lua",
-      "set(self, NEW, 0,", "set(self, STEADY, self.steady + duration," },
+      "set(self, NEW_PREFIX,",
+      "set(self, sortable(self.steady + duration, STEADY)," },
     { "leases that follow the wall clock", "two ", 37, "service/timers.lua",
       "+ entry.elapsed,",
       "+ math.max(entry.elapsed, math.min(entry.time - self.wall, 9e6))," },
@@ -165,7 +166,7 @@ describe("the workloads of services #once", function()
     { "tokens that shrink", "lock: t", 7, "services/lock.lua", "self:token()",
       "2 ^ 50 - self:token()" },
     { "a job that stays visible", "two workers", 14, "services/queue.lua",
-      "  jobs.leave(self, job.queue, id)\n", "" },
+      'jobs.move(self, "taken",', 'jobs.enter(self, "taken",' },
     { "a job that is not offered again", "is lost", 14, "services/queue.lua",
       '  self:after(ttl, "offer", id)\n', "" },
     { "dropped events that are skipped", "a gap", 1, "service/topics.lua",

@@ -18,7 +18,7 @@ local values = require "raft.service.values"
 --- 'command', 'question' and 'timer' have the handlers of every service.
 local dispatch = { command = {}, question = {}, timer = {} }
 
-local call = running.call
+local call, pcall, type = running.call, pcall, type
 local call_command = attempts.around("answer", call)
 local call_waiter = attempts.around("answer", function(self, handler, command)
   return { result = call(self, handler, command) }
@@ -121,8 +121,7 @@ end
 
 -- Runs an entry. The lines move on even if a handler raises an error.
 local function run(self, entry, body, argument)
-  running.begin(entry)
-  running.own = self._service
+  running.begin(entry, nil, self._service)
   local ok, result = pcall(body, self, argument)
   if self._service.lines.count > 0 then
     turns.advance(self)
@@ -148,9 +147,11 @@ end
 
 local function run_command(self, command)
   local handler = handler_of(self, "command", command)
-  local free, line = turns.guard(self, command)
-  if line and not turns.may_run(self, free, line) then
-    refuse_not_ready(self, command)
+  if self.ready[command[1]] then
+    local free, line = turns.guard(self, command)
+    if line and not turns.may_run(self, free, line) then
+      refuse_not_ready(self, command)
+    end
   end
   return call_command(self, handler, command)
 end

@@ -60,7 +60,7 @@ function lines.name(verb, topic, group)
   if group then
     verb = verb .. "\0" .. group
   end
-  return #verb .. " " .. #topic .. " " .. verb .. topic
+  return values.length(verb) .. values.length(topic) .. verb .. topic
 end
 
 --- Returns the topic in the name of a line.

@@ -16,6 +16,9 @@ local values = require "raft.service.values"
 ---@field _service raft.service.State the state of the library
 local Service = {}
 
+local floor, type = math.floor, type
+local IS_KEY = { ["nil"] = true, number = true, string = true } -- of a timer
+
 --- Refuses the command unless 'count' further timers fit within the limit. A
 -- command that sets several timers calls this before it changes anything.
 ---@param count integer
@@ -36,7 +39,7 @@ local function key_of(self, method, kind, key)
   if not self.timer[kind or false] then
     error(method .. ": expected a kind of timer that has a handler, got "
       .. tostring(kind), 0)
-  elseif key ~= nil and type(key) ~= "string" and type(key) ~= "number" then
+  elseif not IS_KEY[type(key)] then
     running.refuse("invalid", "expected a string or a number as the key of a"
       .. " timer, got a " .. type(key))
   end
@@ -104,10 +107,15 @@ end
 ---@return integer
 function Service:token(counter)
   local tokens, time = self._service.tokens, running.entry_for("token").time
-  counter = values.text(counter or "", "counter")
-  tokens[counter] = math.max((tokens[counter] or 0) + 1,
-    math.floor(time / 1000))
-  return tokens[counter]
+  if not tokens[counter] then
+    counter = values.text(counter or "", "counter")
+  end
+  local token = (tokens[counter] or 0) + 1
+  if token < time / 1000 then
+    token = floor(time / 1000)
+  end
+  tokens[counter] = token
+  return token
 end
 
 --- Wakes the questions and commands that wait for a topic.
@@ -145,7 +153,7 @@ function Service:position(topic)
 end
 
 --- Ends the call; the client gets the code and the message. Changes that the
--- command has already made stay.
+-- command has already made stay, unless the machine requires raft.atomic.
 ---@param _ raft.service.Methods
 ---@param code string lower-case letters, digits and underscores
 ---@param message string?

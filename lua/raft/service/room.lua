@@ -56,7 +56,8 @@ end
 ---@param account string
 ---@param bytes integer
 function room.check(own, account, bytes)
-  if not room.fits(own, account, bytes) then
+  local is_below = own.bytes + bytes <= (own.limits.bytes or room.DEFAULT_BYTES)
+  if not (is_below or room.fits(own, account, bytes)) then
     local used, limit = room.usage(own)
     refuse("full", "no room for more " .. account .. ": " .. tostring(used)
       .. " bytes are stored, and the machine option bytes is "
@@ -70,7 +71,10 @@ end
 ---@param bytes integer negative for what is freed
 function room.add(own, account, bytes)
   local old = own.accounts[account] or 0
-  local new = math.max(0, old + bytes)
+  local new = old + bytes
+  if new <= 0 then
+    new = 0
+  end
   own.accounts[account], own.bytes = new, own.bytes + new - old
 end
 

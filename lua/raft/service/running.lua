@@ -35,14 +35,19 @@ local CAUGHT_MAX = 1000 -- in one call
 --- Starts a call of the machine: init has neither an entry nor a view.
 ---@param entry table?
 ---@param view table?
-function running.begin(entry, view)
+---@param own raft.service.State? with an entry
+function running.begin(entry, view, own)
   local source = entry or view or NO_CALL
   running.entry, running.view, running.is_reading = entry, view, view ~= nil
   running.time, running.caller, running.asked = source.time, source.client, 0
   running.is_timer, running.dropped_bytes, running.name = false, 0, nil
-  running.own = nil
-  if running.woken[1] then
+  running.own = own
+  local woken = running.woken
+  if woken[2] then
     running.woken = {}
+  elseif woken[1] then -- a new table would have to grow twice
+    woken[woken[1]] = nil
+    woken[1] = nil
   end
   if running.caught[1] then
     running.caught = {}
@@ -147,9 +152,12 @@ end
 ---@param method string the caller, for the message
 ---@return table
 function running.entry_for(method)
-  running.check_writing(method)
-  return running.entry
-    or error(method .. ": expected a command or a timer, got init", 0)
+  local entry = running.entry
+  if not entry or running.is_reading then
+    running.check_writing(method)
+    error(method .. ": expected a command or a timer, got init", 0)
+  end
+  return entry
 end
 
 --- Wakes the queries that wait for a topic, and at the entry's end its lines.

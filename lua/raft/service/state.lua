@@ -75,9 +75,12 @@ end
 ---@return table
 function state.map(self, name)
   local maps = self._service.maps
-  local map = maps[name] or ordered.compact {}
-  if not running.is_reading then
-    maps[name] = map
+  local map = maps[name]
+  if not map then
+    map = ordered.compact {}
+    if not running.is_reading then
+      maps[name] = map
+    end
   end
   return map
 end

@@ -9,17 +9,26 @@
 -- Rule: a topic loses its oldest events first, and never its counters. Without
 --       them, a reader at "0-0" could not be told that it has missed events.
 
+local classes = require "raft.service.classes"
 local ordered = require "raft.ordered"
 local running = require "raft.service.running"
 local values = require "raft.service.values"
 
 local topics = {}
 
-local refuse = running.refuse
+local refuse, sortable, type = running.refuse, values.sortable, type
 
 local ANSWER_BYTES = 256 * 1024 -- of one event, and roughly of one answer
 local EVENT_OVERHEAD = 96 -- bytes for an event's position, index and keys
 local SKIPPED_PER_SENT = 8 -- a reader passes events faster than it sends them
+
+-- The counters of up to so many topics are plain tables, which an event need
+-- not decode and encode. A compact map takes less memory for each topic.
+local PLAIN_TOPICS = 16
+-- Revision 5 has 'previous'. Under an earlier one, a member may run a build
+-- that would report the plain table as a trouble. Under raft.atomic, a member
+-- that has just restarted would take other steps than the rest.
+local MAY_BE_PLAIN = ordered.previous ~= nil and not require("raft").atomic
 
 local KEEP_OPTIONS = { events = true, bytes = true, total = true }
 local KEPT_EVENTS, KEPT_BYTES = 10000, 16 * 1024 * 1024 -- by default
@@ -74,13 +83,27 @@ function topics.read_keep(given, limit)
   return keep
 end
 
+-- Makes a plain table of few counters, and a compact map of many. Both have the
+-- same encoding and hash. Init, a restore and an upgrade leave a compact map.
+local function arrange(self)
+  if ordered.count(self.counters) > PLAIN_TOPICS then
+    self.counters = ordered.compact(self.counters)
+  elseif classes.is_standard then -- a user's snapshot and restore see no change
+    local plain = {}
+    for topic, own in pairs(self.counters) do
+      plain[topic] = own
+    end
+    self.counters = plain
+  end
+end
+
 local function counters_of(self, topic)
   return self.counters[topic]
     or { dropped = 0, dropped_time = 0, last = 0, time = 0, bytes = 0 }
 end
 
 local function slot(topic, number)
-  return values.sortable(number) .. topic
+  return sortable(number, "", topic)
 end
 
 local function position_of(number, time)
@@ -157,10 +180,12 @@ end
 
 local function save(self, topic, own, keep)
   self.counters[topic] = own
-  if own.bytes > keep.bytes or self.excess[topic] then
-    local excess = math.max(own.bytes - keep.bytes, 0)
-    self.excess_sum = self.excess_sum + excess - (self.excess[topic] or 0)
-    self.excess[topic] = excess > 0 and excess or nil
+  local excess, old = own.bytes - keep.bytes, self.excess[topic]
+  if excess > 0 then
+    self.excess[topic] = excess
+    self.excess_sum = self.excess_sum + excess - (old or 0)
+  elseif old then
+    self.excess[topic], self.excess_sum = nil, self.excess_sum - old
   end
 end
 
@@ -235,18 +260,23 @@ end
 ---@param keep raft.service.Keep
 function topics.publish(self, topic, value, entry, keep)
   local own, size = counters_of(self, topic), topics.check(value)
-  self.events[slot(topic, own.last + 1)]
-    = { entry.time, entry.index, size, value }
-  own.last, own.time, own.bytes = own.last + 1, entry.time, own.bytes + size
+  local number, time = own.last + 1, entry.time
+  self.events[slot(topic, number)] = { time, entry.index, size, value }
+  own.last, own.time, own.bytes = number, time, own.bytes + size
   if keep.total then
     self.bytes = self.bytes + size + #topic
-    if own.last == own.dropped + 1 then
+    if number == own.dropped + 1 then
       note_age(self, topic, own)
     end
   end
   drop_old(self, topic, own, keep, true)
   save(self, topic, own, keep)
-  shrink_all(self, keep)
+  if keep.total or self.excess_sum > 0 then
+    shrink_all(self, keep)
+  end
+  if MAY_BE_PLAIN and (number == 1 or type(self.counters) ~= "table") then
+    arrange(self)
+  end
 end
 
 -- Returns the number and time of a position after which no event is missing.

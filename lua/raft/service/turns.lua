@@ -26,6 +26,7 @@ local WAITER_BYTES = 320 -- of memory, besides its command and its line's name
 -- ---- guards -----------------------------------------------------------------
 
 local call_guard = attempts.around("read", running.call)
+local type = type
 
 --- Runs the guard of a command.
 ---@param self raft.Service
@@ -49,11 +50,11 @@ function turns.guard(self, command)
       .. " topic to wait for; write: return is_ready, topic")
   end
   local is_counted = type(count) == "number"
-  if type(verb) ~= "string" then
+  if verb == nil or type(verb) ~= "string" then
     verb = command[1]
   end
   local line = lines.name(verb, values.text(topic, "topic"),
-    type(group) == "string" and group or nil)
+    group and type(group) == "string" and group or nil)
   if not is_ready then
     return 0, line, is_counted
   elseif is_counted and count > 1 then

@@ -14,6 +14,7 @@ local values = {
 
 local next, sub, tostring, type = ordered.next, string.sub, tostring, type
 local byte, refuse, TIME_MAX = string.byte, running.refuse, values.TIME_MAX
+local floor, select = math.floor, select
 
 local DEPTH_MAX = 32 -- leaves room for the tables of answers and snapshots
 local SECONDS_MAX = 9999 -- a number up to this is hardly meant as microseconds
@@ -55,7 +56,7 @@ function values.duration(duration)
   elseif may_cache and type(duration) == "string" then
     last_text, last_us = duration, us
   end
-  return math.floor(us + 0.5)
+  return floor(us + 0.5)
 end
 
 --- Converts a size to bytes, or refuses the call.
@@ -86,7 +87,7 @@ function values.whole(value, noun)
      or value >= TIME_MAX then
     invalid("a whole number as the " .. noun, value)
   end
-  return math.floor(value)
+  return floor(value)
 end
 
 --- Returns the number that a client has put in quotes, as shells and templates
@@ -216,12 +217,38 @@ end
 
 -- ---- keys -------------------------------------------------------------------
 
+-- Both are indexed by the length of a text.
+local PADDINGS, LENGTHS = {}, {}
+for length = 1, 16 do
+  PADDINGS[length] = sub("000000000000000", length)
+end
+for length = 1, 40 do
+  LENGTHS[length] = tostring(length) .. " "
+end
+
 --- Returns a whole number as text that sorts like the number. string.format
--- would take longer.
+-- would take longer, and so would a second concatenation for a longer key.
 ---@param number number
+---@param prefix string?
+---@param suffix string?
 ---@return string
-function values.sortable(number)
-  return sub("000000000000000" .. tostring(number), -16)
+function values.sortable(number, prefix, suffix)
+  local digits = tostring(number)
+  local padding = PADDINGS[#digits]
+  if not padding then
+    padding, digits = "", sub(digits, -16)
+  end
+  if suffix then
+    return (prefix or "") .. padding .. digits .. suffix
+  end
+  return (prefix or "") .. padding .. digits
+end
+
+--- Returns the length of a text and a space, to put before the text in a key.
+---@param text string
+---@return string
+function values.length(text)
+  return LENGTHS[#text] or #text .. " "
 end
 
 --- Returns the first key of a compact map that is longer than 'prefix' and

@@ -73,7 +73,7 @@ end
 
 -- Returns how many more jobs a queue takes, or nil if it has no maximum length.
 local function room_in(self, name)
-  local max = type(name) == "string" and queues.max_length(self, name)
+  local max = queues.max_length(self, name) -- any value is fine as the name
   if max then
     return math.max(0, max - queues.length(self, name))
   end
@@ -191,8 +191,7 @@ local function hand_out(self, id, job, ttl)
   self:after(ttl, "offer", id)
   job.attempt = job.attempt + 1
   self.jobs[id] = job
-  jobs.leave(self, job.queue, id)
-  jobs.enter(self, "taken", job.queue, id)
+  jobs.move(self, "taken", job.queue, id)
   return { id = id, value = job.value, attempt = job.attempt,
     receipt = jobs.receipt_of(id, job) }
 end

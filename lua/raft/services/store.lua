@@ -174,13 +174,18 @@ function Store.command:set(key, value, ttl, ...)
       .. " arguments; for a condition, use transact")
   end
   local lease
-  if type(ttl) == "table" then
+  if ttl and type(ttl) == "table" then
     local given = service.options(ttl, SET_OPTIONS)
     ttl, lease = given.ttl, given.lease
   end
   if self.command.transact ~= transact then
     return self.command.transact(self, { ttl = ttl, lease = lease,
       set = { [service.text(key, "key")] = value == nil and null or value } })
+  elseif ttl == nil and lease == nil and value ~= nil and value ~= null then
+    local revision = items.try_set(self, service.text(key, "key"), value)
+    if revision then
+      return revision
+    end
   end
   local item, old, growth, has_timer = prepare(self, key, value,
     end_of(self, ttl, lease), lease)

@@ -20,6 +20,8 @@ local jobs = {
 }
 
 local map, sortable = service.map, values.sortable
+local COUNTS, DEAD, STATES = queues.COUNTS, queues.DEAD, queues.STATES
+local tostring, type = tostring, type
 
 local INDEXES = { taken = "queue.taken", delayed = "queue.delayed" }
 local PURGED = "queue.purged" -- the highest purged id, by queue
@@ -55,7 +57,11 @@ end
 -- ---- states -----------------------------------------------------------------
 
 local function prefix_of(name)
-  return #name .. " " .. name
+  return values.length(name) .. name
+end
+
+local function place_of(name, id)
+  return sortable(id, prefix_of(name))
 end
 
 local function index_of(self, state)
@@ -70,14 +76,29 @@ local function add(counts, key, change)
   counts[key] = count > 0 and count or nil
 end
 
+local function enter(self, state, name, id, place)
+  index_of(self, state)[place] = id
+  add(map(self, COUNTS[state]), name, 1)
+end
+
+local function leave(self, name, place)
+  for i = 1, #STATES do
+    local state = STATES[i]
+    local index = index_of(self, state)
+    if index[place] then
+      index[place] = nil
+      return add(map(self, COUNTS[state]), name, -1)
+    end
+  end
+end
+
 --- Gives a state to a job that has none.
 ---@param self raft.Service
 ---@param state string
 ---@param name string
 ---@param id integer
 function jobs.enter(self, state, name, id)
-  index_of(self, state)[prefix_of(name) .. sortable(id)] = id
-  add(queues.counts(self, state), name, 1)
+  enter(self, state, name, id, place_of(name, id))
 end
 
 --- Takes its state from a job. A user's handler may have stored one without.
@@ -85,14 +106,18 @@ end
 ---@param name string
 ---@param id integer
 function jobs.leave(self, name, id)
-  local place = prefix_of(name) .. sortable(id)
-  for _, state in ipairs(queues.STATES) do
-    local index = index_of(self, state)
-    if index[place] then
-      index[place] = nil
-      return add(queues.counts(self, state), name, -1)
-    end
-  end
+  leave(self, name, place_of(name, id))
+end
+
+--- Gives a job another state within its queue.
+---@param self raft.Service
+---@param state string
+---@param name string
+---@param id integer
+function jobs.move(self, state, name, id)
+  local place = place_of(name, id)
+  leave(self, name, place)
+  enter(self, state, name, id, place)
 end
 
 ---@param self raft.Service
@@ -100,7 +125,7 @@ end
 ---@param id integer
 ---@return boolean
 function jobs.is_free(self, name, id)
-  return self.free_jobs[prefix_of(name) .. sortable(id)] ~= nil
+  return self.free_jobs[place_of(name, id)] ~= nil
 end
 
 --- Returns the oldest job of a queue that has a state.
@@ -124,7 +149,7 @@ end
 local function tally(self, name, change)
   local counts = map(self, TALLY)
   add(counts, "jobs", change)
-  if name:sub(-#queues.DEAD) == queues.DEAD then
+  if name:sub(-#DEAD) == DEAD then
     add(counts, "dead", change)
   end
 end
@@ -203,7 +228,12 @@ end
 function jobs.find(self, given)
   local digits = type(given) == "string" and #given <= 40
     and given:match "^(%d+)@%d+$"
-  local id = service.whole(values.unquoted(digits or given), "id or receipt")
+  local id
+  if digits and #digits <= 15 then
+    id = tonumber(digits) --[[@as integer]]
+  else
+    id = service.whole(values.unquoted(digits or given), "id or receipt")
+  end
   local job = self.jobs[id]
   if not job or jobs.is_purged(self, job.queue, id)
      or digits and jobs.receipt_of(id, job) ~= given then
@@ -229,8 +259,8 @@ end
 ---@param name string
 function jobs.purge(self, name)
   map(self, PURGED)[name] = self:token "jobs"
-  for _, state in ipairs(queues.STATES) do
-    queues.counts(self, state)[name] = nil
+  for _, state in ipairs(STATES) do
+    map(self, COUNTS[state])[name] = nil
   end
   queues.note_room(self, name)
 end
@@ -247,7 +277,7 @@ end
 ---@param name string
 function jobs.sweep(self, name)
   local purged, count, bytes = map(self, PURGED), 0, 0
-  for _, state in ipairs(queues.STATES) do
+  for _, state in ipairs(STATES) do
     local index = index_of(self, state)
     local place, id = values.first(index, prefix_of(name))
     while place and id <= purged[name] do
@@ -289,18 +319,18 @@ function jobs.recount(self)
   clear(map(self, TALLY))
   clear(index_of(self, "taken"))
   clear(index_of(self, "delayed"))
-  for _, state in ipairs(queues.STATES) do
-    clear(queues.counts(self, state))
+  for _, state in ipairs(STATES) do
+    clear(map(self, COUNTS[state]))
   end
   for id, job in pairs(self.jobs) do
     local name, state = job.queue, state_of(self, id, job)
     bytes = bytes + jobs.bytes_of(name, service.size(job.value))
     tally(self, name, 1)
     if state ~= "free" then
-      index_of(self, state)[prefix_of(name) .. sortable(id)] = id
+      index_of(self, state)[place_of(name, id)] = id
     end
     if not jobs.is_purged(self, name, id) then
-      add(queues.counts(self, state), name, 1)
+      add(map(self, COUNTS[state]), name, 1)
     end
   end
   return bytes
@@ -314,8 +344,8 @@ function jobs.maybe_recount(self)
     return -- only a compact map knows its size
   end
   local stored = ordered.count(self.jobs)
-  local wrong = math.abs((map(self, TALLY).jobs or 0) - stored)
-  if wrong > 0 and stored <= math.min(16 * wrong, MENDED_MAX) then
+  local wrong = (map(self, TALLY).jobs or 0) - stored
+  if wrong ~= 0 and stored <= math.min(16 * math.abs(wrong), MENDED_MAX) then
     service.recount(self, queues.ACCOUNT)
   end
 end

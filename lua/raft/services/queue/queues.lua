@@ -14,6 +14,7 @@ local map = service.map
 -- The names of maps, whose keys are the names of queues.
 local COUNTS = { free = "queue.free_counts", taken = "queue.taken_counts",
   delayed = "queue.delayed_counts" }
+queues.COUNTS = COUNTS -- jobs.lua changes these maps
 local MAX_LENGTHS = "queue.max_lengths"
 
 local MAX_LENGTH_BYTES = 96 -- of memory, besides the name
@@ -24,14 +25,6 @@ function queues.init(self)
   for _, state in ipairs(queues.STATES) do
     map(self, COUNTS[state])
   end
-end
-
---- Returns the numbers of jobs in a state by queue, for jobs.lua to change.
----@param self raft.Service
----@param state string
----@return table<string, integer>
-function queues.counts(self, state)
-  return map(self, COUNTS[state])
 end
 
 --- Returns the bytes of all maximum lengths.

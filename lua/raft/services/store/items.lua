@@ -29,6 +29,8 @@ local items = {
 ---@field ends integer? by the wall clock
 ---@field lease string?
 
+local next, type = next, type
+
 local ITEM_BYTES = 96 -- of memory, besides the key and the value
 local TIMER_BYTES = 224 -- the same, for a key that expires
 local ATTACHED_BYTES = 128 -- the same, for a key of a lease
@@ -51,18 +53,20 @@ end
 ---@type fun(key: string, item: raft.services.Item): integer
 items.bytes_of = bytes_of
 
+local function size_of(value)
+  if type(value) == "table" then
+    return service.size { value } - 1 -- an event nests it once more
+  end
+  return service.size(value)
+end
+
 --- Returns the bytes of a new item, or refuses one that no event can hold.
 ---@param key string
 ---@param item table without a value, it stands for a deletion
 ---@return integer
 function items.check(key, item)
   local value = item.value
-  local size
-  if type(value) == "table" then
-    size = service.size { value } - 1 -- an event nests it once more
-  else
-    size = service.size(value)
-  end
+  local size = size_of(value)
   if #key + size > SURELY_FITS then
     service.check_event { key = key, value = value, lease = item.lease,
       revision = values.TIME_MAX }
@@ -226,6 +230,38 @@ function items.put(self, key, item, old, growth)
   end
   self:publish("changes", { key = key, value = item.value,
     revision = item.revision, lease = item.lease })
+end
+
+--- Sets a key without a ttl or a lease, if nothing can have ended its old item.
+-- It does what check, before_write and put would do, with half the calls.
+---@param self raft.Service
+---@param key string
+---@param value any neither nil nor null
+---@return integer? revision nil: this is another case, and nothing has changed
+function items.try_set(self, key, value)
+  local size, old = size_of(value), self.items[key]
+  local may_end = old
+    and (old.ends or old.lease or next(service.map(self, items.LENGTHS)))
+  if may_end or #key + size > SURELY_FITS then
+    return nil
+  end
+  local growth = ITEM_BYTES + #key + size
+  if old then
+    growth = size - service.size(old.value)
+  end
+  if growth > 0 then
+    service.check_room(self, "keys", growth)
+  end
+  local revision = self:token "revisions"
+  if old then
+    self:cancel("expire", key) -- a user's handler may have set it
+  end
+  self.items[key] = { value = value, revision = revision }
+  if growth ~= 0 then
+    service.add_bytes(self, "keys", growth)
+  end
+  self:publish("changes", { key = key, value = value, revision = revision })
+  return revision
 end
 
 return items

@@ -1,0 +1,149 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The short ways of the service library store what the long ones store.
+
+local Rig = require "spec.services.rig"
+local first_library = require "spec.services.first_library"
+
+local CHAT = [[
+  function S.command:say(topic)
+    self:publish(topic, 1)
+    return self:position(topic)
+  end
+  function S.question:kind() return type(self._service.topics.counters) end
+]]
+local ATOMIC = 'require "raft.atomic"\n' .. CHAT
+local OWN_RESTORE = [[
+  function S:restore(image)
+    for name, value in pairs(image) do self[name] = value end
+  end
+]]
+
+local function fill(rig, count)
+  for i = 1, count do
+    assert(rig:run("say", "t" .. i))
+  end
+  return rig
+end
+
+local function steps_of(rig, ...)
+  local before = rig.machine:status().steps
+  assert(rig:run(...))
+  return rig.machine:status().steps - before
+end
+
+describe("the counters of topics", function()
+  it("are plain while they are few, also after a restart", function()
+    for count, kind in pairs { [16] = "table", [17] = "userdata" } do
+      local rig, restarted = fill(Rig.new(CHAT), count), Rig.new(CHAT)
+      assert(restarted:restore(rig))
+      assert.equal(rig.machine:digest(), restarted.machine:digest())
+      fill(restarted, 1)
+      assert.same({ kind, kind }, { rig:ask "kind", (restarted:ask "kind") })
+    end
+  end)
+
+  it("take equal steps after a restart #slow", function()
+    local rig, restarted = fill(Rig.new(ATOMIC), 2), Rig.new(ATOMIC)
+    assert(restarted:restore(rig))
+    assert.equal(steps_of(rig, "say", "t1"), steps_of(restarted, "say", "t1"))
+  end)
+
+  it("pass through a migrate #slow", function()
+    local rig = fill(Rig.new(CHAT), 1)
+    rig:upgrade(CHAT .. "function S:migrate(old) self:restore(old) end", nil, 5)
+    assert.matches("^2%-", rig:run("say", "t1"))
+    assert.equal("table", rig:ask "kind")
+  end)
+
+  it("are nothing that a restore would change #slow", function()
+    for source, kind in pairs { [CHAT] = "table",
+                                [CHAT .. OWN_RESTORE] = "userdata" } do
+      local rig = Rig.new(source)
+      rig.machine:watch()
+      fill(rig, 3)
+      for _, note in ipairs(rig.machine:notes()) do
+        assert.not_matches("restore", note.text or "")
+      end
+      assert.equal(kind, rig:ask "kind")
+    end
+  end)
+
+  for commit, semantics in pairs { c24d013f = 3, ["93dc9ac4"] = 4 } do
+    it("come from " .. commit .. " and go back #slow", function()
+      for _, count in ipairs { 16, 17 } do
+        local rig = fill(first_library.rig(CHAT, nil, commit), count)
+        rig:upgrade(CHAT, nil, semantics)
+        assert.matches("^2%-", rig:run("say", "t16"))
+        assert.equal("userdata", rig:ask "kind") -- as those builds expect
+        rig:upgrade(CHAT, nil, 5)
+        fill(rig, 1)
+        local back = first_library.rig(CHAT, nil, commit)
+        assert(back:restore(rig))
+        assert.matches("^3%-", back:run("say", "t16"))
+        assert.equal("userdata", back:ask "kind")
+      end
+    end)
+  end
+end)
+
+describe("a set of the store", function()
+  it("does what a transaction of one key does #slow", function()
+    local source = [[S = service.new((require "raft.services.store"))
+      function S.command:doom(key) self:after("1h", "expire", key) end]]
+    local short = Rig.new(source, { bytes = 200000 })
+    local long = Rig.new(source, { bytes = 200000 })
+    local function both(...)
+      assert(short:run(...) == long:run(...))
+    end
+    local function set(key, value)
+      local result = { short:run("set", key, value) }
+      assert.same({ long:run("transact", { set = { [key] = value } }) }, result)
+      assert.equal(long.machine:digest(), short.machine:digest())
+      return result[2]
+    end
+    for _, value in ipairs { 1, 2, "longer", false, { a = { 1 } } } do
+      assert.is_nil(set("a", value))
+    end
+    assert.equal("full", set("a", ("x"):rep(200000)))
+    assert.equal("too_large", set("a", ("x"):rep(256 * 1024)))
+    long:run("lease.grant", "1h")
+    for _, ttl in ipairs { "1h", { lease = short:run("lease.grant", "1h") } } do
+      both("set", "a", 1, ttl)
+      set("a", 2)
+    end
+    both("doom", "a")
+    set("a", 3)
+    for i = 1000, 2100 do
+      both("set", "k" .. i, 1)
+    end
+    assert.is_true(short:run("delete_prefix", "k").more)
+    long:run("delete_prefix", "k")
+    set("k2100", 2)
+  end)
+end)
+
+describe("the keys of the library", function()
+  it("are those of 93dc9ac4, for timers, jobs and events #slow", function()
+    local source = [[S = service.new((require "raft.services"))
+      function S.question:stored()
+        local own = self._service
+        return { own.timers, own.topics.events, own.maps, self.free_jobs }
+      end]]
+    local function stored(rig)
+      for _, length in ipairs { 0, 1, 40, 41 } do
+        local name = ("n"):rep(length)
+        assert(rig:run("put_many", name, { 1, 2, 3, 4, 5 }))
+        assert(rig:run("set", name, 1, "1h"))
+        for _, ttl in ipairs { "1s", "1s", "1h" } do
+          assert(rig:run("take", name, ttl))
+        end
+        rig:pass(600000)
+        assert(rig:run("done", rig:run("take", name, "1s").receipt))
+      end
+      return assert(rig:ask "stored")
+    end
+    assert.same(stored(first_library.rig(source, nil, "93dc9ac4")),
+      stored(Rig.new(source)))
+  end)
+end)
