@@ -1,10 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- services.lua [rates|costs|idle|atomic [SIZE]] - services, etcd and Redis.
+-- services.lua [rates|costs|idle|atomic [SIZE] | against COMMIT] - services.
 --
 -- Without a word, it runs all parts. SIZE is the usual number of keys or jobs.
 -- 'costs' and 'atomic' also measure at ten times as many, and 'idle' sets ten
 -- times as many timers and has a tenth as many waiters.
+--
+-- 'against COMMIT' runs only by its name. It compares the store and the queue
+-- with members of an earlier commit, which it builds in build/against.
 
 local arguments = require("lib.arguments")
 local atomic = require("lib.atomic")
@@ -21,7 +24,8 @@ local PER_CLIENT = 500 -- waiting calls; a connection may have 1,024 requests
 local PER_COMMAND = 1000 -- timers
 
 local dir = arg[1]
-local size = arguments.count(arg[3] or 100000, "keys or jobs")
+local size = arguments.count(arg[2] ~= "against" and arg[3] or 100000,
+  "keys or jobs")
 
 local function leader_status(cluster)
   for id in ipairs(cluster.addresses) do
@@ -73,12 +77,10 @@ local function event_ms(cluster)
   return load.percentile(times, 0.5)
 end
 
--- Runs two measurements in turns, and prints their medians and that of their
--- ratios.
-local function compare(title, ours, theirs)
-  local own, other, ratios = {}, {}, {}
-  for round = 1, ROUNDS do
-    own[round], other[round] = ours(), theirs()
+-- Prints the medians of two lists of figures, and that of their ratios.
+local function print_row(title, own, other)
+  local ratios = {}
+  for round = 1, #own do
     ratios[round] = own[round] / other[round]
   end
   print(("%-48s%10.1f%10.1f%7.2f (%.2f to %.2f)"):format(title,
@@ -86,6 +88,15 @@ local function compare(title, ours, theirs)
     load.percentile(ratios, 0.5), load.percentile(ratios, 0),
     load.percentile(ratios, 1)))
   io.flush()
+end
+
+-- Runs two measurements in turns.
+local function compare(title, ours, theirs)
+  local own, other = {}, {}
+  for round = 1, ROUNDS do
+    own[round], other[round] = ours(), theirs()
+  end
+  print_row(title, own, other)
 end
 
 local function compare_with_etcd(cluster, client)
@@ -125,6 +136,58 @@ local function rates()
   end
   client:close()
   cluster:stop()
+end
+
+-- ---- rates beside an earlier commit -----------------------------------------
+
+-- Returns the words that run the commit's luaraft.
+local function build(commit)
+  local _, text = shell.finish("git rev-parse -q --verify %s",
+    commit .. "^{commit}")
+  local root = "build/against/"
+    .. (text:match "^%x+$" or arguments.refuse("a commit", commit))
+  local setting = "RAFT_BUILD=" .. root .. "/build/release"
+  assert(shell.run("mkdir -p %s && git archive %s | tar -x -C %s"
+    .. " && env %s %s/scripts/build --release >&2", root, commit, root, setting,
+    root))
+  return { "env", "-u", "LUA_PATH", "-u", "LUA_CPATH", setting, "lua5.4",
+    root .. "/scripts/luaraft" }
+end
+
+-- measure(client) returns a rate and a count.
+local function compare_clusters(noun, clusters, measure)
+  local by_clock, by_processor = { {}, {} }, { {}, {} }
+  for round = 0, ROUNDS do -- round 0 warms up
+    for i, cluster in ipairs(clusters) do
+      local client, before = cluster:client("60s"), load.processor_time(cluster)
+      local rate, count = measure(client)
+      by_clock[i][round] = rate
+      by_processor[i][round] = count / (load.processor_time(cluster) - before)
+      client:close()
+    end
+  end
+  print_row(noun .. " per second, 64 under way", by_clock[1], by_clock[2])
+  print_row(noun .. " per second of the members' processor time",
+    by_processor[1], by_processor[2])
+end
+
+local function against()
+  local command = build(arg[3] or "")
+  local clusters = {
+    load.cluster { dir = dir .. "/now", machine = "raft.services" },
+    load.cluster { dir = dir .. "/earlier", machine = "raft.services",
+      command = command },
+  }
+  print(("%58s%10.8s%7s"):format("luaraft", arg[3], "ratio"))
+  compare_clusters("puts", clusters, function(client)
+    local figures = load.run(client, "propose", UNDER_WAY, SECONDS)
+    return figures.rate, figures.count
+  end)
+  compare_clusters("jobs", clusters, function(client)
+    return load.jobs(client, UNDER_WAY), load.JOBS
+  end)
+  clusters[1]:stop()
+  clusters[2]:stop()
 end
 
 -- ---- idle timers and waiters ------------------------------------------------
@@ -203,13 +266,13 @@ local function idle()
   cluster:stop()
 end
 
-local PARTS = { rates = rates, idle = idle,
+local PARTS = { rates = rates, idle = idle, against = against,
   costs = function() costs.run(dir, size) end,
   atomic = function() atomic.run(dir, 10 * size, puts) end }
 local ALL = { "rates", "costs", "idle", "atomic" }
 
 if arg[2] and not PARTS[arg[2]] then
-  arguments.refuse("rates, costs, idle or atomic", arg[2])
+  arguments.refuse("rates, costs, idle, atomic or against", arg[2])
 end
 for _, name in ipairs(arg[2] and { arg[2] } or ALL) do
   PARTS[name]()

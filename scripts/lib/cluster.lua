@@ -14,6 +14,7 @@ local shell = require("raft.support.shell")
 
 ---@class scripts.Cluster
 ---@field dir string
+---@field command string[] the words that run luaraft
 ---@field machine string
 ---@field flags string[] extra arguments for luaraft serve
 ---@field tls string? a folder of certificates, for members and clients
@@ -58,11 +59,12 @@ end
 ---@param given table 'dir' is the parent directory, 'count' the number of
 --- members, and 'machine' their state machine. 'flags' are extra arguments for
 --- luaraft serve. With 'hosts' from raft.chaos.hosts, each member gets its own
---- network namespace.
+--- network namespace. 'command' runs another build of luaraft.
 ---@return scripts.Cluster
 function Cluster.new(given)
   local self = setmetatable({
     dir = given.dir, machine = given.machine or "raft.kv",
+    command = given.command or LUARAFT,
     hosts = given.hosts, flags = given.flags or {}, tls = given.tls,
     addresses = {}, pids = {}, rows = {}, asked = {}, lives = {},
   }, Cluster)
@@ -75,7 +77,7 @@ function Cluster.new(given)
   end
   for id in ipairs(self.addresses) do
     assert(shell.run("%s init --id %d --dir %s/%d --members %s --name demo"
-      .. " > /dev/null", LUARAFT, id, self.dir, id,
+      .. " > /dev/null", self.command, id, self.dir, id,
       table.concat(members, ",")), "init failed")
   end
   self.watcher = self:client("2s")
@@ -100,8 +102,8 @@ end
 
 local function serve(self, id)
   return shell.run("%s serve %s --dir %s/%d %s >> %s/%d.log 2>&1"
-    .. " < /dev/null & echo $! > %s/%d.pid", LUARAFT, self.machine, self.dir,
-    id, { self.flags, self.tls and { "--tls", self.tls }
+    .. " < /dev/null & echo $! > %s/%d.pid", self.command, self.machine,
+    self.dir, id, { self.flags, self.tls and { "--tls", self.tls }
       or self.hosts and "--insecure" }, self.dir, id, self.dir, id)
 end
 
