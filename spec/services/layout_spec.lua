@@ -123,6 +123,18 @@ describe("a set of the store", function()
   end)
 end)
 
+describe("the last timer of its kind", function()
+  it("can cancel itself before it fails", function()
+    local rig = Rig.new [[
+      function S.command:start() self:after(0, "ring") end
+      function S.timer:ring() self:cancel "ring" error "broken" end
+      function S.question:count() return self._service.timers.count end]]
+    rig:run "start"
+    assert.matches("broken", select(2, rig:apply { elapsed = 0 }))
+    assert.equal(0, rig:ask "count")
+  end)
+end)
+
 describe("the keys of the library", function()
   it("are those of 93dc9ac4, for timers, jobs and events #slow", function()
     local source = [[S = service.new((require "raft.services"))

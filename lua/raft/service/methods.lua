@@ -107,9 +107,7 @@ end
 ---@return integer
 function Service:token(counter)
   local tokens, time = self._service.tokens, running.entry_for("token").time
-  if not tokens[counter] then
-    counter = values.text(counter or "", "counter")
-  end
+  counter = values.text(counter or "", "counter")
   local token = (tokens[counter] or 0) + 1
   if token < time / 1000 then
     token = floor(time / 1000)
