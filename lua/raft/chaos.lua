@@ -39,6 +39,7 @@ local SEGMENT_BYTES = 512 * 1024
 --- none has; default: those of another service have, if its faults need them
 ---@field owns_process boolean? true: a run may create namespaces unasked, even
 --- if this process cannot return from them (chaos/hosts.lua)
+---@field strict boolean? a warning about the machine fails the run
 ---@field plain boolean? the clients are those of raft.plain
 ---@field tls boolean? members and clients use TLS, and their certificates are
 --- renewed during the run
@@ -66,6 +67,7 @@ local RUN = {
   port = { "whole", min = 1, max = 65000 },
   progress = { "function" },
   seed = { "whole" },
+  strict = { "boolean" },
   tls = { "boolean" },
   warn = { "function" },
   watch = { "function" },
@@ -274,6 +276,7 @@ local function maker(asked, own)
       local warn = not own.is_repeated and asked.warn or function(_) end
       local service = new_service(asked, given, warn)
       own.service, own.has_workload = service, given.read.workload ~= nil
+      own.read = given.read
       service:open(given.read.nemesis, own.missed)
       equip(service, asked, given, own)
       return service, set_rates(service, flat, warn)
@@ -293,7 +296,7 @@ local function maker(asked, own)
       keeps_copies = (flat.set_back or 0) > 0,
       founders = flat.members, settings = settings_of(flat),
       tries_wrong_index = (flat.wrong_expected or 0) > 0,
-      keep_traces = asked.keep_traces,
+      keep_traces = asked.keep_traces, duration_us = asked.duration,
     }
     equip(handle, asked, given, own)
     local initial = network_of(flat)
@@ -332,10 +335,11 @@ local function attempt(scenario, asked, own)
   local ok, result = pcall(scenario.run, scenario, {
     seed = asked.seed, members = asked.members, bug = asked.bug,
     duration = asked.duration and ("%.0fus"):format(asked.duration),
-    keep_traces = asked.keep_traces,
+    keep_traces = asked.keep_traces, strict = asked.strict,
     watch = function(handle, so_far, cluster)
       if own.service then
         gaps.conclude(so_far, own.service, own.has_workload, own.plan)
+        gaps.check_writes(so_far, own.service, own.read, cluster)
       end
       collect = evidence.collector(handle, so_far, cluster)
       if asked.watch and not must_repeat(own, so_far) then

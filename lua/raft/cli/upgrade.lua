@@ -278,8 +278,12 @@ function cli_upgrade.replay(console, given, failed)
       .. " --min-coverage\n")
     return 2
   end
+  local wanted = cli_upgrade.options(given)
+  local clear
+  wanted.on_progress, clear = require("raft.cli.replaying").new(console, "lint")
   local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,
-    cli_upgrade.options(given))
+    wanted)
+  clear()
   if not ok then
     return failed(console, "lint", report, code)
   end
