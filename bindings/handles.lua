@@ -72,7 +72,7 @@
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table
 ---@field warnings fun(self): string[]?
----@field watch fun(self)
+---@field watch fun(self, is_brief: boolean?)
 ---@field notes fun(self): table[]
 ---@field broken fun(self): string?
 ---@field shape fun(self, other: string?): string?

@@ -46,7 +46,9 @@
 ** and 'has_migrate' whether a version after the first has that method.
 ** warnings () returns the list of the warnings that a member would log, or nil.
 ** After watch (), notes () returns the list of what the watcher has noted
-** (watch/notes.h), and broken () the text about a broken invariant, or nil. */
+** (watch/notes.h), and broken () the text about a broken invariant, or nil.
+** watch (true) looks only for broken invariants and errors, which is faster.
+** A further watch () forgets the notes, and which entries were watched. */
 
 #include <string.h>
 
@@ -463,6 +465,9 @@ static int machine_shape (lua_State *L) { /* see links/links.h */
 static int machine_watch (lua_State *L) {
   struct machine_handle *self = check (L);
   luaL_argcheck (L, self->is_lua, 1, "expected a machine in Lua");
+  machine_notes_free (&self->notes);
+  machine_notes_init (&self->notes);
+  self->notes.is_brief = lua_toboolean (L, 2) != 0;
   binding_machine_watch (self->machine, &self->notes);
   return 0;
 }

@@ -22,6 +22,7 @@ struct machine_notes {
   struct raft_buffer list;    /* an array of struct note (notes.c) */
   struct raft_buffer records; /* their encoded tables */
   char broken[512];           /* describes the first broken invariant, or "" */
+  bool is_brief;              /* only invariants and errors are watched */
 };
 
 RAFT_HIDDEN_BEGIN

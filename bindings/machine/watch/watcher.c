@@ -203,6 +203,7 @@ static void body_start (lua_State *L, struct machine_job *job) {
   }
   field_set_boolean (L, "has_files", self->has_files);
   field_set_boolean (L, "is_sandboxed", self->options.sandbox);
+  field_set_boolean (L, "is_brief", self->given->notes->is_brief);
   field_set_boolean (L, "is_atomic", self->units.limit > 0);
   lua_pushvalue (L, MACHINE_SLOT_TEXT);
   lua_setfield (L, -2, "error_text");

@@ -23,6 +23,7 @@
 -- Modules of raft.machine.watch, in the order in which they run.
 local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
   "holes", "lengths", "restores", "variables", "invariants" }
+local BRIEF_CHECKS = { "undos", "errors", "invariants" } -- for lint's search
 
 local error_text = require "raft.machine.error_text"
 local private = require "raft.machine.private"
@@ -189,7 +190,7 @@ function watch.new(host, instance)
   if class and rawget(class, "_parts") and private.of(instance) then
     self.class, self.library = class, rawget(class, "service.library")
   end
-  for i, name in ipairs(CHECKS) do
+  for i, name in ipairs(host.is_brief and BRIEF_CHECKS or CHECKS) do
     self.checks[i] = require("raft.machine.watch." .. name).new(self, instance)
   end
   return self

@@ -97,7 +97,8 @@ function invariants.new(watcher)
     local was_reading = running.is_reading
     running.is_reading = true
     for _, invariant in ipairs(all) do
-      local before = survey:take(invariant, instance)
+      local before = not watcher.host.is_brief
+        and survey:take(invariant, instance)
       watcher.host.checking(invariant.name)
       check(watcher, invariant, instance, styles)
       watcher.host.checking(nil)

@@ -67,7 +67,8 @@ function undos.new(watcher)
     elseif not rawequal(raised, text) then
       watcher.raised_as[text] = { raised }
     end
-    if has_writes and watcher.call.kind ~= "question" then
+    if has_writes and watcher.call.kind ~= "question"
+       and not watcher.host.is_brief then
       return survey_undo(watcher, survey, instance, raised)
     end
   end
