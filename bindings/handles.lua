@@ -181,6 +181,7 @@
 ---@field run_for fun(self, us: integer): boolean
 ---@field step fun(self): boolean
 ---@field tick fun(self, id: integer)
+---@field seed_entries fun(self, id: integer, seed: integer)
 ---@field view fun(self, id: integer): string?, string?, string?
 
 --- One method for each action of core/sim/schedule/action.c.

@@ -39,6 +39,15 @@ static int method_tick (lua_State *L) {
   return 0;
 }
 
+/* seed_entries (id, seed) calls replica_seed_entries. */
+static int method_seed_entries (lua_State *L) {
+  struct sim_member *member = check_member (L);
+  if (member->replica != NULL) {
+    replica_seed_entries (member->replica, (uint32_t)luaL_checkinteger (L, 3));
+  }
+  return 0;
+}
+
 /* notes () -> what the watchers of the machines have noted. Unlike result (),
 ** this compares no states, and so is cheap. */
 static int method_notes (lua_State *L) {
@@ -51,6 +60,7 @@ static int method_notes (lua_State *L) {
 static const luaL_Reg METHODS[] = {
   { "clocks", method_clocks },
   { "notes", method_notes },
+  { "seed_entries", method_seed_entries },
   { "tick", method_tick },
   { NULL, NULL },
 };

@@ -82,6 +82,7 @@ struct replica {
   raft_index commit;
   struct raft_entry *entries;    /* scratch array, see replica_entries */
   size_t entry_capacity;
+  uint64_t entry_seed;           /* 0, or see replica_seed_entries */
   struct raft_buffer scratch;    /* the message being encoded */
   struct raft_chunk chunk;
   struct wire_message_scratch decoder;

@@ -249,6 +249,9 @@ int replica_snapshot (struct replica *replica);
 /* Makes a punctual member tick at once, if the machine wants ticks and steady
 ** time has passed since the last one. A restart then loses none of it. */
 void replica_tick (struct replica *replica);
+/* For tests: the nth entry from now gets the random number seed * 2^32 + n.
+** 'seed' is not 0. */
+void replica_seed_entries (struct replica *replica, uint32_t seed);
 
 /* ---- closing ---------------------------------------------------------- */
 

@@ -23,6 +23,7 @@ local user_line = require "raft.support.user_line"
 ---@field ended string? why it is closed
 ---@field folder string? of the test's file
 ---@field caller string
+---@field is_quiet boolean?
 ---@field machine table that in force, as scenario/machine.lua describes one
 ---@field findings raft.unit.Findings
 local Unit = {}
@@ -53,7 +54,9 @@ local function conclude(self, where, ok, ...)
   if not ok then
     failure = ...
   end
-  self.findings:print()
+  if not self.is_quiet then
+    self.findings:print()
+  end
   local mistakes = self.findings:mistakes(failure)
   if failure then
     close(self, "the machine has failed before: " .. failure)
@@ -237,6 +240,16 @@ function Unit:time()
   return wall + lead
 end
 
+local SEED = { seed = { "whole", min = 1, max = 2 ^ 31 - 1, required = true } }
+
+--- Decides what entry.random returns from now on, whatever calls came before.
+--- This lasts until a restart.
+---@param seed integer
+function Unit:seed(seed)
+  local o = arguments.options("unit:seed", { seed = seed }, SEED)
+  member_of(self, "unit:seed"):seed(o.seed)
+end
+
 --- Returns a copy of the state, as cluster:state does.
 ---@return any
 function Unit:state()
@@ -316,6 +329,7 @@ Unit.__close = Unit.close
 ---@field time string|integer|nil the clock at the start; default: "2026-01-01"
 ---@field allow string[]? kinds of warnings that raise no error
 ---@field strict boolean? the warning lost_write raises an error too
+---@field quiet boolean? what the machine prints is dropped
 ---@field seed integer? for entry.random
 ---@field sandbox boolean?
 ---@field memory string?
@@ -327,6 +341,7 @@ local OPEN = {
   instructions = { "whole", min = 1000, default = 10000000 },
   machine_options = { "any" },
   memory = { "size" },
+  quiet = { "boolean" },
   sandbox = { "boolean" },
   seed = { "whole", default = 1 },
   strict = { "boolean" },
@@ -346,7 +361,7 @@ function unit.open(machine, given)
   local o = arguments.options(where, given, OPEN)
   local time = arguments.time(where, o.time)
   arguments.value(where .. ": option machine_options", o.machine_options)
-  local self = setmetatable({ folder = folder,
+  local self = setmetatable({ folder = folder, is_quiet = o.quiet,
     caller = arguments.caller(where, o.caller) }, Unit)
   self.machine = { machine = path, options = o.machine_options,
     sandbox = o.sandbox, memory = o.memory, instructions = o.instructions }

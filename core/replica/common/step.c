@@ -68,4 +68,7 @@ void replica_fill_entry (const struct replica *replica,
   entry->index = effect->as.append.first + i;
   entry->time = effect->as.append.time + i;
   entry->random = raft_mix (effect->as.append.random + i);
+  if (replica->entry_seed != 0) {
+    entry->random = replica->entry_seed + entry->index;
+  }
 }

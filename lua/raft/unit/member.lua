@@ -172,6 +172,12 @@ function Member:run(job)
   return false, (self.handle:result().violation.text:gsub("^member 1: ", ""))
 end
 
+--- Decides the random numbers of the next entries.
+---@param seed integer
+function Member:seed(seed)
+  self.handle:seed_entries(ID, seed)
+end
+
 --- Returns the state of the machine, as a back end does.
 ---@return true? ok
 ---@return any state or the message
