@@ -80,6 +80,8 @@ struct machine_state_request {
   /* Set by DIGEST for views other than the hash. True if the machine runs in
   ** the sandbox, where equal states give equal answers to queries. */
   bool is_sandboxed;
+  /* Set by a DIGEST that failed because no method returns the state. */
+  bool lacks_method;
 };
 
 #endif

@@ -84,6 +84,7 @@ static void body_hash (lua_State *L, struct machine_job *job) {
   if (machine_push_method (L, METHOD_DIGEST)) {
     lua_call (L, 1, 1);
   } else if (!machine_push_method (L, METHOD_SNAPSHOT)) {
+    job->request->state.lacks_method = true;
     (void)luaL_error (L, "the machine has no method 'digest' or 'snapshot'");
   } else {
     if (!self->has_pieces) {
@@ -91,6 +92,7 @@ static void body_hash (lua_State *L, struct machine_job *job) {
       self->has_pieces = lua_isfunction (L, -1);
     }
     if (self->has_pieces) {
+      job->request->state.lacks_method = true;
       (void)luaL_error (L, "the machine has no method 'digest', and its "
                            "snapshot() returns a function");
     }

@@ -225,7 +225,11 @@ static int machine_query (lua_State *L) {
 
 static int machine_digest (lua_State *L) {
   struct machine_handle *self = check (L);
+  self->request.state.lacks_method = false;
   if (perform (self, MACHINE_DIGEST) != RAFT_OK) {
+    if (self->request.state.lacks_method) {
+      self->request.status = RAFT_ENO_METHOD;
+    }
     return fail (L, self);
   }
   field_push_hex (L, self->request.hash);

@@ -51,7 +51,6 @@ local SLOW = 1000000 -- a command with more instructions is reported as slow
 -- If more than this fraction of the commands fail, the lint fails, because too
 -- little of the machine was tested.
 local FAILING = 0.9
-local NO_METHOD = "has no method"
 
 -- Errors that reveal a bug in the machine. Each row is { substring of the error
 -- message, kind of finding, explanation }.
@@ -220,14 +219,13 @@ function Drive:state_of(handle, index)
   if self.stateless then
     return false
   end
-  local hash, message = handle:digest()
-  ---@cast message string
-  self.stateless = not hash and message:find(NO_METHOD, 1, true) ~= nil
+  local hash, message, code = handle:digest()
+  self.stateless = code == "no_method"
   if hash or self.stateless then
     return hash or false
   end
   return self:found("state", "after this command the state cannot be put into a"
-    .. " snapshot: " .. message:gsub("^.*the machine's answer ", "it "), index)
+    .. " snapshot: " .. bare.reason(message), index)
 end
 
 --- Compares a machine instance's result with that of the first instance, which

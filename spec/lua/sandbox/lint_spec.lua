@@ -51,7 +51,7 @@ local BAD = {
   { "unencodable", "unencodable", "a function cannot be encoded", 1 },
   { "nan", "nan", "nan.lua:13: [%w ]*index is NaN", 1 },
   { "fractions", "state", "^after this command the state cannot be put into"
-    .. " a snapshot: it cannot be encoded: .*cannot be a key", 1 },
+    .. " a snapshot: .* cannot be encoded: .*cannot be a key", 1 },
   { "grows", "grows", "grows with every command, by %d+ bytes or more" },
   { "refuses", "unexercised", "every command fails; the first: .*refuses.lua"
     .. ":13: not key %d again", 1 },
