@@ -48,10 +48,13 @@
 ** After watch (), notes () returns the list of what the watcher has noted
 ** (watch/notes.h), and broken () the text about a broken invariant, or nil.
 ** watch (true) looks only for broken invariants and errors, which is faster.
-** A further watch () forgets the notes, and which entries were watched. */
+** A further watch () forgets the notes, and which entries were watched.
+** With the option 'lines', lines () and take_lines () return the hits of the
+** user's lines (call/lines.h). */
 
 #include <string.h>
 
+#include "bindings/machine/call/lines.h"
 #include "bindings/machine/handle/marshal.h"
 #include "bindings/machine/host.h"
 #include "bindings/machine/links/links.h"
@@ -73,6 +76,7 @@ struct machine_handle {
   struct machine_request request;
   uint64_t hash;
   struct machine_notes notes;
+  struct machine_lines lines;
 };
 
 static struct machine_handle *check (lua_State *L) {
@@ -104,6 +108,7 @@ static struct machine_handle *push_closed (lua_State *L) {
   raft_buffer_init (&self->request.bytes, &raft_memory_plain);
   raft_buffer_init (&self->request.signals.woken, &raft_memory_plain);
   machine_notes_init (&self->notes);
+  machine_lines_init (&self->lines);
   luaL_getmetatable (L, MACHINE);
   lua_setmetatable (L, -2);
   return self;
@@ -142,6 +147,7 @@ static int handle_open (lua_State *L) {
   if (status != RAFT_OK) {
     return binding_push_failure (L, status, NULL);
   }
+  binding_machine_count_lines (L, 1, self->machine, &self->lines);
   return open_it (L, self);
 }
 
@@ -487,6 +493,16 @@ static int machine_broken (lua_State *L) {
   return 1;
 }
 
+static int machine_lines (lua_State *L) {
+  machine_lines_push (L, &check (L)->lines);
+  return 1;
+}
+
+static int machine_take_lines (lua_State *L) {
+  machine_lines_take (L, &check (L)->lines);
+  return 1;
+}
+
 static int machine_close (lua_State *L) {
   struct machine_handle *self = luaL_checkudata (L, 1, MACHINE);
   if (self->machine != NULL) {
@@ -495,6 +511,7 @@ static int machine_close (lua_State *L) {
     self->machine = NULL;
   }
   machine_notes_free (&self->notes);
+  machine_lines_free (&self->lines);
   raft_buffer_free (&self->request.bytes);
   raft_buffer_free (&self->request.signals.woken);
   return 0;
@@ -519,6 +536,8 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "watch", machine_watch },
                                     { "notes", machine_notes },
                                     { "broken", machine_broken },
+                                    { "lines", machine_lines },
+                                    { "take_lines", machine_take_lines },
                                     { "reopen", machine_reopen },
                                     { "close", machine_close },
                                     { "__gc", machine_close },
