@@ -87,9 +87,10 @@ function invariants.new(watcher)
   local running = watcher.library.running
   local all = watcher.library.invariants_of(watcher.class)
   local survey, styles = Survey.new(watcher), {}
+  local skips_undone = watcher.host.is_brief and watcher.host.is_atomic
 
   local function check_all(instance, call)
-    if call.kind == "question" then
+    if call.kind == "question" or skips_undone and call.is_refused then
       return
     elseif call.kind == "restore" or call.kind == "upgrade" then
       running.begin()
