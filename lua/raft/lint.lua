@@ -4,7 +4,8 @@
 --
 -- The tests apply random commands to three instances of the machine, replay
 -- them on a fresh instance, and restore snapshots (lint/drive.lua). Then they
--- run a simulated cluster whose members crash, restart and pause.
+-- run a simulated cluster whose members crash, restart and pause. On request, a
+-- search for failing calls follows (lint/search.lua).
 --
 -- The tests end with the first problem, since later ones usually follow from
 -- it. The same files, seed and number of commands give the same report, unless
@@ -33,6 +34,9 @@ local lint = {}
 ---@field time string? processor time for all tests; default "10s"
 ---@field sandbox boolean? default true
 ---@field strict boolean? a warning is a problem
+---@field search string? processor time for a search after those tests
+---@field search_calls integer? the most calls of that search
+---@field progress fun(text: string)? called during that search
 
 local SCHEMA = {
   machine = { "string", required = true },
@@ -42,7 +46,14 @@ local SCHEMA = {
   time = { "duration", default = "10s" },
   sandbox = { "boolean", default = true },
   strict = { "boolean" },
+  search = { "duration" },
+  search_calls = { "whole", min = 1 },
+  progress = { "function" },
 }
+
+-- After these findings a search still runs, to find a short example.
+local IS_SEARCHED = { invariant = true, runaway = true, halts = true,
+  tick = true }
 
 local CLUSTER_COMMANDS = 60 -- commands that the simulated cluster applies
 
@@ -132,6 +143,13 @@ local function run_tests(drive, path, given, commands)
     and drive:check_failures()
 end
 
+local function maybe_search(drive, given)
+  if (given.search or given.search_calls)
+     and (not drive.finding or IS_SEARCHED[drive.finding.kind]) then
+    return require("raft.lint.search").run(drive)
+  end
+end
+
 -- Collects remarks, which do not fail the lint. They cover tests that could not
 -- run, and uses of functions that may behave differently on each member.
 local function remarks_of(path, given, drive, commands)
@@ -177,6 +195,9 @@ end
 ---@field finding table? the problem, with its 'kind' (such as "diverges") and a
 --- 'text'. 'command' is the command that revealed it, 'index' is that command's
 --- log index, 'caller' is its caller, and 'shown' is the command as JSON.
+--- A finding of the search has the text of a 'spec' with so many 'calls', and
+--- 'is_confirmed' if that spec fails.
+---@field search { calls: integer, seconds: number }?
 ---@field machine string path of the machine's file
 ---@field seed integer
 ---@field commands integer number of commands applied to the three machine
@@ -215,6 +236,7 @@ function lint.run(given)
   if not ran then
     error(problem, 0)
   end
+  local searched = maybe_search(drive, given)
   if given.strict and warned[1] and not drive.finding then
     drive:found("strict", ("expected no warnings, got %d"):format(#warned))
   end
@@ -233,6 +255,7 @@ function lint.run(given)
     instructions = drive.worst.instructions, finding = finding,
     remarks = remarks, raised = raised, warnings = warned,
     coverage = coverage.summary(drive.lines), line_hits = drive.lines,
+    search = searched,
   }
 end
 

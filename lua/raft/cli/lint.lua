@@ -7,7 +7,9 @@
 -- test.
 
 local cli_coverage = require("raft.cli.coverage")
+local core = require("raft.core")
 local json = require("raft.support.json")
+local output = require("raft.support.output")
 local parsers = require("raft.cli.parsers")
 local shell = require("raft.support.shell")
 local warnings = require("raft.sim.warnings")
@@ -30,6 +32,11 @@ function cli_lint.add(parser, read)
   command:option("--limit-time", "Time limit for all tests.")
     :hidden_name("--time"):args(1):argname("TIME")
     :convert(named("--limit-time", parsers.duration)):default("10s")
+  command:option("--search", "Then search this long for calls that fail, and"
+    .. " save them as a spec.")
+    :args(1):argname("TIME"):convert(named("--search", parsers.duration))
+  command:option("--search-calls", "Search with at most so many calls.")
+    :args(1):argname("N"):convert(named("--search-calls", read.number))
   command:option("--replay", "Instead: try the file on the state and the latest"
     .. " commands in a member's directory.")
     :args(1):argname("DIR"):convert(named("--replay", parsers.directory))
@@ -55,6 +62,10 @@ local function finding_line(report, given)
   if given.machine_options then
     options = " --machine-options "
       .. shell.typed(json.encode(given.machine_options.value))
+  end
+  if report.search then
+    options = ("%s --search-calls %d"):format(options,
+      math.max(report.search.calls, 1))
   end
   if given.min_coverage then
     options = ("%s --min-coverage %g"):format(options, given.min_coverage)
@@ -101,16 +112,48 @@ local function counts(report)
   return text
 end
 
+local function save_spec(console, report)
+  local finding = report.finding
+  local name = report.machine:match "[^/]*$":gsub("%.lua$", "")
+  if core.file_look "spec/" then
+    name = "spec/" .. name
+  end
+  local path, message = output.create(name .. "_found_spec.lua", finding.spec)
+  finding.saved = path
+  if not path then
+    console.err(("luaraft lint: this spec cannot be saved: %s\n%s"):format(
+      message, finding.spec))
+  end
+end
+
+local function saved_line(finding)
+  if not finding.saved then
+    return ""
+  end
+  local text = ("  saved: %s (calls: %d)\n"):format(finding.saved,
+    finding.calls)
+  if finding.is_confirmed then
+    return text
+  end
+  return text .. "  that spec does not show this failure; does the machine keep"
+    .. " state outside its snapshot?\n"
+end
+
 local function as_text(console, report, given)
   for _, remark in ipairs(report.remarks) do
     console.out(("remark: %s: %s\n"):format(remark.place, remark.text))
   end
   console.out(warnings.text(report.warnings))
+  if report.search then
+    console.out(("search: %d calls in %.1f s; to repeat it: --seed %d"
+      .. " --search-calls %d\n"):format(report.search.calls,
+      report.search.seconds, report.seed, math.max(report.search.calls, 1)))
+  end
   if report.ok or report.finding.kind == "coverage" then
     console.out(require("raft.coverage").text(report.coverage))
   end
   if report.finding then
-    console.out(finding_line(report, given))
+    console.out(finding_line(report, given) .. saved_line(report.finding))
     if report.commands == 0 then -- the machine could not be loaded
       return
     end
@@ -148,7 +191,8 @@ function cli_lint.run(console, given)
   local report, message = require("raft.lint").run {
     machine = given.machine, commands = given.commands, seed = given.seed,
     time = given.limit_time, sandbox = not given.no_sandbox,
-    strict = given.strict,
+    strict = given.strict, progress = progress,
+    search = given.search, search_calls = given.search_calls,
     machine_options = given.machine_options and given.machine_options.value,
   }
   progress(nil)
@@ -161,6 +205,9 @@ function cli_lint.run(console, given)
   report.line_hits = nil
   if problem and report.ok then
     report.ok, report.finding = false, { kind = "coverage", text = problem }
+  end
+  if report.finding and report.finding.spec then
+    save_spec(console, report)
   end
   if given.json then
     as_json(console, report)

@@ -255,6 +255,14 @@ function Commands:note(command, result, caller)
   end
 end
 
+--- Forgets all earlier calls, for a machine that starts afresh.
+function Commands:forget()
+  self.handlers, self.asked = Handlers.new(self.handlers), nil
+  if self.source then
+    request(self, ("0"):rep(16), { forget = true })
+  end
+end
+
 --- Records the outcome of a query. self.refusal holds the first error message,
 -- and becomes false once any query has succeeded.
 ---@param status string "ok" or an error code

@@ -73,6 +73,19 @@ function Drive.new(path, options)
   }, Drive)
 end
 
+--- Returns the options for bare.open.
+---@param number integer of the instance
+---@return table
+function Drive:machine_options(number)
+  return {
+    machine = self.path, sandbox = self.options.sandbox,
+    options = self.options.machine_options,
+    instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
+    unsteady = self.options.seed * 1000 + number,
+    lines = true,
+  }
+end
+
 --- Creates an instance of the machine. Without a sandbox, Lua's libraries are
 -- made to behave differently in each instance, to expose nondeterminism
 -- (machine/nondeterminism.lua).
@@ -82,13 +95,8 @@ end
 ---@return string? message
 function Drive:open(code, number)
   self.opened = self.opened + 1
-  local handle, message = bare.open({
-    machine = self.path, sandbox = self.options.sandbox,
-    options = self.options.machine_options,
-    instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
-    unsteady = self.options.seed * 1000 + self.opened,
-    lines = true,
-  }, code and { code = code, number = number })
+  local handle, message = bare.open(self:machine_options(self.opened),
+    code and { code = code, number = number })
   if handle then
     self.handles[#self.handles + 1] = handle
   end

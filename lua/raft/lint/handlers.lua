@@ -29,7 +29,8 @@ local GUESSES = {
   { { "" }, { "a", "b", "c" } },
 }
 
----@param description raft.machine.Description? nil: the machine does not load
+---@param description raft.machine.Description|raft.lint.Handlers|nil nil: the
+--- machine does not load
 ---@return raft.lint.Handlers
 function Handlers.new(description)
   local known = description or { command = {}, question = {} }
@@ -51,9 +52,10 @@ end
 
 --- Returns the handler of a command, if the machine is a service that has it.
 ---@param command any
+---@param noun "command"|"question"|nil
 ---@return raft.machine.Handler?
-function Handlers:find(command)
-  for _, handler in ipairs(self.command) do
+function Handlers:find(command, noun)
+  for _, handler in ipairs(self[noun or "command"]) do
     if type(command) == "table" and command[1] == handler.name then
       return handler
     end

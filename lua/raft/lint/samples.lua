@@ -11,6 +11,7 @@ local ordered = require "raft.ordered"
 ---@class raft.lint.Samples
 ---@field successes table<string, table[]> the latest of each command. Each has
 --- the texts and numbers of the call and its answer, by name
+---@field names string[] the keys of 'successes', sorted
 ---@field random raft.support.Random of the call that is being made
 ---@field used table<string, any> that call's values so far, by name
 ---@field sources table<string, table> a success of each command, for that call
@@ -33,7 +34,7 @@ local ANYTHING = { "a", "", 0, 1.5, true, false, {}, { "a", 2 }, { a = 1 } }
 
 ---@return raft.lint.Samples
 function Samples.new()
-  return setmetatable({ successes = {} }, Samples)
+  return setmetatable({ successes = {}, names = {} }, Samples)
 end
 
 local function collect(success, name, value)
@@ -61,6 +62,9 @@ function Samples:note(handler, command, answer, caller)
   success[handler.name] = success[ANSWER] or success[handler.name]
   table.insert(list, 1, success)
   self.successes[handler.name], list[KEPT + 1] = list, nil
+  if #list == 1 then
+    self.names = ordered.keys(self.successes)
+  end
 end
 
 local function one_in(self, count)
@@ -88,8 +92,8 @@ end
 -- Returns a fitting value that has this name in a recent success, if any.
 local function earlier(self, wanted, name)
   local found = {}
-  for _, list in ordered.pairs(self.successes) do
-    local success = pick(self, list)
+  for _, command in ipairs(self.names) do
+    local success = pick(self, self.successes[command])
     if fits(wanted, success[name]) then
       found[#found + 1] = success
     end
@@ -215,8 +219,8 @@ end
 function Samples:call(handler, random)
   self.random, self.used, self.model, self.room = random, {}, nil, ROOM
   self.sources = {}
-  for name, list in ordered.pairs(self.successes) do
-    self.sources[name] = pick(self, list)
+  for _, name in ipairs(self.names) do
+    self.sources[name] = pick(self, self.successes[name])
   end
   self.own = one_in(self, 3) and self.sources[handler.name] or nil
   for _, wanted in ipairs(handler.types) do

@@ -8,6 +8,7 @@
 --   apply  {}          calls class.commands(random, earlier)
 --   apply  { noted = { command = …, answer = …, caller = … } }
 --                      adds a success for 'earlier'
+--   apply  { forget = true }  drops all successes
 
 local loading = require "raft.machine.loading"
 
@@ -131,6 +132,9 @@ function generator.of(class, loader)
   local function apply(_, request, entry)
     if request.noted then
       return note(successes, request.noted)
+    elseif request.forget then
+      successes = {}
+      return nil
     end
     return draw(class, successes, entry.random)
   end

@@ -46,6 +46,14 @@ describe("scripts/bench counts #once #full", function ()
   end)
 end)
 
+describe("scripts/bench search #once #full", function ()
+  it("prints the calls per second of two services", function ()
+    local code, out = Cluster.sh "scripts/bench search 100ms"
+    assert.equal(0, code, out)
+    assert.matches("template +[1-9]%d* +100.0%%\n  exchange +[1-9]", out)
+  end)
+end)
+
 describe("scripts/bench growth #once #full", function ()
   it("prints the cost of a put without and with its client", function ()
     local code, out = Cluster.sh "scripts/bench growth members"

@@ -1,0 +1,208 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The search of luaraft lint must save a short spec that fails in raft.unit,
+-- and that passes once the mistake is mended.
+
+local Drive = require "raft.lint.drive"
+local Player = require "raft.lint.search.player"
+local command_line = require "spec.support.command_line"
+local files = require "spec.lua.unit.files"
+local input = require "raft.support.input"
+local lint = require "raft.lint"
+local raft = require "raft"
+local search = require "raft.lint.search"
+
+local function drive_of(path, calls, options)
+  return Drive.new(path, { machine = path, seed = 1, sandbox = true,
+    search_calls = calls, machine_options = options })
+end
+
+local function write(path, text)
+  local file = assert(io.open(path, "w"))
+  file:write(text)
+  file:close()
+end
+
+local function run_spec(text)
+  local function call(_, body) body() end
+  local compile = rawget(_G, "loadstring") or load
+  return pcall(assert(compile("local describe, it = ...\n" .. text)), call,
+    call)
+end
+
+-- A ticket allows too many rides. %s makes its id.
+local TICKETS = [[
+  function S:init() self.state, self.n = {}, 0 end
+  function S.command:buy()
+    self.n = self.n + 1
+    local id = %s
+    self.state[id] = 0
+    return { id = id }
+  end
+  function S.command:use(id)
+    if not self.state[id] then self:refuse("unknown", "no such ticket") end
+    if WRONG or self.state[id] < 4 then self.state[id] = self.state[id] + 1 end
+  end
+  service.invariant(S, "four rides", function(self)
+    for _, rides in pairs(self.state) do assert(rides <= 4) end
+  end)
+  function S.commands(random, earlier)
+    local ticket = earlier "buy"
+    return ticket and random(3) == 1 and { "use", ticket.id } or { "buy" }
+  end]]
+
+-- Each row: a name, the kind of finding, the calls of the spec, a part of the
+-- spec, and the service.
+local MISTAKES = {
+  { "counted ids", "invariant", 6, "answer1.id", TICKETS:format "self.n" },
+  { "tokens", "invariant", 6, "answer1.id", TICKETS:format "self:token()" },
+  { "random ids", "invariant", 6, "answer1.id",
+    TICKETS:format '"t" .. math.random(1e9)' },
+  { "a rare random number", "error", 1, "unit:seed(", [[
+    function S.command:roll() assert(math.random(300) > 1 or not WRONG) end]] },
+  { "a timer of a month", "error", 2, "unit:advance(", [[
+    function S.command:lend() self:after("30d", "due") end
+    function S.timer:due() assert(not WRONG) end]] },
+  { "a question after another warning", "error", 2, "allow = {", [[
+    function S.command:set() self.x = 1; self:refuse("no", "no") end
+    function S.question:get() assert(not (self.x and WRONG)) end]] },
+  { "a caller and an option", "error", 1, '{ caller = "bob" }', [[
+    require("raft.callers").test_as(S, { "ann", "bob" })
+    function S.command:enter()
+      assert(not WRONG or self:caller() ~= service.option(self, "boss"))
+    end]], options = { boss = "bob" } },
+  { "the guard of a waiter", "error", 2, '"line.try"', [[
+    function S.ready:take()
+      assert(not (WRONG and self.at == self:time()))
+      return false, "door"
+    end
+    function S.command:take() end
+    function S.command:ring() self.at = self:time(); self:wake "door" end]] },
+  { "an endless loop #full", "halts", 1, "does not halt", [[
+    function S.command:spin() while WRONG do local _ = 1 end end]] },
+  { "an endless atomic loop #full", "runaway", 1, "ends each call", [[
+    function S.command:spin() while WRONG do local _ = 1 end end]],
+    head = 'require "raft.atomic"\n' },
+}
+
+describe("the search of lint #slow", function()
+  after_each(files.remove)
+
+  for _, row in ipairs(MISTAKES) do
+    it("saves a spec for a mistake with " .. row[1], function()
+      local path = files.service(row[5])
+      local text = (row.head or "") .. input.read(path)
+      write(path, (text:gsub("WRONG", "true")))
+      local drive = drive_of(path, 5000, row.options)
+      search.run(drive)
+      local found = assert(drive.finding)
+      assert.same({ row[2], row[3], true },
+        { found.kind, found.calls, found.is_confirmed }, found.spec)
+      assert.matches(row[4], found.spec, 1, true)
+      assert.is_false((run_spec(found.spec)))
+      write(path, (text:gsub("WRONG", "false")))
+      assert(run_spec(found.spec))
+    end)
+  end
+
+  it("gives each entry the index, time and chance of raft.unit", function()
+    local path = files.service [[
+      local apply, on_tick = S.apply, S.on_tick
+      local function log(self, entry)
+        table.insert(self.log, { entry.index, entry.time, entry.elapsed or -1,
+          self.log[1] and entry.random(1e9) })
+      end
+      function S:init() self.log = {} end
+      function S:apply(command, e) log(self, e) return apply(self, command, e)
+      end
+      function S:on_tick(entry) log(self, entry) on_tick(self, entry) end
+      function S.command:after(n) self:after(n .. "ms", "ring", n) end
+      function S.command:at(n) self:at(self:time() + n * 700, "ring", n) end
+      function S.timer:ring(n)
+        if n > 1 then self:after("1ms", "ring", n - 1) end
+      end
+      function S.question:log() return { self.log, self:time() } end]]
+    local player, unit = Player.new(drive_of(path)), raft.unit(path)
+    local random = require("raft.support.random").new(1)
+    player:reset()
+    for seed = 1, 40 do
+      local name = ({ "after", "at" })[random:number(4)]
+      unit:seed(seed)
+      if name then
+        local command = { name, random:number(30) }
+        assert(player:play { verb = "propose", value = command, seed = seed })
+        unit:propose(command)
+      else
+        local _, us = player:play { verb = "advance", seed = seed,
+          value = random:number(40) * 1000 }
+        unit:advance(us .. "us")
+      end
+    end
+    assert.same({ unit:query { "log" } },
+      { player:play { verb = "query", value = { "log" }, seed = 1 } })
+    player:close()
+  end)
+
+  it("ends although a timer never lets time pass", function()
+    local drive = drive_of(files.service [[
+      function S.command:go() self:after(0, "again") end
+      function S.timer:again() self:after(0, "again") end]], 5)
+    assert.equal(5, search.run(drive).calls)
+  end)
+
+  it("says so if a spec cannot show the failure", function()
+    local drive = drive_of(files.service [[
+      local calls = 0
+      function S.command:go() calls = calls + 1; assert(calls < 500) end]], 999)
+    search.run(drive)
+    assert.is_false(drive.finding.is_confirmed)
+  end)
+
+  it("repeats a timed run by its count, and adds its lines", function()
+    local function run(time, calls)
+      return lint.run { machine = "docs/examples/locks.lua", commands = 5,
+        time = "9s", search = time, search_calls = calls }
+    end
+    local now = 0
+    local clock = stub(os, "clock", function()
+      now = now + 1
+      return now
+    end)
+    finally(function() clock:revert() end)
+    local timed = run "20s"
+    assert.is_true(timed.ok)
+    assert.same(timed.line_hits, run(nil, timed.search.calls).line_hits)
+    assert.not_same(timed.line_hits, run().line_hits)
+  end)
+
+  it("never overwrites a file", function()
+    local path = files.service [[
+      function S.command:go() self.x = 1; print "noise" end
+      service.invariant(S, "no x", function(self) return not self.x end)]]
+    local output = require "raft.support.output"
+    local create, own = output.create, files.machine "-- mine"
+    output.create = function(_, text) return create(own, text) end
+    local second = own:gsub("%.lua$", "-2.lua")
+    finally(function()
+      output.create = create
+      os.remove(second)
+    end)
+    local code, out = command_line.run { "lint", path, "--search", "1h" }
+    assert.equal(1, code)
+    assert.matches("again: [^\n]* %-%-search%-calls %d", out)
+    assert.matches("saved: " .. second, out, 1, true)
+    assert.equal("-- mine", input.read(own))
+    assert.matches('unit:propose({ "go" })', input.read(second), 1, true)
+  end)
+end)
+
+describe("lint", function()
+  after_each(files.remove)
+
+  it("does not take a failing digest() for a missing one", function()
+    local report = lint.run { commands = 1, machine = files.service [[
+      function S.command:go() end
+      function S:digest() error "the order has no method of payment" end]] }
+    assert.equal("state", report.finding.kind)
+  end)
+end)
