@@ -205,3 +205,8 @@ void replica_perform (struct replica *replica) {
     perform_one (replica, &effects[i]);
   }
 }
+
+void replica_seed_entries (struct replica *replica, uint32_t seed) {
+  raft_assert (replica->options.is_punctual);
+  replica->entry_seed = ((uint64_t)seed << 32) - replica_last (replica);
+}

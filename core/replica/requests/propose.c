@@ -289,8 +289,3 @@ void replica_inherit_commands (struct replica *replica) {
     }
   }
 }
-
-void replica_seed_entries (struct replica *replica, uint32_t seed) {
-  raft_assert (replica->options.is_punctual);
-  replica->entry_seed = ((uint64_t)seed << 32) - replica_last (replica);
-}
