@@ -67,7 +67,11 @@ function shrink.run(player, steps, handlers, progress)
       -- Pairs overlap, since a step and its undoing can only go together.
       last = math.min(size == 2 and last or first, #steps) - 1
     end
-    size = size == 1 and #steps < before and 2 or math.floor(size / 2)
+    if size == 3 or size == 1 and #steps < before then
+      size = 2
+    else
+      size = math.floor(size / 2)
+    end
   end
   player:reset(true)
   return play(player, steps, 0, 0)
