@@ -39,9 +39,12 @@ local function is_likely(handlers, step, key, origin)
     end
     key = handler.parameters[key - 1]
   end
-  -- The command that makes ids takes none.
-  return not (handler and handler.name == origin.name)
-    and (key == origin.field or not origin.field or origin.field == "id")
+  if key == (origin.field or "id") then
+    return true
+  elseif handler and (handler.types or handler.name == origin.name) then
+    return false
+  end
+  return not origin.field or origin.field == "id"
 end
 
 --- Returns a function that copies the value of the step at a position. An
