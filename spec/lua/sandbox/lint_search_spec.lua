@@ -37,7 +37,7 @@ local TICKETS = [[
     self.n = self.n + 1
     local id = %s
     self.state[id] = 0
-    return { id = id }
+    return { id = id, is_late = self.n > 5 }
   end
   function S.command:use(id)
     if not self.state[id] then self:refuse("unknown", "no such ticket") end
@@ -48,7 +48,10 @@ local TICKETS = [[
   end)
   function S.commands(random, earlier)
     local ticket = earlier "buy"
-    return ticket and random(3) == 1 and { "use", ticket.id } or { "buy" }
+    if ticket and ticket.is_late and random(3) > 1 then
+      return { "use", ticket.id }
+    end
+    return { "buy" }
   end]]
 
 -- Each row: a name, the kind of finding, the calls of the spec, a part of the
