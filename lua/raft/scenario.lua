@@ -143,7 +143,7 @@ end
 -- option 'of'). If the recording omits one of them, the original's value
 -- applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
-              "concurrency", "bug", "nemesis", "expect" }
+              "concurrency", "bug", "nemesis", "expect", "unchecked" }
 
 -- Returns the scenario's options, including those inherited from the original
 -- scenario of a recording (the option 'of'). Also returns the scenario whose
@@ -219,6 +219,7 @@ local function run_once(self, given)
   end
   if ran then
     result.nodes = run.count_of(runtime.flat)
+    runtime.handle:add_findings(result)
     watched.conclude(result, watched.most(read, asked.strict))
     if result.line_hits then
       require("raft.coverage").add(result.line_hits, runtime.versions.files)

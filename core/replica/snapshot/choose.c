@@ -435,11 +435,16 @@ static int begin_with (struct replica *replica) {
   replica->snapshots->index = head->index;
   replica->snapshots->time = head->time;
   replica->snapshots->bytes = head->size;
+  replica->snapshots->is_interim = head->log_bytes > 0;
+  replica_snapshots_on_applied (replica, head->log_bytes);
   replica->snapshots->previous
     = replica->snapshots->opening.count > 0
         ? replica->snapshots->opening
             .listed[replica->snapshots->opening.count - 1]
         : 0;
+  if (replica->snapshots->is_interim) {
+    replica->snapshots->previous = head->regular; /* a crash may leave others */
+  }
   if (replica->snapshots->restore.wants_machine) {
     replica_machine_was_reset (replica);
   }

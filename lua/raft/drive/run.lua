@@ -7,12 +7,14 @@
 
 local Commands = require "raft.lint.commands"
 local core = require "raft.core"
+local draw_steps = require("raft.drive.steps").draw
 local evidence = require "raft.scenario.evidence"
 local files = require "raft.machine.files"
 local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
 local show = require("raft.lint.drive").show
+local stderr = require "raft.support.warnings"
 local warnings = require "raft.sim.warnings"
 
 ---@class DriveReport
@@ -245,18 +247,59 @@ end
 
 -- ---- the run ---------------------------------------------------------------
 
+-- A short run goes on to its first success, for at most so many steps.
+local TRIES_MAX = 40
+local REAL_SLEEP = "300ms"
+local REAL_BURST = 6 -- calls for each drawn one, as faults take much time
+
+local function perform(self, step)
+  table.insert(self.report.steps, step)
+  if step[1] == "sleep" then
+    sleep(self, quantity.duration(step[2]))
+  else
+    local generator = random.new(step[2] --[[@as integer]])
+    self.cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
+    STEPS[step[1]](self, generator)
+  end
+end
+
 ---@param steps DriveStep[]
 function Run:play(steps)
   local cluster = self.cluster
   cluster:await_leader()
-  for number, step in ipairs(steps) do
-    self.report.steps[number] = step
-    if step[1] == "sleep" then
-      sleep(self, quantity.duration(step[2]))
-    else
-      local generator = random.new(step[2] --[[@as integer]])
-      cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
-      STEPS[step[1]](self, generator)
+  for _, step in ipairs(steps) do
+    if step[1] == "sleep" and cluster.handle.kind == "processes" then
+      stderr.once(("a step sleeps for %s of real time; luaraft sim skips it")
+        :format(step[2]))
+    end
+    perform(self, step)
+  end
+end
+
+local function perform_real(self, step)
+  local word = step[1]
+  perform(self, word == "sleep" and { word, REAL_SLEEP } or step)
+  if word == "call" or word == "ask" then
+    for _ = 2, REAL_BURST do
+      table.insert(self.report.steps, step)
+      STEPS[word](self, self.commands.generator)
+    end
+  end
+end
+
+--- Performs random steps on real members, where no time can be skipped.
+---@param us integer for how long
+function Run:play_for(us)
+  local cluster, report = self.cluster, self.report
+  cluster:await_leader()
+  local ends = cluster:now() + us
+  while true do
+    for _, step in ipairs(draw_steps(cluster)) do
+      local has_tried = report.counts.succeeded > 0 or report.steps[TRIES_MAX]
+      if has_tried and cluster:now() >= ends then
+        return
+      end
+      perform_real(self, step)
     end
   end
 end

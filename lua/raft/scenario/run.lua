@@ -288,7 +288,13 @@ local function replay(self, read, handle)
           and handle:run_for(LAST_CALLS_US / 100) do -- luacheck: ignore
     end
   end
-  return verdict.of_replay(handle, read, self.place)
+  local result = verdict.of_replay(handle, read, self.place)
+  if result.ok and read.unchecked then
+    result.ok = false
+    result.unknown = ("the recorded run did not pass (%s), and a replay cannot"
+      .. " check that: run the original again"):format(read.unchecked)
+  end
+  return result
 end
 
 -- Completes a verdict. The observer of a program may still fail a run in which
@@ -310,10 +316,12 @@ function run.play(self, read, runtime)
   end
   local cluster = new_cluster(self, read, runtime)
   run_processes(cluster, read)
+  local result
   if is_cut_short(runtime.handle) then
-    return interrupted_verdict(cluster, read), cluster
+    result = interrupted_verdict(cluster, read)
+  else
+    result = verdict.of_cluster(cluster, read)
   end
-  local result = verdict.of_cluster(cluster, read)
   if read.conclude then -- of raft.drive
     read.conclude(result)
   end

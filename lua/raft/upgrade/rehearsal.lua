@@ -35,7 +35,7 @@ local version = require "raft.upgrade.version"
 
 local rehearsal = {}
 
-local need = player.need
+local need, save = player.need, player.save
 
 rehearsal.COMMANDS = 500 -- how many commands are compared by default
 local SHOWN = 10 -- maximum number of differences in a report
@@ -94,7 +94,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@param last integer
 ---@param fn fun(entry: table)
 local function each_entry(run, after, last, fn)
-  need(run.directory:each({ from = after + 1, to = last, raw = true }, fn))
+  player.each(run.directory, after, last, fn, run.given.on_progress)
 end
 
 -- Scans the log for the machine's first version and for the latest commands of
@@ -103,6 +103,7 @@ end
 local function survey(run)
   local log, most = run.directory.log, run.given.commands or rehearsal.COMMANDS
   local latest, count, trusted = {}, 0, 0
+  run.starts = player.starts(run.directory)
   each_entry(run, 0, log.last, function(entry)
     if entry.kind == "command" or entry.kind == "tick" then
       count = count + 1
@@ -115,7 +116,6 @@ local function survey(run)
       trusted = run.first and count > 0 and entry.index or 0
     end
   end)
-  run.starts = player.starts(run.directory)
   -- Prefers snapshots taken after the machine's code was first stored in the
   -- log, because earlier commands may have been applied by different code.
   while run.starts[2] and run.starts[1] < trusted do
@@ -153,21 +153,6 @@ local function check_unversioned(run)
     .. " has no hash of all results: try another member", "not_found")
   return { machine = run.given.machine, version = 0, first = from + 1,
     last = to, commands = count, matches = old.sessions:hash() == stored }
-end
-
----@param machine raft.core.Machine
----@return string[]? pieces nil: the machine takes no snapshots
-local function save(machine)
-  local ok, message, why = machine:snapshot()
-  if why == "no_method" then
-    return nil
-  end
-  need(ok, message, why)
-  local pieces = {}
-  repeat
-    pieces[#pieces + 1] = need(machine:pull())
-  until pieces[#pieces] == ""
-  return pieces
 end
 
 -- Converts the final state to the new code and measures the time. Then takes
