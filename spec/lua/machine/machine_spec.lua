@@ -121,7 +121,7 @@ describe("machine: requests", function()
     assert.equal(probe.checksum(encoded, 0), one)
     local hash, message, code = digest_of "query = nil"
     assert.is_nil(hash)
-    assert.equal("apply_failed", code)
+    assert.equal("no_method", code)
     assert.truthy(message:find("no method 'digest' or 'snapshot'", 1, true))
   end)
 

@@ -48,8 +48,11 @@ local TICKS_MAX = 100 -- at one instant
 ---@param drive raft.lint.Drive
 ---@return raft.search.Player
 function Player.new(drive)
-  return setmetatable({ drive = drive, options = drive:machine_options(0) },
-    Player)
+  local options, known = drive:machine_options(0), coverage.summary(drive.lines)
+  if known and known.ran == known.lines then
+    options.lines = false -- counting takes a quarter of the time
+  end
+  return setmetatable({ drive = drive, options = options }, Player)
 end
 
 local function failure_of(handle)
