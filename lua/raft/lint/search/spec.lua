@@ -82,12 +82,15 @@ local function fails(player, body)
   options.quiet = true
   local run = (rawget(_G, "loadstring") or load)("local raft, unit = ...; "
     .. body)
+  if not run then
+    return false -- it has more local variables than Lua allows
+  end
   local ok, message = pcall(function()
     run(require "raft", unit.open(player.drive.path, options))
   end)
   local failure = player.failure
   -- The line at which a limit is reached may differ.
-  return run and not ok and (failure.key == failure.kind
+  return not ok and (failure.key == failure.kind
     or tostring(message):find(failure.text, 1, true) ~= nil)
 end
 
