@@ -170,6 +170,8 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   lua_setfield (L, -2, "compiled");
   lua_pushcfunction (L, machine_rewritten);
   lua_setfield (L, -2, "rewritten");
+  machine_push_searcher (L);
+  lua_setfield (L, -2, "search");
   lua_pushcfunction (L, machine_count_file);
   lua_setfield (L, -2, "count_file");
   host = lua_gettop (L);
