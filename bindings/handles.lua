@@ -74,7 +74,7 @@
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table
 ---@field warnings fun(self): string[]?
----@field watch fun(self)
+---@field watch fun(self, is_brief: boolean?)
 ---@field notes fun(self): table[]
 ---@field broken fun(self): string?
 ---@field shape fun(self, other: string?): string?
@@ -183,6 +183,7 @@
 ---@field run_for fun(self, us: integer): boolean
 ---@field step fun(self): boolean
 ---@field tick fun(self, id: integer)
+---@field seed_entries fun(self, id: integer, seed: integer)
 ---@field view fun(self, id: integer): string?, string?, string?
 
 --- One method for each action of core/sim/schedule/action.c.

@@ -53,7 +53,6 @@ local SLOW = 1000000 -- a command with more instructions is reported as slow
 -- If more than this fraction of the commands fail, the lint fails, because too
 -- little of the machine was tested.
 local FAILING = 0.9
-local NO_METHOD = "has no method"
 
 -- Errors that reveal a bug in the machine. Each row is { substring of the error
 -- message, kind of finding, explanation }.
@@ -74,6 +73,19 @@ function Drive.new(path, options)
   }, Drive)
 end
 
+--- Returns the options for bare.open.
+---@param number integer of the instance
+---@return table
+function Drive:machine_options(number)
+  return {
+    machine = self.path, sandbox = self.options.sandbox,
+    options = self.options.machine_options,
+    instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
+    unsteady = self.options.seed * 1000 + number,
+    lines = true,
+  }
+end
+
 --- Creates an instance of the machine. Without a sandbox, Lua's libraries are
 -- made to behave differently in each instance, to expose nondeterminism
 -- (machine/nondeterminism.lua).
@@ -83,13 +95,8 @@ end
 ---@return string? message
 function Drive:open(code, number)
   self.opened = self.opened + 1
-  local handle, message = bare.open({
-    machine = self.path, sandbox = self.options.sandbox,
-    options = self.options.machine_options,
-    instructions = INSTRUCTIONS_MAX, memory = 256 * 1024 * 1024,
-    unsteady = self.options.seed * 1000 + self.opened,
-    lines = true,
-  }, code and { code = code, number = number })
+  local handle, message = bare.open(self:machine_options(self.opened),
+    code and { code = code, number = number })
   if handle then
     self.handles[#self.handles + 1] = handle
   end
@@ -224,14 +231,13 @@ function Drive:state_of(handle, index)
   if self.stateless then
     return false
   end
-  local hash, message = handle:digest()
-  ---@cast message string
-  self.stateless = not hash and message:find(NO_METHOD, 1, true) ~= nil
+  local hash, message, code = handle:digest()
+  self.stateless = code == "no_method"
   if hash or self.stateless then
     return hash or false
   end
   return self:found("state", "after this command the state cannot be put into a"
-    .. " snapshot: " .. message:gsub("^.*the machine's answer ", "it "), index)
+    .. " snapshot: " .. bare.reason(message), index)
 end
 
 --- Compares a machine instance's result with that of the first instance, which

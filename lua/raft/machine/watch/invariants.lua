@@ -87,9 +87,10 @@ function invariants.new(watcher)
   local running = watcher.library.running
   local all = watcher.library.invariants_of(watcher.class)
   local survey, styles = Survey.new(watcher), {}
+  local skips_undone = watcher.host.is_brief and watcher.host.is_atomic
 
   local function check_all(instance, call)
-    if call.kind == "question" then
+    if call.kind == "question" or skips_undone and call.is_refused then
       return
     elseif call.kind == "restore" or call.kind == "upgrade" then
       running.begin()
@@ -97,7 +98,8 @@ function invariants.new(watcher)
     local was_reading = running.is_reading
     running.is_reading = true
     for _, invariant in ipairs(all) do
-      local before = survey:take(invariant, instance)
+      local before = not watcher.host.is_brief
+        and survey:take(invariant, instance)
       watcher.host.checking(invariant.name)
       check(watcher, invariant, instance, styles)
       watcher.host.checking(nil)
