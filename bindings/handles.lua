@@ -75,6 +75,7 @@
 ---@field status fun(self): table
 ---@field warnings fun(self): string[]?
 ---@field watch fun(self, is_brief: boolean?)
+---@field forget fun(self)
 ---@field notes fun(self): table[]
 ---@field broken fun(self): string?
 ---@field shape fun(self, other: string?): string?

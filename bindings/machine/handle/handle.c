@@ -48,7 +48,7 @@
 ** After watch (), notes () returns the list of what the watcher has noted
 ** (watch/notes.h), and broken () the text about a broken invariant, or nil.
 ** watch (true) looks only for broken invariants and errors, which is faster.
-** A further watch () forgets the notes, and which entries were watched.
+** forget () drops the notes, and which entries were watched.
 ** With the option 'lines', lines () and take_lines () return the hits of the
 ** user's lines (call/lines.h). */
 
@@ -475,10 +475,15 @@ static int machine_shape (lua_State *L) { /* see links/links.h */
 static int machine_watch (lua_State *L) {
   struct machine_handle *self = check (L);
   luaL_argcheck (L, self->is_lua, 1, "expected a machine in Lua");
-  machine_notes_free (&self->notes);
-  machine_notes_init (&self->notes);
   self->notes.is_brief = lua_toboolean (L, 2) != 0;
   binding_machine_watch (self->machine, &self->notes);
+  return 0;
+}
+
+static int machine_forget (lua_State *L) {
+  struct machine_handle *self = check (L);
+  machine_notes_free (&self->notes);
+  machine_notes_init (&self->notes);
   return 0;
 }
 
@@ -534,6 +539,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "warnings", machine_warnings },
                                     { "shape", machine_shape },
                                     { "watch", machine_watch },
+                                    { "forget", machine_forget },
                                     { "notes", machine_notes },
                                     { "broken", machine_broken },
                                     { "lines", machine_lines },

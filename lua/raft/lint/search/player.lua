@@ -172,6 +172,7 @@ function Player:reset(is_thorough)
     self.handle = assert(bare.open(self.options))
     self.image = image_of(self.handle)
   end
+  self.handle:forget()
   self.handle:watch(not is_thorough)
   self.failure, self.is_restless = nil, nil
   self.index, self.seed, self.seeded = OWN_ENTRIES, 0, 0
