@@ -42,6 +42,11 @@ local CASES = {
     words = seeds "scripts/chaos/everything.lua" },
   { name = "sim", unit = "a seed of the template", size = 1,
     words = seeds(SEATS) },
+  { name = "search", unit = "a call of lint's search", size = 2000,
+    words = function(size)
+      return { "scripts/luaraft", "lint", SEATS, "--commands=100",
+        "--limit-time=1h", "--search-calls=" .. size }
+    end },
 }
 
 ---@param case table
