@@ -63,7 +63,6 @@
 --- See machine/handle.c.
 ---@class raft.core.Machine
 ---@field lines fun(self): raft.coverage.File[]
----@field take_lines fun(self): table<integer, integer>
 ---@field apply fun(self, entries: table[]): table[]?, string?, string?, table?
 ---@field query fun(self, question: any, view: table?): string?, any, string?
 ---@field digest fun(self): string?, string?, string?

@@ -49,8 +49,7 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
   struct lua_machine *self = machine_of (L);
   if (debug->event == LUA_HOOKLINE) {
     if (counts_lines (self)) {
-      machine_lines_hit (L, self->given->lines, &self->counted_files, debug,
-                         self->counting);
+      machine_lines_hit (L, self->given->lines, &self->counted_files, debug);
     }
     if ((self->holes.events & LUA_MASKLINE) == 0) {
       return;

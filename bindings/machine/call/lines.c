@@ -15,17 +15,11 @@ struct file {
   size_t first, count;       /* of its places */
 };
 
-struct place {
-  uint64_t total, fresh;
-  size_t next; /* in the list of the places with fresh hits */
-};
-
 void machine_lines_init (struct machine_lines *lines) {
   raft_buffer_init (&lines->files, &raft_memory_plain);
   raft_buffer_init (&lines->texts, &raft_memory_plain);
   raft_buffer_init (&lines->places, &raft_memory_plain);
   raft_buffer_init (&lines->opened, &raft_memory_plain);
-  lines->fresh = 0;
 }
 
 void machine_lines_free (struct machine_lines *lines) {
@@ -41,8 +35,8 @@ static const struct file *file_at (const struct raft_buffer *files, size_t at) {
   return at < files->size / sizeof *all ? all + at : NULL;
 }
 
-static struct place *place_at (const struct machine_lines *lines, size_t at) {
-  return (struct place *)(void *)lines->places.data + at;
+static uint64_t *place_at (const struct machine_lines *lines, size_t at) {
+  return (uint64_t *)(void *)lines->places.data + at;
 }
 
 static const char *text_at (const struct machine_lines *lines, size_t at) {
@@ -73,12 +67,12 @@ static bool keep_text (lua_State *L, int index, struct machine_lines *lines,
 
 bool machine_lines_load (lua_State *L, struct machine_lines *lines,
                          struct raft_buffer *loaded) {
-  static const struct place line[PLACES_PER_LINE] = { { 0 } };
+  static const uint64_t line[PLACES_PER_LINE] = { 0 };
   size_t size;
   const char *name = luaL_checkstring (L, 1);
   const char *source = luaL_checklstring (L, 2, &size);
   const struct file *file;
-  struct file made = { .first = lines->places.size / sizeof (struct place) };
+  struct file made = { .first = lines->places.size / sizeof (uint64_t) };
   bool ok;
   for (size_t at = 0; (file = file_at (&lines->files, at)) != NULL; at++) {
     if (file->path - file->source == size + 1
@@ -93,7 +87,7 @@ bool machine_lines_load (lua_State *L, struct machine_lines *lines,
       ok = append (&lines->places, line, sizeof line);
     }
   }
-  made.count = lines->places.size / sizeof (struct place) - made.first;
+  made.count = lines->places.size / sizeof (uint64_t) - made.first;
   return ok && keep_text (L, 1, lines, &made.name)
          && keep_text (L, 2, lines, &made.source)
          && keep_text (L, 3, lines, &made.path)
@@ -102,8 +96,7 @@ bool machine_lines_load (lua_State *L, struct machine_lines *lines,
 }
 
 void machine_lines_hit (lua_State *L, struct machine_lines *lines,
-                        const struct raft_buffer *loaded, lua_Debug *event,
-                        enum machine_counting counting) {
+                        const struct raft_buffer *loaded, lua_Debug *event) {
   int line = event->currentline;
   size_t number = PLACES_PER_LINE * (size_t)line;
   const struct file *file;
@@ -116,25 +109,9 @@ void machine_lines_hit (lua_State *L, struct machine_lines *lines,
   for (size_t at = 0; (file = file_at (loaded, at)) != NULL; at++) {
     const char *name = text_at (lines, file->name);
     if (number < file->count && strcmp (name, event->source) == 0) {
-      struct place *place = place_at (lines, file->first + number);
-      place->total++;
-      if (counting != MACHINE_COUNT_TOTALS && place->fresh++ == 0) {
-        place->next = lines->fresh;
-        lines->fresh = file->first + number;
-      }
+      *place_at (lines, file->first + number) += 1;
       return;
     }
-  }
-}
-
-void machine_lines_take (lua_State *L, struct machine_lines *lines) {
-  lua_createtable (L, 0, 16);
-  while (lines->fresh != 0) {
-    struct place *place = place_at (lines, lines->fresh);
-    lua_pushinteger (L, (lua_Integer)place->fresh);
-    lua_rawseti (L, -2, (int)lines->fresh);
-    place->fresh = 0;
-    lines->fresh = place->next;
   }
 }
 
@@ -150,7 +127,7 @@ void machine_lines_push (lua_State *L, const struct machine_lines *lines) {
     lua_setfield (L, -2, "source");
     lua_newtable (L);
     for (size_t number = 0; number < file->count; number++) {
-      uint64_t total = place_at (lines, file->first + number)->total;
+      uint64_t total = *place_at (lines, file->first + number);
       if (total > 0) {
         lua_pushinteger (L, (lua_Integer)total);
         lua_rawseti (L, -2, (int)number);

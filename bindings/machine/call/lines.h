@@ -18,15 +18,13 @@
 struct machine_lines {
   struct raft_buffer files;  /* an array of struct file (lines.c) */
   struct raft_buffer texts;  /* their names, paths and sources */
-  struct raft_buffer places; /* an array of struct place, file after file */
+  struct raft_buffer places; /* an array of uint64_t, file after file */
   struct raft_buffer opened; /* the keys of machine_lines_repeats */
-  size_t fresh;              /* heads the list of places to take; 0: empty */
 };
 
 enum machine_counting {
   MACHINE_COUNT_ALL,
   MACHINE_COUNT_LOADING, /* all, in files that are yet to be announced */
-  MACHINE_COUNT_TOTALS,  /* machine_lines_take does not get these hits */
   MACHINE_COUNT_NOTHING
 };
 
@@ -42,10 +40,7 @@ bool machine_lines_load (lua_State *L, struct machine_lines *lines,
                          struct raft_buffer *loaded);
 /* Handles the event of a line hook. */
 void machine_lines_hit (lua_State *L, struct machine_lines *lines,
-                        const struct raft_buffer *loaded, lua_Debug *event,
-                        enum machine_counting counting);
-/* Pushes the hits since the last call, by a number for the file and place. */
-void machine_lines_take (lua_State *L, struct machine_lines *lines);
+                        const struct raft_buffer *loaded, lua_Debug *event);
 /* Pushes all hits, as a list of raft.coverage.File. */
 void machine_lines_push (lua_State *L, const struct machine_lines *lines);
 

@@ -49,8 +49,8 @@
 ** (watch/notes.h), and broken () the text about a broken invariant, or nil.
 ** watch (true) looks only for broken invariants and errors, which is faster.
 ** forget () drops the notes, and which entries were watched.
-** With the option 'lines', lines () and take_lines () return the hits of the
-** user's lines (call/lines.h). */
+** With the option 'lines', lines () returns the hits of the user's lines
+** (call/lines.h). */
 
 #include <string.h>
 
@@ -503,11 +503,6 @@ static int machine_lines (lua_State *L) {
   return 1;
 }
 
-static int machine_take_lines (lua_State *L) {
-  machine_lines_take (L, &check (L)->lines);
-  return 1;
-}
-
 static int machine_close (lua_State *L) {
   struct machine_handle *self = luaL_checkudata (L, 1, MACHINE);
   if (self->machine != NULL) {
@@ -543,7 +538,6 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "notes", machine_notes },
                                     { "broken", machine_broken },
                                     { "lines", machine_lines },
-                                    { "take_lines", machine_take_lines },
                                     { "reopen", machine_reopen },
                                     { "close", machine_close },
                                     { "__gc", machine_close },

@@ -111,7 +111,7 @@ static int host_checking (lua_State *L) {
   struct watcher *watcher = watcher_of (L);
   (void)snprintf (watcher->invariant, sizeof watcher->invariant, "%s",
                   luaL_optstring (L, 1, ""));
-  watcher->machine->counting = lua_isstring (L, 1) ? MACHINE_COUNT_TOTALS
+  watcher->machine->counting = lua_isstring (L, 1) ? MACHINE_COUNT_ALL
                                                    : MACHINE_COUNT_NOTHING;
   machine_reset_hook (L, watcher->machine);
   return 0;

@@ -200,26 +200,6 @@ return M
 ]])
   end)
 
-  it("are handed over once, without those of invariants", function()
-    local machine = open(SERVICE:format [[
-service.invariant(S, "long", function() for _ = 1, 99 do local _ = 1 end end)]])
-    local function most()
-      local found = 0
-      for _, count in pairs(machine:take_lines()) do
-        found = math.max(found, count)
-      end
-      return found
-    end
-    machine:watch()
-    apply(machine, { "add", 20 })
-    assert.equal(21, most())
-    assert.equal(0, most())
-    assert(machine:reopen())
-    apply(machine, { "add", 5 })
-    assert.equal(6, most())
-    machine:close()
-  end)
-
   it("change no count of instructions or steps #slow", function()
     for _, top in ipairs { "", 'require "raft.atomic" ' } do
       local counts = {}
