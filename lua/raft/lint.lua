@@ -13,6 +13,7 @@
 
 local Commands = require "raft.lint.commands"
 local Drive = require "raft.lint.drive"
+local core = require "raft.core"
 local coverage = require "raft.coverage"
 local random = require "raft.support.random"
 local lint_source = require "raft.lint.source"
@@ -146,7 +147,13 @@ end
 local function maybe_search(drive, given)
   if (given.search or given.search_calls)
      and (not drive.finding or IS_SEARCHED[drive.finding.kind]) then
-    return require("raft.lint.search").run(drive)
+    core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
+    local ok, result = pcall(require("raft.lint.search").run, drive)
+    core.sim_interrupt(false)
+    if not ok then
+      error(result, 0)
+    end
+    return result
   end
 end
 
@@ -199,7 +206,7 @@ end
 --- log index, 'caller' is its caller, and 'shown' is the command as JSON.
 --- A finding of the search has the text of a 'spec' with so many 'calls', and
 --- 'is_confirmed' if that spec fails.
----@field search { calls: integer, seconds: number }?
+---@field search { calls: integer, seconds: number, interrupted: true? }?
 ---@field machine string path of the machine's file
 ---@field seed integer
 ---@field commands integer number of commands applied to the three machine
@@ -232,13 +239,13 @@ function lint.run(given)
   if given.sandbox and drive.handles[1] then
     drive.watchers:note(slips.find(drive.handles[1]))
   end
+  local searched = ran and maybe_search(drive, given) or nil
   local warned, raised = drive.watchers:conclude(drive.finding)
   drive:close()
   commands:close()
   if not ran then
     error(problem, 0)
   end
-  local searched = maybe_search(drive, given)
   if given.strict and warned[1] and not drive.finding then
     drive:found("strict", ("expected no warnings, got %d"):format(#warned))
   end

@@ -214,6 +214,10 @@ function cli_lint.run(console, given)
   else
     as_text(console, report, given)
   end
+  if report.ok and report.search and report.search.interrupted then
+    console.err "luaraft lint: interrupted\n"
+    return require("raft.cli").INTERRUPTED
+  end
   return report.ok and 0 or 1
 end
 

@@ -6,10 +6,14 @@
 -- undo each other and states stay shallow. So rounds differ: some ration a few
 -- commands, some repeat calls, and time passes at different rates.
 --
+-- Looking for warnings is slow. So only a round that has reached something new
+-- is played a second time for them.
+--
 -- The clock only ends the search, so a seed and a count of calls repeat it.
 
 local Commands = require "raft.lint.commands"
 local Player = require "raft.lint.search.player"
+local core = require "raft.core"
 local shrink = require "raft.lint.search.shrink"
 local spec = require "raft.lint.search.spec"
 
@@ -35,6 +39,8 @@ local CLOCK_EVERY = 16 -- calls
 ---@field waiters table[] of this round: the 'command', 'ticket' and 'caller'
 ---@field quotas table<table, integer> successes left in this round, by handler
 ---@field haste integer how many of 32 steps of this round let time pass
+---@field reached table<any, true> lines, and handlers that have succeeded
+---@field is_new boolean? this round has added to 'reached'
 ---@field offset integer of the seeds
 ---@field calls integer
 ---@field calls_max number
@@ -47,6 +53,13 @@ end
 
 local function is_over(self)
   return self.player.failure or self.message or self.calls >= self.calls_max
+    or core.sim_interrupted()
+end
+
+local function reach(self, key)
+  if key and not self.reached[key] then
+    self.reached[key], self.is_new = true, true
+  end
 end
 
 local function has_room(self)
@@ -116,6 +129,7 @@ local function note_success(self, step, answer)
   elseif name ~= "line.leave" then
     self.commands:note(command, answer, step.caller)
     local handler = self.commands.handlers:find(command)
+    reach(self, handler)
     if self.quotas[handler] then
       self.quotas[handler] = self.quotas[handler] - 1
     end
@@ -130,6 +144,8 @@ local function play(self, step)
   self.steps[#self.steps + 1], self.calls = step, self.calls + 1
   if ok and step.verb == "propose" then
     note_success(self, step, answer)
+  elseif ok and step.verb == "query" then
+    reach(self, self.commands.handlers:find(step.value, "question"))
   end
   if self.calls % CLOCK_EVERY == 0 then
     self.check_clock()
@@ -174,6 +190,26 @@ local function run_round(self)
   end
 end
 
+local function maybe_look_for_warnings(self, drive)
+  local player = self.player
+  for _, file in ipairs(player.handle:lines()) do
+    for place in pairs(file.hits) do
+      reach(self, file.name .. place)
+    end
+  end
+  if self.is_new and not player.failure then
+    self.is_new = false
+    player:reset(true)
+    for _, step in ipairs(self.steps) do
+      if not player:has_ended() then
+        player:play(step)
+      end
+    end
+    drive.watchers:note(player.handle:notes())
+    player:close()
+  end
+end
+
 local function report_failure(self, drive, progress)
   local player, handlers = self.player, self.commands.handlers
   local first = player.failure
@@ -187,11 +223,11 @@ end
 
 --- Searches until the time or the calls are spent, or sets drive.finding.
 ---@param drive raft.lint.Drive
----@return { calls: integer, seconds: number }
+---@return { calls: integer, seconds: number, interrupted: true? }
 function search.run(drive)
   local given, start, shown = drive.options, os.clock(), 0
   local progress = given.progress or function() end
-  local self = { player = Player.new(drive), calls = 0,
+  local self = { player = Player.new(drive), calls = 0, reached = {},
     commands = Commands.new(drive.path, given),
     calls_max = given.search_calls or math.huge }
   self.offset = self.commands.generator:draw()
@@ -206,8 +242,10 @@ function search.run(drive)
   end
   repeat
     run_round(self)
+    maybe_look_for_warnings(self, drive)
   until is_over(self) or not self.steps[1]
-  local result = { calls = self.calls, seconds = os.clock() - start }
+  local result = { calls = self.calls, seconds = os.clock() - start,
+    interrupted = core.sim_interrupted() or nil }
   if self.message then
     result.calls = self.calls + 1
     drive:found("commands", "commands() raised: " .. self.message)

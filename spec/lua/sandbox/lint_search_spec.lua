@@ -178,6 +178,51 @@ describe("the search of lint #slow", function()
     assert.not_same(timed.line_hits, run().line_hits)
   end)
 
+  local function kinds_of_warnings(text, calls)
+    local kinds = {}
+    for i, warning in ipairs(lint.run { commands = 5, search_calls = calls,
+      time = "1h", machine = files.service(text) }.warnings) do
+      kinds[i] = warning.kind
+    end
+    return kinds
+  end
+
+  it("warns of a line that only the search has run", function()
+    assert.same({ "unstorable" }, kinds_of_warnings([[
+      function S.command:go()
+        if self.is_due then
+          self.callback = function() end
+        end
+        self:after("30d", "due")
+      end
+      function S.timer:due() self.is_due = true end]], 500))
+  end)
+
+  for _, noun in ipairs { "command", "question" } do
+    it("counts a " .. noun .. " that succeeds only in the search", function()
+      assert.same({}, kinds_of_warnings([[
+        function S.command:go() self.first = self.first or self:time() end
+        local function age(s) return s:time() - (s.first or s:time()) end
+        function S.]] .. noun .. [[:late()
+          if age(self) < 1e11 then self:refuse "early" end
+        end]], 2000))
+    end)
+  end
+
+  it("reports what it has at Ctrl-C", function()
+    local run = search.run
+    finally(function() search.run = run end)
+    function search.run(drive)
+      function drive.options.progress() io.popen "kill -INT $PPID":close() end
+      return run(drive)
+    end
+    local code, out = command_line.run { "lint", "--commands", "5",
+      "--search-calls", "99", files.service "function S.command:go() end" }
+    assert.equal(130, code)
+    assert.matches("search: 16 calls.*lines: ", out)
+    assert.is_false(require("raft.core").sim_interrupted())
+  end)
+
   it("never overwrites a file", function()
     local path = files.service [[
       function S.command:go() self.x = 1; print "noise" end

@@ -2,6 +2,7 @@
 --
 -- shrink.lua - drops the steps that a failure does not need.
 
+local core = require "raft.core"
 local links = require "raft.lint.search.links"
 
 local shrink = {}
@@ -59,7 +60,7 @@ function shrink.run(player, steps, handlers, progress)
   local size = fails_without(0, 0) and math.ceil(#steps / 2) or 0
   while size > 0 do
     local before, last = #steps, #steps - 1
-    while last > 0 and calls < CALLS_MAX do
+    while last > 0 and calls < CALLS_MAX and not core.sim_interrupted() do
       local first = last - size + 1
       if not fails_without(first, last, value_of) then
         fails_without(first, last)
