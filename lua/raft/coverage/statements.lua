@@ -61,6 +61,7 @@ local function invariants_of(syntax)
 end
 
 -- Returns the blocks in which an invariant fails. No passing test runs them.
+-- If the block is a whole function, only its last statement is returned.
 local function failing_blocks(syntax)
   local tokens, invariants, blocks = syntax.tokens, invariants_of(syntax), {}
   local invariant_ends = 0
@@ -70,7 +71,8 @@ local function failing_blocks(syntax)
       invariant_ends = span.last
     elseif span.first < invariant_ends and (word == "error"
        or word == "return" and (value == "false" or value == "nil")) then
-      blocks[span.block] = true
+      local is_last = span.within and span.within.last == span.last + 1
+      blocks[is_last and span or span.block] = true
     end
   end
   return blocks
@@ -83,7 +85,7 @@ function statements.count(syntax, hits)
   local failing, skipped_to = failing_blocks(syntax), 0
   for _, span in ipairs(syntax.spans) do
     local count = count_of(syntax.tokens, span, hits)
-    if failing[span.block] and count == 0 then
+    if (failing[span.block] or failing[span]) and count == 0 then
       skipped_to = math.max(skipped_to, span.last)
     elseif span.first > skipped_to and not may_vanish(syntax.tokens, span) then
       span.count = count

@@ -143,6 +143,11 @@ service.invariant(S, "inline", function(self)
     return true --!
   end
 end)
+service.invariant(S, "ends by failing", function(self)
+  if not self.misspelled then return true end
+  if self.n > 0 then return true end --!
+  return false
+end)
 local function named(self)
   if self.n < 0 then
     error "negative"
