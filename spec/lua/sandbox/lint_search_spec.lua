@@ -153,6 +153,36 @@ describe("the search of lint #slow", function()
     assert.equal(5, search.run(drive).calls)
   end)
 
+  it("reaches states that an even mix of calls keeps undoing", function()
+    local drive = drive_of(files.service [[
+      function S:init() self.n = 0 end
+      function S.command:put(key)
+        if key ~= self.last then self.n, self.last = self.n + 1, key end
+        assert(self.n < 18)
+      end
+      function S.command:clear() self.n = 0 end]], 20000)
+    search.run(drive)
+    assert.equal(18, drive.finding.calls)
+  end)
+
+  it("gives a generator no answer from an earlier sequence", function()
+    local drive = drive_of(files.service [[
+      function S.command:open() self.is_open = true end
+      function S.command:use() assert(self.is_open) end
+      function S.commands(_, earlier)
+        return { select(2, earlier "open") and "use" or "open" }
+      end]], 500)
+    search.run(drive)
+    assert.is_nil(drive.finding)
+  end)
+
+  it("fails if the generator raises an error", function()
+    local drive = drive_of(files.service "function S.commands() error 'x' end",
+      50)
+    search.run(drive)
+    assert.equal("commands", drive.finding.kind)
+  end)
+
   it("says so if a spec cannot show the failure", function()
     local drive = drive_of(files.service [[
       local calls = 0
@@ -190,22 +220,19 @@ describe("the search of lint #slow", function()
   it("warns of a line that only the search has run", function()
     assert.same({ "unstorable" }, kinds_of_warnings([[
       function S.command:go()
-        if self.is_due then
+        if math.random(900) == 1 then
           self.callback = function() end
         end
-        self:after("30d", "due")
-      end
-      function S.timer:due() self.is_due = true end]], 500))
+      end]], 4000))
   end)
 
   for _, noun in ipairs { "command", "question" } do
     it("counts a " .. noun .. " that succeeds only in the search", function()
       assert.same({}, kinds_of_warnings([[
-        function S.command:go() self.first = self.first or self:time() end
-        local function age(s) return s:time() - (s.first or s:time()) end
+        function S.command:go() self.x = math.random(300) == 1 end
         function S.]] .. noun .. [[:late()
-          if age(self) < 1e11 then self:refuse "early" end
-        end]], 2000))
+          return self.x or self:refuse "early"
+        end]], 12000))
     end)
   end
 

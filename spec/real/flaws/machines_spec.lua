@@ -142,6 +142,12 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua", "not checked: invariants and warnings: snapshots")
   end)
 
+  it("gives no pass if the replay dies", function()
+    service "exceeds"
+    scenario(AUDIT .. '.process:signal "KILL" ' .. STORY)
+    expect(3, "t.lua", "invariants were not checked: the replay has stopped")
+  end)
+
   it("ends a run at the broken invariant", function()
     service "exceeds"
     scenario(STORY .. 'cluster:sleep "50s" print "went on"')
