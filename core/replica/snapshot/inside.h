@@ -226,6 +226,10 @@ void replica_take_cleanup (struct replica *replica);
 bool replica_take_close (struct replica *replica);
 void replica_take_free (struct replica *replica);
 
+/* ---- cleanup.c -------------------------------------------------------- */
+void replica_cleanup_begin (struct replica *replica);
+void replica_cleanup_next (struct replica *replica);
+
 /* ---- interim.c -------------------------------------------------------- */
 bool replica_interim_is_due (const struct replica *replica);
 /* Called when a snapshot begins or is installed: the work so far is saved. */

@@ -57,10 +57,6 @@ static void on_written (struct wal_snapshot_writer *writer, int status) {
   replica_leave (replica);
 }
 
-static void on_swept (struct fs_request *request) {
-  answered (request->owner, request->status);
-}
-
 static void ask_machine (struct replica *replica,
                          enum machine_operation operation,
                          enum replica_take_state state) {
@@ -449,66 +445,6 @@ static bool process_reporting (struct replica *replica) {
   return true;
 }
 
-/* ---- deleting older snapshots ------------------------------------------ */
-
-/* The two newest snapshots are kept. But the older of the two is deleted if
-** version 1 of the machine's code was logged between them. Starting from the
-** older snapshot would replay entries from before that version, and the log
-** does not say which code applied those entries. */
-static bool is_kept (const struct replica *replica, raft_index index) {
-  raft_index version = replica_versions_since (replica);
-  return index == replica->snapshots->index
-         || (index == replica->snapshots->previous
-             && (index >= version || replica->snapshots->index < version));
-}
-
-/* Returns whether a file is an abandoned, unfinished snapshot. The caller can
-** safely delete it, because no new snapshot starts while old files are being
-** deleted. */
-static bool is_leftover (const struct replica *replica, const char *name) {
-  return replica->snapshots->receive.state == RECEIVE_IDLE
-         && strcmp (name, WAL_SNAPSHOT_NEW) == 0;
-}
-
-/* If a file cannot be deleted now, deletion is retried after the next
-** snapshot. */
-static void cleanup_next (struct replica *replica) {
-  struct replica_take *take = &replica->snapshots->take;
-  while (take->name_at < take->names.size) {
-    const char *name = (const char *)take->names.data + take->name_at;
-    raft_index index = wal_snapshot_index (name);
-    take->name_at += strlen (name) + 1;
-    if (is_leftover (replica, name)
-        || (index != 0 && !is_kept (replica, index))) {
-      take->cleanup.operation = FS_REMOVE;
-      take->cleanup.name = name;
-      take->is_busy = true;
-      replica->options.fs->submit (replica->options.fs, &take->cleanup);
-      return;
-    }
-  }
-  raft_buffer_free (&take->names);
-  take->state = TAKE_IDLE;
-}
-
-static void cleanup (struct replica *replica) {
-  struct replica_take *take = &replica->snapshots->take;
-  take->is_cleanup_due = false;
-  take->state = TAKE_CLEANING;
-  take->is_busy = true;
-  take->name_at = 0;
-  memset (&take->cleanup, 0, sizeof take->cleanup);
-  take->cleanup.operation = FS_LIST;
-  take->cleanup.bytes = &take->names;
-  take->cleanup.done = on_swept;
-  take->cleanup.owner = replica;
-  replica->options.fs->submit (replica->options.fs, &take->cleanup);
-}
-
-void replica_take_cleanup (struct replica *replica) {
-  replica->snapshots->take.is_cleanup_due = true;
-}
-
 /* ---- pending work ------------------------------------------------------ */
 
 /* A member that waits for a leader's snapshot has no state to save. It does not
@@ -521,7 +457,7 @@ static bool process_idle (struct replica *replica) {
     return false;
   }
   if (take->is_cleanup_due) {
-    cleanup (replica);
+    replica_cleanup_begin (replica);
     return true;
   }
   take->is_interim = !is_due (replica);
@@ -549,7 +485,7 @@ static bool process_state (struct replica *replica) {
     case TAKE_DROPPING: give_up (replica); break;
     case TAKE_REPORTING: return process_reporting (replica);
     case TAKE_FREEING: return process_freeing (replica);
-    case TAKE_CLEANING: cleanup_next (replica); break;
+    case TAKE_CLEANING: replica_cleanup_next (replica); break;
   }
   return true;
 }
