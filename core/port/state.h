@@ -62,6 +62,11 @@ struct machine_state_request {
   /* SNAPSHOT: the state hashes of members have differed before, so the machine
   ** should compute 'restored_hash' even if commands have to wait meanwhile. */
   bool must_normalise;
+  /* SNAPSHOT: the member can do without this snapshot. It fails if a restore is
+  ** known to change the state. If it halts a sandboxed machine, that machine is
+  ** only spoiled, and sets 'has_halted'. */
+  bool is_optional;
+  bool has_halted;
   /* Set by SNAPSHOT: how long commands had to wait for a copy of the state. */
   raft_time pause_us;
   enum machine_view view;         /* input of DIGEST */

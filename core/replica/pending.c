@@ -36,8 +36,8 @@ static bool process_once (struct replica *replica) {
   moved |= replica_is_running (replica) && replica_process_snapshots (replica);
   moved |= replica_is_running (replica) && replica_process_apply (replica);
   moved |= replica_is_running (replica) && replica_process_sessions (replica);
+  moved |= has (replica, ACTIVITY_SPOILED) && replica_process_rebuild (replica);
   if (has (replica, ACTIVITY_RUNAWAY)) {
-    moved |= replica_process_rebuild (replica);
     replica_process_runaway (replica);
   }
   moved |= has (replica, ACTIVITY_WAIT) && replica_process_waits (replica);

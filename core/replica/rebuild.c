@@ -38,9 +38,6 @@ static void on_opened (struct replica *replica) {
 }
 
 bool replica_process_rebuild (struct replica *replica) {
-  if (!replica_is_spoiled (replica)) {
-    return false;
-  }
   if (replica_snapshot_index (replica) > replica_applied (replica)) {
     return replica_replay_forgo (replica); /* it is being installed */
   }

@@ -122,6 +122,41 @@ describe("sim: interim snapshots", function ()
     assert.same({ 1, status.last - 2 }, { interims(), status.log_base })
   end)
 
+  it("give way to a mark, so that states are compared", function ()
+    start({ members = 3 }, { snapshot_rate = 1000, snapshot_bytes = 4000 })
+    work(110)
+    assert.equal(3 * 4, cluster:result().snapshots_taken)
+    local at = {}
+    for _, record in ipairs(cluster:records "^raft%.snapshot$") do
+      at[record.fields.index] = (at[record.fields.index] or 0) + 1
+    end
+    assert.truthy(next(at))
+    for _, members in pairs(at) do
+      assert.equal(3, members)
+    end
+    assert.same({}, cluster:records "^replica%.snapshot_failed")
+  end)
+
+  it("give way to an upgrade", function ()
+    start({ members = 3, format = 2, editions = 1 }, { snapshot_rate = 2 })
+    work(1)
+    cluster:snapshot(leader) -- so only the followers begin one
+    cluster:run_for(100 * S)
+    work(9)
+    cluster:upgrade(leader, "third")
+    cluster:run_for(2 * S)
+    assert.equal("ok", cluster:status(leader).upgrade_code)
+  end)
+
+  it("do not take an operator's snapshot along if they fail", function ()
+    start { copy_us = 1 * S }
+    work(10)
+    cluster:snapshot(1)
+    cluster:fill(1, 0)
+    cluster:run_for(3 * S)
+    assert.equal(2, #cluster:records "^replica%.snapshot_failed")
+  end)
+
   it("become rarer if they take long", function ()
     start { copy_us = 1 * S }
     work(120)

@@ -483,6 +483,12 @@ void machine_frozen_pull (struct lua_machine *self,
     request->state.restored_hash = self->frozen->restored_hash;
     request->state.evidence = self->frozen->evidence;
     machine_snapshot_drop (self);
+    if (request->state.is_optional && request->status == RAFT_OK
+        && self->links.change[0] != '\0') {
+      request->status = RAFT_EAPPLY_FAILED;
+      (void)snprintf (request->message, sizeof request->message, "%s",
+                      self->links.change);
+    }
   }
 }
 
@@ -510,6 +516,11 @@ void machine_snapshot_status (struct lua_machine *self,
     request->status = RAFT_EAPPLY_FAILED;
   } else if (status != RAFT_OK) {
     machine_report_halt (self, request);
+    if (request->state.is_optional && request->state.in_background
+        && self->options.sandbox) {
+      self->is_spoiled = request->state.has_halted = true;
+      request->status = RAFT_EAPPLY_FAILED;
+    }
   }
   if (status != RAFT_OK) {
     machine_snapshot_drop (self);

@@ -453,6 +453,14 @@ static int begin_with (struct replica *replica) {
   return RAFT_OK;
 }
 
+/* Returns whether the chosen snapshot is an interim one that a replay can
+** replace. */
+static bool is_dispensable (const struct replica *replica) {
+  const struct wal_snapshot_head *head = &replica->snapshots->opening.head;
+  return head->log_bytes > 0
+         && head->regular >= replica_recovered (replica)->base_index;
+}
+
 static void on_restored (struct replica *replica, int status) {
   const struct replica_restore *restore = &replica->snapshots->restore;
   if (replica->state != REPLICA_OPENING) {
@@ -467,7 +475,9 @@ static void on_restored (struct replica *replica, int status) {
     }
     return;
   }
-  if (restore->is_machine_fault || status == RAFT_ENOMEM) {
+  if (restore->is_machine_fault && is_dispensable (replica)) {
+    replica_code_unload (replica);
+  } else if (restore->is_machine_fault || status == RAFT_ENOMEM) {
     replica_stop (replica, status, restore->detail.text);
     return;
   }

@@ -232,6 +232,8 @@ void replica_cleanup_next (struct replica *replica);
 
 /* ---- interim.c -------------------------------------------------------- */
 bool replica_interim_is_due (const struct replica *replica);
+/* Returns whether the snapshot that is being written must be abandoned. */
+bool replica_interim_gives_way (const struct replica *replica);
 /* Called when a snapshot begins or is installed: the work so far is saved. */
 void replica_interim_reset (struct replica *replica);
 /* Completes the writer of a new snapshot of either kind. */

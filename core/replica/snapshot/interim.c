@@ -14,10 +14,12 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/versions.h"
 #include "replica/snapshot/inside.h"
 
 /* The machine works this many times as long as a snapshot takes. */
 #define COST_FACTOR 4
+#define NEVER_US (RAFT_TIME_MAX / 4) /* may still be doubled */
 
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
 
@@ -34,8 +36,14 @@ bool replica_interim_is_due (const struct replica *replica) {
   return work_us >= interval_us (replica)
          && replica->options.limits.snapshot_work_us != 0
          && replica_applied (replica) > snapshots->index
-         && snapshots->marks.term != replica->term /* it would skip its mark */
          && replica_takes_snapshots (replica) && !replica_is_full (replica);
+}
+
+/* Commands wait for the snapshot of a mark to begin, and for an upgrade. */
+bool replica_interim_gives_way (const struct replica *replica) {
+  return replica->snapshots->take.is_interim
+         && (replica_mark_is_due (replica)
+             || replica_versions (replica)->proposed.number != 0);
 }
 
 void replica_interim_reset (struct replica *replica) {
@@ -60,10 +68,14 @@ raft_time replica_interim_rest_us (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;
   raft_time wanted = COST_FACTOR * (replica->now - take->began);
   raft_time most = 2 * interval_us (replica);
-  if (take->failed != RAFT_OK) {
-    return take->is_interim ? most : take->rest_us;
+  if (take->failed == RAFT_OK) {
+    return wanted < most ? wanted : most;
   }
-  return wanted < most ? wanted : most;
+  if (!take->is_interim || take->failed == RAFT_ECANCELLED) {
+    return take->rest_us;
+  }
+  /* After a halt, each further attempt would cost a longer rebuild. */
+  return take->request.state.has_halted ? NEVER_US : most;
 }
 
 /* The engine knows no entries before the snapshot that the member started from,

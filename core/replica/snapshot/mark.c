@@ -9,7 +9,8 @@
 ** snapshots that operators request differ between members.
 **
 ** Rule: a member that is still busy with another snapshot skips the mark, so
-**       that the commands after the mark do not have to wait.
+**       that the commands after the mark do not have to wait. An interim
+**       snapshot is abandoned instead.
 ** Rule: compaction does not depend on marks. If no mark arrives, a member takes
 **       a snapshot by itself once it has applied 1.75 intervals of entries
 **       since its last snapshot, or snapshot_bytes if its disk is full. */
@@ -115,6 +116,7 @@ static bool has_to_skip (const struct replica *replica) {
          || !replica_takes_snapshots (replica)
          || !replica_may (replica, ACTIVITY_FREEZE)
          || (state != TAKE_IDLE && state != TAKE_ENCODING
+             && !snapshots->take.is_interim
              && !snapshots->marks.is_required);
 }
 

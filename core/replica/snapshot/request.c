@@ -111,7 +111,9 @@ void replica_take_abandoned (struct replica *replica, const char *why) {
     note_failure (replica, why);
     why = take->error.text;
   }
-  replica_take_failed (replica, take->failed, why);
+  if (!take->is_interim) { /* callers wait for the next, regular snapshot */
+    replica_take_failed (replica, take->failed, why);
+  }
 }
 
 int replica_snapshot (struct replica *replica) {

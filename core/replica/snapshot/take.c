@@ -28,6 +28,7 @@
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/replay.h"
 #include "replica/machine/versions.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
@@ -44,6 +45,9 @@ static void answered (struct replica *replica, int status) {
 }
 
 static void on_machine (struct machine_request *request) {
+  if (request->is_spoiled) {
+    replica_machine_spoil (request->owner);
+  }
   answered (request->owner, request->status);
 }
 
@@ -96,6 +100,16 @@ static void finish (struct replica *replica) {
 static void give_up (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   const char *why = take->writer.detail.text;
+  if (take->writer.is_open) {
+    take->state = TAKE_CANCELLING;
+    take->is_busy = true;
+    wal_snapshot_cancel (&take->writer);
+    return;
+  }
+  if (take->failed == RAFT_ECANCELLED) {
+    finish (replica); /* it has given way, which is no failure */
+    return;
+  }
   if (why[0] == '\0' || take->request.message[0] != '\0') {
     why = take->request.message[0] != '\0' ? take->request.message
                                            : raft_error_text (take->failed);
@@ -106,7 +120,9 @@ static void give_up (struct replica *replica) {
     replica_take_abandoned (replica, why);
   }
   finish (replica);
-  take->is_asked = take->request.state.should_retry;
+  if (!take->is_interim) {
+    take->is_asked = take->request.state.should_retry;
+  }
 }
 
 /* ---- beginning a snapshot ---------------------------------------------- */
@@ -196,6 +212,7 @@ static bool process_encoding (struct replica *replica) {
   replica_interim_reset (replica);
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
+  take->request.state.is_optional = take->is_interim;
   /* After the member restarts, a machine that keeps its state on disk itself
   ** may be ahead of the applied index. The machine's hash is then not
   ** comparable with those of other members. */
@@ -249,7 +266,10 @@ static bool is_too_soon (const struct replica *replica) {
 /* Asks the machine for the next bytes of its snapshot, or waits for the rate
 ** limit. */
 static void want_piece (struct replica *replica) {
-  if (is_too_soon (replica)) {
+  if (replica_interim_gives_way (replica)) {
+    replica->snapshots->take.failed = RAFT_ECANCELLED;
+    ask_machine (replica, MACHINE_DROP, TAKE_DROPPING);
+  } else if (is_too_soon (replica)) {
     replica->snapshots->take.state = TAKE_PAUSING;
   } else {
     ask_machine (replica, MACHINE_PULL, TAKE_MACHINE);
@@ -257,11 +277,8 @@ static void want_piece (struct replica *replica) {
 }
 
 static bool process_pausing (struct replica *replica) {
-  if (is_too_soon (replica)) {
-    return false;
-  }
-  ask_machine (replica, MACHINE_PULL, TAKE_MACHINE);
-  return true;
+  want_piece (replica);
+  return replica->snapshots->take.state != TAKE_PAUSING;
 }
 
 raft_time replica_take_deadline (const struct replica *replica) {
@@ -319,10 +336,6 @@ static void machine_refuses (struct replica *replica) {
     replica_stop (replica, take->failed,
                   take->request.message[0] != '\0' ? take->request.message
                                                    : NULL);
-  } else if (take->writer.is_open) {
-    take->state = TAKE_CANCELLING;
-    take->is_busy = true;
-    wal_snapshot_cancel (&take->writer);
   } else {
     give_up (replica);
   }

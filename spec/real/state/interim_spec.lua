@@ -26,6 +26,8 @@ function M:restore(count) self.count = count end
 return M
 ]]
 
+local FILL = "local t = {} for i = 1, 200 do t[i] = ('x'):rep(1e5) .. i end"
+
 describe("a member with interim snapshots #slow", function ()
   local folder, dir, address, given, node, client, count
 
@@ -39,10 +41,10 @@ describe("a member with interim snapshots #slow", function ()
     node:close()
   end
 
-  local function serve(method)
+  local function serve(method, sandbox)
     folder, address = Cluster.folder(), Cluster.host() .. ":7101"
     dir = folder .. "/data"
-    given = { dir = dir, format = 2, sandbox = not method,
+    given = { dir = dir, format = 2, sandbox = sandbox, memory = "8MiB",
       machine = workshop.write(COUNTER:format(method or ""),
         folder .. "/counter.lua"),
       limits = { snapshot_work = "1us", retained_entries = 2,
@@ -144,10 +146,46 @@ describe("a member with interim snapshots #slow", function ()
   end)
 
   it("takes none if the machine stores its own state", function ()
-    serve "function M:opened() return 0 end"
+    serve("function M:opened() return 0 end", false)
     propose(20)
     snapshot()
     assert.equal(1, status().snapshots_taken)
+  end)
+
+  for name, mistake in pairs { fails = "error 'no'", overflows = FILL } do
+    it("starts from its log if restore() " .. name, function ()
+      serve(("function M:restore() self.count = -9 %s end"):format(mistake))
+      work()
+      close()
+      open()
+      assert.equal(count + 1, need(client:propose "x"))
+    end)
+  end
+
+  it("goes on without them if snapshot() fills the memory", function ()
+    serve(("function M:snapshot() %s end"):format(FILL))
+    propose(10)
+    assert.same({ 10, 1 }, { count, status().snapshots_failed })
+    assert.matches("needs more than its limit", status().snapshot_error)
+  end)
+
+  it("keeps none that is known to change the state", function ()
+    serve [[
+      function M:apply()
+        for _ = 1, 100000 do end
+        self.box = self.box or setmetatable({}, { __index = { size = 7 } })
+        return self.box.size
+      end
+      function M:snapshot() return { self.box } end
+      function M:restore(saved) self.box = saved[1] end]]
+    repeat
+      propose(1)
+      local now = status()
+    until now.snapshots_taken + now.snapshots_failed > 0
+    close()
+    open()
+    assert.equal(7, need(client:propose "x"))
+    assert.is_number(snapshot())
   end)
 
   it("has its replays shown on stderr, if they are long", function ()
