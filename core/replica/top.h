@@ -29,6 +29,7 @@ bool replica_process_apply (struct replica *replica);
 
 /* ---- rebuild.c -------------------------------------------------------- */
 
+/* Call this only while the machine is spoiled. */
 bool replica_process_rebuild (struct replica *replica);
 
 /* ---- stall.c ---------------------------------------------------------- */

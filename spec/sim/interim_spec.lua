@@ -137,6 +137,35 @@ describe("sim: interim snapshots", function ()
     assert.same({}, cluster:records "^replica%.snapshot_failed")
   end)
 
+  it("do not make the commands after a mark wait", function ()
+    start({ members = 3 }, { snapshot_rate = 2, snapshot_bytes = 2200 })
+    work(6)
+    cluster:snapshot(leader) -- so only the followers begin one
+    cluster:run_for(100 * S)
+    work(12)
+    cluster:run_for(1 * S)
+    assert.equal(cluster:status(leader).last,
+      cluster:status(leader % 3 + 1).applied)
+  end)
+
+  it("count as regular on the follower that receives one", function ()
+    start { members = 3 }
+    work(12)
+    local follower = leader % 3 + 1
+    cluster:kill(follower)
+    work(5)
+    cluster:snapshot(leader)
+    cluster:run_for(1 * S)
+    work(20)
+    cluster:start(follower)
+    cluster:run_for(3 * S)
+    cluster:snapshot(follower)
+    cluster:run_for(1 * S)
+    local status = cluster:status(follower)
+    assert.same({ cluster:status(leader).last, 0 },
+      { status.log_base, status.snapshots_taken })
+  end)
+
   it("give way to an upgrade", function ()
     start({ members = 3, format = 2, editions = 1 }, { snapshot_rate = 2 })
     work(1)

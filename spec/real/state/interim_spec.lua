@@ -152,6 +152,21 @@ describe("a member with interim snapshots #slow", function ()
     assert.equal(1, status().snapshots_taken)
   end)
 
+  it("keeps a restored one as its regular snapshot", function ()
+    serve()
+    work()
+    close()
+    local index = table.remove(need(raft.inspect(dir)).snapshots).index
+    local file = ("%s/snapshot-%016.0f"):format(dir, index)
+    dir = folder .. "/new"
+    given.dir = dir
+    assert(raft.backup.restore { file = file, dir = dir, id = 1,
+      members = { address }, limits = given.limits })
+    open()
+    work()
+    assert.equal(index, need(raft.state.read { dir = dir }).oldest)
+  end)
+
   for name, mistake in pairs { fails = "error 'no'", overflows = FILL } do
     it("starts from its log if restore() " .. name, function ()
       serve(("function M:restore() self.count = -9 %s end"):format(mistake))
