@@ -74,7 +74,8 @@
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table
 ---@field warnings fun(self): string[]?
----@field watch fun(self)
+---@field watch fun(self, is_brief: boolean?)
+---@field forget fun(self)
 ---@field notes fun(self): table[]
 ---@field broken fun(self): string?
 ---@field shape fun(self, other: string?): string?
@@ -162,7 +163,7 @@
 ---@field counts fun(self): integer, integer
 ---@field forget_schedule fun(self)
 ---@field begin fun(self)
----@field notes fun(self): table[]
+---@field notes fun(self, skipped: integer?): table[]
 ---@field observer_memory fun(self): table see raft/sim/backend.lua
 ---@field program_commit function
 ---@field program_fail function
@@ -183,6 +184,7 @@
 ---@field run_for fun(self, us: integer): boolean
 ---@field step fun(self): boolean
 ---@field tick fun(self, id: integer)
+---@field seed_entries fun(self, id: integer, seed: integer)
 ---@field view fun(self, id: integer): string?, string?, string?
 
 --- One method for each action of core/sim/schedule/action.c.

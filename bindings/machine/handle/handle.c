@@ -47,6 +47,8 @@
 ** warnings () returns the list of the warnings that a member would log, or nil.
 ** After watch (), notes () returns the list of what the watcher has noted
 ** (watch/notes.h), and broken () the text about a broken invariant, or nil.
+** watch (true) looks only for broken invariants and errors, which is faster.
+** forget () drops the notes, and which entries were watched.
 ** With the option 'lines', lines () and take_lines () return the hits of the
 ** user's lines (call/lines.h). */
 
@@ -229,7 +231,11 @@ static int machine_query (lua_State *L) {
 
 static int machine_digest (lua_State *L) {
   struct machine_handle *self = check (L);
+  self->request.state.lacks_method = false;
   if (perform (self, MACHINE_DIGEST) != RAFT_OK) {
+    if (self->request.state.lacks_method) {
+      self->request.status = RAFT_ENO_METHOD;
+    }
     return fail (L, self);
   }
   field_push_hex (L, self->request.hash);
@@ -469,12 +475,20 @@ static int machine_shape (lua_State *L) { /* see links/links.h */
 static int machine_watch (lua_State *L) {
   struct machine_handle *self = check (L);
   luaL_argcheck (L, self->is_lua, 1, "expected a machine in Lua");
+  self->notes.is_brief = lua_toboolean (L, 2) != 0;
   binding_machine_watch (self->machine, &self->notes);
   return 0;
 }
 
+static int machine_forget (lua_State *L) {
+  struct machine_handle *self = check (L);
+  machine_notes_free (&self->notes);
+  machine_notes_init (&self->notes);
+  return 0;
+}
+
 static int machine_notes (lua_State *L) {
-  machine_notes_push (L, &check (L)->notes);
+  machine_notes_push (L, &check (L)->notes, 0);
   return 1;
 }
 
@@ -525,6 +539,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "warnings", machine_warnings },
                                     { "shape", machine_shape },
                                     { "watch", machine_watch },
+                                    { "forget", machine_forget },
                                     { "notes", machine_notes },
                                     { "broken", machine_broken },
                                     { "lines", machine_lines },

@@ -32,6 +32,7 @@ describe("scripts/bench sim #once #full", function ()
     assert.equal(0, code, out)
     local operations = out:match "\n  dense +%d+ +%d+ +%d+ +([%d.]+)\n"
     assert.is_true(tonumber(operations) > 20, out) -- per simulated second
+    assert.matches("everything.lua +[%d.]+ +[%d.]+ s\n  template +%d", out)
   end)
 end)
 
@@ -43,6 +44,14 @@ describe("scripts/bench counts #once #full", function ()
     local recorded = file:read "*a":match "kv (%d+)"
     file:close()
     assert.matches("\nkv +a put of raft.kv +[1-9]%d+ +" .. recorded .. " ", out)
+  end)
+end)
+
+describe("scripts/bench search #once #full", function ()
+  it("prints the calls per second of two services", function ()
+    local code, out = Cluster.sh "scripts/bench search 100ms"
+    assert.equal(0, code, out)
+    assert.matches("template +[1-9]%d* +100.0%%\n  exchange +[1-9]", out)
   end)
 end)
 
