@@ -159,11 +159,11 @@ describe("sim: interim snapshots", function ()
     work(20)
     cluster:start(follower)
     cluster:run_for(3 * S)
+    assert.equal(cluster:status(leader).last, cluster:status(follower).log_base)
+    cluster:fill(follower, 0) -- a needless snapshot would fail
     cluster:snapshot(follower)
     cluster:run_for(1 * S)
-    local status = cluster:status(follower)
-    assert.same({ cluster:status(leader).last, 0 },
-      { status.log_base, status.snapshots_taken })
+    assert.same({}, cluster:records "^replica%.snapshot_failed")
   end)
 
   it("give way to an upgrade", function ()

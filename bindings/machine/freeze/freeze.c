@@ -516,11 +516,6 @@ void machine_snapshot_status (struct lua_machine *self,
     request->status = RAFT_EAPPLY_FAILED;
   } else if (status != RAFT_OK) {
     machine_report_halt (self, request);
-    if (request->state.is_optional && request->state.in_background
-        && self->options.sandbox) {
-      self->is_spoiled = request->state.has_halted = true;
-      request->status = RAFT_EAPPLY_FAILED;
-    }
   }
   if (status != RAFT_OK) {
     machine_snapshot_drop (self);

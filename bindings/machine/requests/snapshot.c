@@ -79,4 +79,9 @@ void machine_perform_snapshot (struct lua_machine *self,
     case MACHINE_PUSH: push (self, request); break;
     default: restored (self, request); break;
   }
+  if (request->state.is_optional && self->halted != RAFT_OK && !self->is_spoiled
+      && request->state.in_background && self->options.sandbox) {
+    self->is_spoiled = request->state.has_halted = true;
+    request->status = RAFT_EAPPLY_FAILED;
+  }
 }
