@@ -483,6 +483,12 @@ void machine_frozen_pull (struct lua_machine *self,
     request->state.restored_hash = self->frozen->restored_hash;
     request->state.evidence = self->frozen->evidence;
     machine_snapshot_drop (self);
+    if (request->state.is_optional && request->status == RAFT_OK
+        && self->links.change[0] != '\0') {
+      request->status = RAFT_EAPPLY_FAILED;
+      (void)snprintf (request->message, sizeof request->message, "%s",
+                      self->links.change);
+    }
   }
 }
 

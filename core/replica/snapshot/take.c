@@ -28,6 +28,7 @@
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/replay.h"
 #include "replica/machine/versions.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
@@ -44,6 +45,9 @@ static void answered (struct replica *replica, int status) {
 }
 
 static void on_machine (struct machine_request *request) {
+  if (request->is_spoiled) {
+    replica_machine_spoil (request->owner);
+  }
   answered (request->owner, request->status);
 }
 
@@ -55,10 +59,6 @@ static void on_written (struct wal_snapshot_writer *writer, int status) {
   }
   answered (replica, status);
   replica_leave (replica);
-}
-
-static void on_swept (struct fs_request *request) {
-  answered (request->owner, request->status);
 }
 
 static void ask_machine (struct replica *replica,
@@ -100,6 +100,16 @@ static void finish (struct replica *replica) {
 static void give_up (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   const char *why = take->writer.detail.text;
+  if (take->writer.is_open) {
+    take->state = TAKE_CANCELLING;
+    take->is_busy = true;
+    wal_snapshot_cancel (&take->writer);
+    return;
+  }
+  if (take->failed == RAFT_ECANCELLED) {
+    finish (replica); /* it has given way, which is no failure */
+    return;
+  }
   if (why[0] == '\0' || take->request.message[0] != '\0') {
     why = take->request.message[0] != '\0' ? take->request.message
                                            : raft_error_text (take->failed);
@@ -110,7 +120,9 @@ static void give_up (struct replica *replica) {
     replica_take_abandoned (replica, why);
   }
   finish (replica);
-  take->is_asked = take->request.state.should_retry;
+  if (!take->is_interim) {
+    take->is_asked = take->request.state.should_retry;
+  }
 }
 
 /* ---- beginning a snapshot ---------------------------------------------- */
@@ -200,6 +212,7 @@ static bool process_encoding (struct replica *replica) {
   replica_interim_reset (replica);
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
+  take->request.state.is_optional = take->is_interim;
   /* After the member restarts, a machine that keeps its state on disk itself
   ** may be ahead of the applied index. The machine's hash is then not
   ** comparable with those of other members. */
@@ -253,7 +266,10 @@ static bool is_too_soon (const struct replica *replica) {
 /* Asks the machine for the next bytes of its snapshot, or waits for the rate
 ** limit. */
 static void want_piece (struct replica *replica) {
-  if (is_too_soon (replica)) {
+  if (replica_interim_gives_way (replica)) {
+    replica->snapshots->take.failed = RAFT_ECANCELLED;
+    ask_machine (replica, MACHINE_DROP, TAKE_DROPPING);
+  } else if (is_too_soon (replica)) {
     replica->snapshots->take.state = TAKE_PAUSING;
   } else {
     ask_machine (replica, MACHINE_PULL, TAKE_MACHINE);
@@ -261,11 +277,8 @@ static void want_piece (struct replica *replica) {
 }
 
 static bool process_pausing (struct replica *replica) {
-  if (is_too_soon (replica)) {
-    return false;
-  }
-  ask_machine (replica, MACHINE_PULL, TAKE_MACHINE);
-  return true;
+  want_piece (replica);
+  return replica->snapshots->take.state != TAKE_PAUSING;
 }
 
 raft_time replica_take_deadline (const struct replica *replica) {
@@ -323,10 +336,6 @@ static void machine_refuses (struct replica *replica) {
     replica_stop (replica, take->failed,
                   take->request.message[0] != '\0' ? take->request.message
                                                    : NULL);
-  } else if (take->writer.is_open) {
-    take->state = TAKE_CANCELLING;
-    take->is_busy = true;
-    wal_snapshot_cancel (&take->writer);
   } else {
     give_up (replica);
   }
@@ -449,66 +458,6 @@ static bool process_reporting (struct replica *replica) {
   return true;
 }
 
-/* ---- deleting older snapshots ------------------------------------------ */
-
-/* The two newest snapshots are kept. But the older of the two is deleted if
-** version 1 of the machine's code was logged between them. Starting from the
-** older snapshot would replay entries from before that version, and the log
-** does not say which code applied those entries. */
-static bool is_kept (const struct replica *replica, raft_index index) {
-  raft_index version = replica_versions_since (replica);
-  return index == replica->snapshots->index
-         || (index == replica->snapshots->previous
-             && (index >= version || replica->snapshots->index < version));
-}
-
-/* Returns whether a file is an abandoned, unfinished snapshot. The caller can
-** safely delete it, because no new snapshot starts while old files are being
-** deleted. */
-static bool is_leftover (const struct replica *replica, const char *name) {
-  return replica->snapshots->receive.state == RECEIVE_IDLE
-         && strcmp (name, WAL_SNAPSHOT_NEW) == 0;
-}
-
-/* If a file cannot be deleted now, deletion is retried after the next
-** snapshot. */
-static void cleanup_next (struct replica *replica) {
-  struct replica_take *take = &replica->snapshots->take;
-  while (take->name_at < take->names.size) {
-    const char *name = (const char *)take->names.data + take->name_at;
-    raft_index index = wal_snapshot_index (name);
-    take->name_at += strlen (name) + 1;
-    if (is_leftover (replica, name)
-        || (index != 0 && !is_kept (replica, index))) {
-      take->cleanup.operation = FS_REMOVE;
-      take->cleanup.name = name;
-      take->is_busy = true;
-      replica->options.fs->submit (replica->options.fs, &take->cleanup);
-      return;
-    }
-  }
-  raft_buffer_free (&take->names);
-  take->state = TAKE_IDLE;
-}
-
-static void cleanup (struct replica *replica) {
-  struct replica_take *take = &replica->snapshots->take;
-  take->is_cleanup_due = false;
-  take->state = TAKE_CLEANING;
-  take->is_busy = true;
-  take->name_at = 0;
-  memset (&take->cleanup, 0, sizeof take->cleanup);
-  take->cleanup.operation = FS_LIST;
-  take->cleanup.bytes = &take->names;
-  take->cleanup.done = on_swept;
-  take->cleanup.owner = replica;
-  replica->options.fs->submit (replica->options.fs, &take->cleanup);
-}
-
-void replica_take_cleanup (struct replica *replica) {
-  replica->snapshots->take.is_cleanup_due = true;
-}
-
 /* ---- pending work ------------------------------------------------------ */
 
 /* A member that waits for a leader's snapshot has no state to save. It does not
@@ -521,7 +470,7 @@ static bool process_idle (struct replica *replica) {
     return false;
   }
   if (take->is_cleanup_due) {
-    cleanup (replica);
+    replica_cleanup_begin (replica);
     return true;
   }
   take->is_interim = !is_due (replica);
@@ -549,7 +498,7 @@ static bool process_state (struct replica *replica) {
     case TAKE_DROPPING: give_up (replica); break;
     case TAKE_REPORTING: return process_reporting (replica);
     case TAKE_FREEING: return process_freeing (replica);
-    case TAKE_CLEANING: cleanup_next (replica); break;
+    case TAKE_CLEANING: replica_cleanup_next (replica); break;
   }
   return true;
 }
