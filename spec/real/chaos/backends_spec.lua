@@ -30,8 +30,9 @@ local function declared(is_real)
   for line in io.lines "lua/raft/backend/interface.lua" do
     class = line:match "^%-%-%-@class (%w+)" or class
     local name, written = line:match "^%-%-%-@field ([%w_]+) (%a+)"
-    if name and (class:find "^Backend" or is_real and class == "RealBackend")
-    then
+    local is_optional = line:find "^%S+ %S+ %a+%?"
+    if name and not is_optional
+       and (class:find "^Backend" or is_real and class == "RealBackend") then
       types[name] = assert(LUA_TYPES[written], line)
     end
   end
