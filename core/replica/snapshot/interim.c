@@ -19,6 +19,7 @@
 
 /* The machine works this many times as long as a snapshot takes. */
 #define COST_FACTOR 4
+#define DEFAULT_FROM_SEMANTICS 5
 #define NEVER_US (RAFT_TIME_MAX / 4) /* may still be doubled */
 
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
@@ -30,11 +31,19 @@ static raft_time interval_us (const struct replica *replica) {
                  longer (COST_FACTOR * restore_us, snapshots->take.rest_us));
 }
 
+/* A cluster with older semantics may have a faulty snapshot() that has never
+** run. Installing a newer luaraft must not make it lose its state. */
+static bool is_enabled (const struct replica *replica) {
+  const struct raft_limits *limits = &replica->options.limits;
+  uint64_t semantics = replica_versions (replica)->current.code.semantics;
+  return limits->snapshot_work_us != 0
+         && (limits->has_set_work || semantics >= DEFAULT_FROM_SEMANTICS);
+}
+
 bool replica_interim_is_due (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   raft_time work_us = replica_work_us (replica) - snapshots->take.saved_work_us;
-  return work_us >= interval_us (replica)
-         && replica->options.limits.snapshot_work_us != 0
+  return work_us >= interval_us (replica) && is_enabled (replica)
          && replica_applied (replica) > snapshots->index
          && replica_takes_snapshots (replica) && !replica_is_full (replica);
 }

@@ -152,6 +152,20 @@ describe("a member with interim snapshots #slow", function ()
     assert.equal(1, status().snapshots_taken)
   end)
 
+  for semantics, interims in pairs { [4] = 0, [5] = 1 } do
+    it(("takes %d by default after 5 s under semantics %d #once"):format(
+      interims, semantics), function ()
+      serve(("require 'raft.semantics_%d' function M:apply()"
+        .. " os.execute 'sleep 5.1' return 1 end"):format(semantics), false)
+      close()
+      given.limits.snapshot_work = nil
+      open()
+      propose(1)
+      snapshot()
+      assert.equal(interims + 1, status().snapshots_taken)
+    end)
+  end
+
   it("keeps a restored one as its regular snapshot", function ()
     serve()
     work()
