@@ -14,10 +14,13 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/versions.h"
 #include "replica/snapshot/inside.h"
 
 /* The machine works this many times as long as a snapshot takes. */
 #define COST_FACTOR 4
+#define DEFAULT_FROM_SEMANTICS 5
+#define NEVER_US (RAFT_TIME_MAX / 4) /* may still be doubled */
 
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
 
@@ -28,14 +31,28 @@ static raft_time interval_us (const struct replica *replica) {
                  longer (COST_FACTOR * restore_us, snapshots->take.rest_us));
 }
 
+/* A cluster with older semantics may have a faulty snapshot() that has never
+** run. Installing a newer luaraft must not make it lose its state. */
+static bool is_enabled (const struct replica *replica) {
+  const struct raft_limits *limits = &replica->options.limits;
+  uint64_t semantics = replica_versions (replica)->current.code.semantics;
+  return limits->snapshot_work_us != 0
+         && (limits->has_set_work || semantics >= DEFAULT_FROM_SEMANTICS);
+}
+
 bool replica_interim_is_due (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   raft_time work_us = replica_work_us (replica) - snapshots->take.saved_work_us;
-  return work_us >= interval_us (replica)
-         && replica->options.limits.snapshot_work_us != 0
+  return work_us >= interval_us (replica) && is_enabled (replica)
          && replica_applied (replica) > snapshots->index
-         && snapshots->marks.term != replica->term /* it would skip its mark */
          && replica_takes_snapshots (replica) && !replica_is_full (replica);
+}
+
+/* Commands wait for the snapshot of a mark to begin, and for an upgrade. */
+bool replica_interim_gives_way (const struct replica *replica) {
+  return replica->snapshots->take.is_interim
+         && (replica_mark_is_due (replica)
+             || replica_versions (replica)->proposed.number != 0);
 }
 
 void replica_interim_reset (struct replica *replica) {
@@ -60,10 +77,14 @@ raft_time replica_interim_rest_us (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;
   raft_time wanted = COST_FACTOR * (replica->now - take->began);
   raft_time most = 2 * interval_us (replica);
-  if (take->failed != RAFT_OK) {
-    return take->is_interim ? most : take->rest_us;
+  if (take->failed == RAFT_OK) {
+    return wanted < most ? wanted : most;
   }
-  return wanted < most ? wanted : most;
+  if (!take->is_interim || take->failed == RAFT_ECANCELLED) {
+    return take->rest_us;
+  }
+  /* After a halt, each further attempt would cost a longer rebuild. */
+  return take->request.state.has_halted ? NEVER_US : most;
 }
 
 /* The engine knows no entries before the snapshot that the member started from,
