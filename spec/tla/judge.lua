@@ -16,6 +16,10 @@ function judge.broken_rule(records, members)
   local run = monitor.new(judge.STAGE, members)
   for _, event in ipairs(events_of(records)) do
     run:see(event)
+    if event.kind == "turn" then -- records show only at a restart what was kept
+      run:see { kind = "store", id = event.id, time = event.time }
+      run:see { kind = "sync", id = event.id, time = event.time }
+    end
   end
   return run.broken and run.broken.rule.name, run
 end

@@ -13,9 +13,10 @@ describe("Raft.tla #once", function()
     local file = assert(io.open("spec/tla/Raft.tla"))
     local text = file:read("*a")
     file:close()
-    -- Three rules describe what a step does, so its comment names them. Two
+    -- Three rules describe what a step does, so its comment names them. Three
     -- concern clients, which Raft.tla does not have.
-    local named = { answer_after_commit = true, refuse_without_effect = true }
+    local named = { answer_after_commit = true, refuse_without_effect = true,
+      answer_each_request = true }
     for effects in text:gmatch("\\%* [^\n;]*; ([%l_, ]+)\n") do
       for name in effects:gmatch("%l+_[%l_]+") do
         named[name] = true
