@@ -63,8 +63,7 @@ local function reach(self, key)
 end
 
 local function has_room(self)
-  return #self.steps < STEPS_MAX and not self.player:has_ended()
-    and not is_over(self)
+  return #self.steps < STEPS_MAX and not is_over(self)
 end
 
 -- ---- steps ------------------------------------------------------------------
@@ -201,7 +200,7 @@ local function maybe_look_for_warnings(self, drive)
     self.is_new = false
     player:reset(true)
     for _, step in ipairs(self.steps) do
-      if not player:has_ended() then
+      if not player.failure then
         player:play(step)
       end
     end

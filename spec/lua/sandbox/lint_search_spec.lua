@@ -146,11 +146,13 @@ describe("the search of lint #slow", function()
     player:close()
   end)
 
-  it("ends although a timer never lets time pass", function()
+  it("finds a timer that never lets time pass #slow #once", function()
     local drive = drive_of(files.service [[
       function S.command:go() self:after(0, "again") end
       function S.timer:again() self:after(0, "again") end]], 5)
-    assert.equal(5, search.run(drive).calls)
+    search.run(drive)
+    assert.matches("10000 ticks without a pause", drive.finding.text)
+    assert.is_true(drive.finding.is_confirmed)
   end)
 
   it("reaches states that an even mix of calls keeps undoing", function()

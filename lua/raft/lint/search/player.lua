@@ -29,7 +29,6 @@ local warnings = require "raft.sim.warnings"
 ---@field handle raft.core.Machine
 ---@field image string[]? a snapshot of the new machine
 ---@field failure raft.search.Failure?
----@field is_restless boolean? the machine wants ticks without end
 ---@field index integer of the last entry
 ---@field time integer of the last entry; it may be ahead of 'wall'
 ---@field wall integer the member's clock
@@ -43,7 +42,7 @@ Player.__index = Player
 local START = 1767225600000000 -- raft.unit's default time
 local OWN_ENTRIES = 4 -- with which the log of raft.unit begins
 local JUMPS_MAX = 20 -- in one step, so that a periodic timer cannot hog a run
-local TICKS_MAX = 100 -- at one instant
+local TICKS_MAX = 10000 -- at one instant, as in raft.unit
 
 ---@param drive raft.lint.Drive
 ---@return raft.search.Player
@@ -101,13 +100,15 @@ local function settle(self)
     end
     tick(self)
   end
-  self.is_restless = true
+  self.failure = self.failure or { kind = "runaway", key = "runaway",
+    text = ("the machine has asked for %d ticks without a pause: does a timer"
+      .. " always set itself to 0?"):format(TICKS_MAX) }
 end
 
 -- Returns how much time has passed, which may be less than 'us'.
 local function advance(self, us)
   local start, jumps = math.max(self.wall, self.time), 0
-  while self.wall < start + us and not self:has_ended() do
+  while self.wall < start + us and not self.failure do
     local jump = start + us - self.wall
     if self.wanted then
       jump = math.min(jump, self.wanted - self.counted)
@@ -123,12 +124,6 @@ local function advance(self, us)
     end
   end
   return us
-end
-
---- Returns whether no further step can be played before a reset.
----@return boolean?
-function Player:has_ended()
-  return self.failure ~= nil or self.is_restless
 end
 
 --- Plays a step. If it shows a mistake, self.failure describes that.
@@ -174,7 +169,7 @@ function Player:reset(is_thorough)
   end
   self.handle:forget()
   self.handle:watch(not is_thorough)
-  self.failure, self.is_restless = nil, nil
+  self.failure = nil
   self.index, self.seed, self.seeded = OWN_ENTRIES, 0, 0
   self.wall, self.time, self.counted = START + 1, START + OWN_ENTRIES - 1, 0
   self.wanted = self.handle:status().has_ticks and 0 or nil

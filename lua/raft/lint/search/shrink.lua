@@ -21,7 +21,7 @@ local function play(player, steps, first, last, value_of)
     return answers[from]
   end
   for at, step in ipairs(steps) do
-    if (at < first or at > last) and not player:has_ended() then
+    if (at < first or at > last) and not player.failure then
       local copy = { verb = step.verb, caller = step.caller, seed = step.seed,
         value = value_of and value_of(at, follow) or step.value }
       local ok, answer = player:play(copy)
