@@ -47,7 +47,12 @@ local TICKS_MAX = 10000 -- at one instant, as in raft.unit
 ---@param drive raft.lint.Drive
 ---@return raft.search.Player
 function Player.new(drive)
-  local options, known = drive:machine_options(0), coverage.summary(drive.lines)
+  local options, hits = drive:machine_options(0), {}
+  coverage.add(hits, drive.lines)
+  for _, handle in ipairs(drive.handles) do
+    coverage.add(hits, handle:lines())
+  end
+  local known = coverage.summary(hits)
   if known and known.ran == known.lines then
     options.lines = false -- counting takes a quarter of the time
   end
