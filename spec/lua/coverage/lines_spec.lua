@@ -5,6 +5,7 @@
 
 local bare = require "raft.machine.bare"
 local coverage = require "raft.coverage"
+local machine_files = require "raft.machine.files"
 local sim_command = require "spec.support.sim_command"
 
 local SHAPES = [[
@@ -233,7 +234,7 @@ return M
 
   it("are not counted in luaraft's own machines", function()
     for _, name in ipairs { "raft.kv", "raft.services", "lua/raft/kv.lua",
-      "lua/raft/services.lua" } do
+      (machine_files.find("raft.services", package.path)) } do
       local machine = assert(bare.open { machine = name, lines = true })
       assert.is_nil(coverage.summary(machine:lines()))
       machine:close()
