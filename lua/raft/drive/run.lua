@@ -339,6 +339,7 @@ function Run:play_for(us)
   cluster:await_leader()
   local ends = cluster:now() + us
   while true do
+    report.texts = {} -- they serve only for shrinking, and would pile up
     for _, step in ipairs(draw_steps(cluster)) do
       local has_tried = report.counts.succeeded > 0 or report.steps[TRIES_MAX]
       if has_tried and cluster:now() >= ends then

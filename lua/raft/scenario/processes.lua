@@ -27,7 +27,8 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field active Process? the process that runs now
 ---@field ready Process[]
 ---@field sleepers Process[]
----@field alive Process[]
+---@field alive table<Process, integer> each with its number in 'spawned'
+---@field spawned integer
 local Processes = {}
 Processes.__index = Processes
 
@@ -65,6 +66,7 @@ function processes.new(driver, given)
     driver = driver, limits = given.limits or run_limits.LIMITS.run,
     bound = given.bound,
     ready = {}, first = 1, sleepers = {}, alive = {}, running_count = 0,
+    spawned = 0,
     sleep_count = 0, resumed = 0,
   }, Processes)
 end
@@ -172,7 +174,8 @@ end
 function Processes:spawn(place, fn, ...)
   local process = new_process(self, place, fn, ...)
   self.running_count = self.running_count + 1
-  self.alive[#self.alive + 1] = process
+  self.spawned = self.spawned + 1
+  self.alive[process] = self.spawned
   return process
 end
 
@@ -232,6 +235,7 @@ function Processes:finish(process)
     remove(process.parent.background, process)
   else
     self.running_count = self.running_count - 1
+    self.alive[process] = nil
   end
   for _, waiting in ipairs(process.waiting) do
     self:wake(waiting)
@@ -317,11 +321,10 @@ end
 -- The message names the line at which the oldest unfinished coroutine is
 -- waiting.
 local function run_out(self)
-  local place = ""
-  for _, process in ipairs(self.alive) do
-    if not process.is_over then
-      place = user_line.place(process.thread) or process.place
-      break
+  local place, oldest = "", math.huge
+  for process, number in pairs(self.alive) do
+    if number < oldest then
+      place, oldest = user_line.place(process.thread) or process.place, number
     end
   end
   return { text = ("%sexpected the run to end by %.0f s, but this still waits")

@@ -250,3 +250,21 @@ describe("raft.scenario: a mistake in the machine #long", function()
       .. "error 'no' end } end }"))
   end)
 end)
+
+describe("raft.scenario: a long run", function()
+  it("keeps no process that has ended", function()
+    local ended = setmetatable({}, { __mode = "k" })
+    local result = require("raft").scenario { run = function(cluster)
+      for _ = 1, 50 do
+        cluster:spawn(function() ended[coroutine.running()] = true end):wait()
+      end
+      collectgarbage()
+      local count = 0
+      for _ in pairs(ended) do
+        count = count + 1
+      end
+      assert(count < 3, count .. " are kept") -- the stack may hold the last
+    end }:run()
+    assert.is_nil(result.violation)
+  end)
+end)
