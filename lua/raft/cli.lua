@@ -93,11 +93,11 @@ local function answered(console, what, ok, result, code)
 end
 
 function commands.new(_, console, given)
-  return require("raft.cli.project.new").run(console, given, failed)
+  return require("raft.cli.begin.new").run(console, given, failed)
 end
 
 function commands.dev(_, console, given)
-  return require("raft.cli.dev.command").run(console, given, failed)
+  return require("raft.cli.begin.dev.run").run(console, given, failed)
 end
 
 function commands.init(raft, console, given)
@@ -123,7 +123,7 @@ function commands.move(raft, console, given)
 end
 
 function commands.serve(raft, console, given, words)
-  return require("raft.cli.serve").run(raft, console, given, failed, words)
+  return require("raft.cli.member.serve").run(raft, console, given, failed, words)
 end
 
 -- Calls fn(client) and closes the client afterwards, also after an error.
@@ -149,24 +149,24 @@ function commands.propose(raft, console, given)
   local function connect(fn)
     return with_client(raft, console, given, fn)
   end
-  return require("raft.cli.propose").run(console, given, failed, connect)
+  return require("raft.cli.client.propose").run(console, given, failed, connect)
 end
 
 function commands.watch(raft, console, given)
   return with_client(raft, console, given, function(client)
-    return require("raft.cli.services").watch(console, client, given, failed)
+    return require("raft.cli.client.watch").watch(console, client, given, failed)
   end)
 end
 
 function commands.timers(raft, console, given)
   return with_client(raft, console, given, function(client)
-    return require("raft.cli.services").timers(console, client, given, failed)
+    return require("raft.cli.client.watch").timers(console, client, given, failed)
   end)
 end
 
 function commands.locks(raft, console, given)
   return with_client(raft, console, given, function(client)
-    return require("raft.cli.services").locks(console, client, given, failed)
+    return require("raft.cli.client.watch").locks(console, client, given, failed)
   end)
 end
 
@@ -174,7 +174,7 @@ function commands.lock(raft, console, given, words)
   local function connect(fn)
     return with_client(raft, console, given, fn)
   end
-  return require("raft.cli.lock").run(console, given, words, failed, connect)
+  return require("raft.cli.client.lock.run").run(console, given, words, failed, connect)
 end
 
 function commands.query(raft, console, given)
@@ -191,7 +191,7 @@ function commands.query(raft, console, given)
 end
 
 function commands.status(raft, console, given)
-  local run = require("raft.cli.status")[given.command]
+  local run = require("raft.cli.inspect.status.report")[given.command]
   if given.dir then
     return run(console, nil, given, failed)
   end
@@ -203,91 +203,91 @@ end
 commands.metrics = commands.status
 
 function commands.chaos(_, console, given)
-  return require("raft.cli.chaos").run(console, given)
+  return require("raft.cli.test.chaos.run").run(console, given)
 end
 
 function commands.check(_, console, given)
-  return require("raft.cli.check").run(console, given)
+  return require("raft.cli.test.check.run").run(console, given)
 end
 
 function commands.sim(_, console, given)
-  return require("raft.cli.sim").run(console, given)
+  return require("raft.cli.test.sim.run").run(console, given)
 end
 
 function commands.bugs(_, console, given)
-  return require("raft.cli.bugs").run(console, given)
+  return require("raft.cli.test.bugs").run(console, given)
 end
 
 function commands.files(_, console, given)
-  return require("raft.cli.files").run(console, given, failed)
+  return require("raft.cli.help.files").run(console, given, failed)
 end
 
 function commands.man(raft, console, given)
-  return require("raft.cli.help.command").run(console, given,
+  return require("raft.cli.help.completion").run(console, given,
     arguments.parser(), raft._VERSION)
 end
 
 commands.completion = commands.man
 
 function commands.lab(_, console, given)
-  return require("raft.cli.lab").run(console, given)
+  return require("raft.cli.learn.lab").run(console, given)
 end
 
 function commands.play(_, console, given)
-  return require("raft.cli.play").run(console, given)
+  return require("raft.cli.learn.play").run(console, given)
 end
 
 function commands.lint(_, console, given)
   if given.replay or given.memory then
-    return require("raft.cli.upgrade").replay(console, given, failed)
+    return require("raft.cli.change.upgrade.report").replay(console, given, failed)
   end
-  return require("raft.cli.lint").run(console, given)
+  return require("raft.cli.test.lint").run(console, given)
 end
 
 function commands.members(raft, console, given)
-  return require("raft.cli.admin").members(raft, console, given, failed)
+  return require("raft.cli.member.join").members(raft, console, given, failed)
 end
 
 function commands.transfer(raft, console, given)
-  return require("raft.cli.admin").transfer(raft, console, given, failed)
+  return require("raft.cli.member.join").transfer(raft, console, given, failed)
 end
 
 commands["step-down"] = function(raft, console, given)
-  return require("raft.cli.admin").step_down(raft, console, given, failed)
+  return require("raft.cli.member.join").step_down(raft, console, given, failed)
 end
 
 function commands.snapshot(raft, console, given)
-  return require("raft.cli.admin").snapshot(raft, console, given, failed)
+  return require("raft.cli.member.join").snapshot(raft, console, given, failed)
 end
 
 function commands.upgrade(raft, console, given)
-  return require("raft.cli.admin").upgrade(raft, console, given, failed)
+  return require("raft.cli.member.join").upgrade(raft, console, given, failed)
 end
 
 function commands.join(raft, console, given)
-  return require("raft.cli.admin").join(raft, console, given, failed)
+  return require("raft.cli.member.join").join(raft, console, given, failed)
 end
 
 function commands.cert(_, console, given)
-  return require("raft.cli.cert").run(console, given, failed)
+  return require("raft.cli.member.cert").run(console, given, failed)
 end
 
 function commands.wal(raft, console, given)
-  return require("raft.cli.wal").run(raft, console, given, failed)
+  return require("raft.cli.inspect.wal").run(raft, console, given, failed)
 end
 
 function commands.state(raft, console, given)
-  return require("raft.cli.state.command").run(raft, console, given, failed)
+  return require("raft.cli.inspect.state").run(raft, console, given, failed)
 end
 
 function commands.backup(raft, console, given)
-  return require("raft.cli.backup").run(raft, console, given, failed)
+  return require("raft.cli.rescue.backup").run(raft, console, given, failed)
 end
 
 commands.restore = commands.backup
 
 function commands.recover(raft, console, given)
-  return require("raft.cli.recover").run(raft, console, given, failed)
+  return require("raft.cli.rescue.recover").run(raft, console, given, failed)
 end
 
 -- ---- the command ---------------------------------------------------------

@@ -16,7 +16,7 @@ local function measure(name, path)
 end
 
 local template = assert(output.create(folder .. "/seats.lua",
-  assert(input.read "lua/raft/cli/project/template/seats.txt")))
+  assert(input.read "lua/raft/cli/begin/template/seats.txt")))
 print "  on one core   calls/s    lines"
 measure("template", template)
 measure("exchange", "docs/examples/exchange/exchange.lua")

@@ -174,7 +174,7 @@ describe("luaraft sim #once", function()
   end)
 
   it("runs each seed in exactly one shard", function()
-    local seed_ranges = require "raft.cli.sim.seeds"
+    local seed_ranges = require "raft.cli.test.sim.seeds"
     for _, range in ipairs { { 1, 7 }, { 5, 24 }, { 3, 999 }, { 9, 2 ^ 52 } } do
       for count = 1, 7 do
         local from, even = range[1], (range[2] - range[1] + 1) / count
@@ -216,7 +216,7 @@ describe("luaraft sim #once", function()
   end)
 
   it("divides the seeds evenly among processes", function()
-    local parts = require("raft.cli.sim.jobs").parts
+    local parts = require("raft.cli.test.sim.jobs").parts
     local function sizes(seeds, count, most)
       local list, from = {}, seeds.first
       for i, part in ipairs(parts(seeds, count, most)) do

@@ -237,7 +237,7 @@ describe("luaraft sim: an interrupt", function()
     -- that file itself. In the other runs, announce.lua creates it after the
     -- first seed.
     command:write("announce.lua", [[
-      local totals = require "raft.cli.sim.totals"
+      local totals = require "raft.cli.test.sim.totals"
       local add = totals.add
       function totals.add(...)
         require "raft.core".file_create "running"

@@ -131,7 +131,7 @@ describe("failing commands", function()
   end)
 
   it("are counted in the summary of luaraft sim", function()
-    local totals = require "raft.cli.sim.totals"
+    local totals = require "raft.cli.test.sim.totals"
     local total = totals.new()
     totals.add(total, raft.scenario { nodes = 3, machine = machine(FAILING),
       run = function(cluster)

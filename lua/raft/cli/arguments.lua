@@ -230,7 +230,7 @@ local function add_sim(parser)
     :args(1):argname("FILE")
   add_reports(command)
   command:flag("--strict", "Count a warning about the machine as a failure.")
-  require("raft.cli.coverage").add(command)
+  require("raft.cli.test.coverage").add(command)
   command:flag("--twice", "Run each seed twice and compare the traces.")
   command:flag("--no-shrink", "Do not search a shorter failing schedule.")
   command:flag("--traceback", "Show the traceback of an error in luaraft.")
@@ -258,13 +258,13 @@ local READ = {
 -- The groups of --help. Each of 'adds' is a function that adds subcommands, or
 -- the name of a module of raft.cli with such a function.
 local USES = {
-  { title = "Begin", adds = { "project.arguments" } },
+  { title = "Begin", adds = { "begin.dev" } },
   { title = "Replicate a machine", adds = { add_init, add_serve, add_clients,
-    "services", "status", "admin", "cert", "wal", "state.command", "backup",
-    add_move, "recover" } },
+    "client.watch", "inspect.status.report", "member.join", "member.cert", "inspect.wal", "inspect.state", "rescue.backup",
+    add_move, "rescue.recover" } },
   { title = "Test machines and clusters",
-    adds = { add_sim, "chaos.arguments", add_check, "lint", "bugs" } },
-  { title = "Learn", adds = { "lab", "play", "files", "help.command" } },
+    adds = { add_sim, "test.chaos", add_check, "test.lint", "test.bugs" } },
+  { title = "Learn", adds = { "learn.lab", "learn.play", "help.files", "help.completion" } },
 }
 
 -- Returns whether a word is the name of a subcommand.

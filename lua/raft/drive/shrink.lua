@@ -18,7 +18,7 @@ local SLEEPS = { "1s", "10s", "1min", "5min", "20min", "1h" }
 
 ---@class DriveSearch
 ---@field options DriveOptions those of the smallest failing run so far
----@field subject table see cli/sim/subjects.lua
+---@field subject table see cli/test/sim/subjects.lua
 ---@field first SimResult
 ---@field watch fun(schedule: table) is called for every run that is tried
 

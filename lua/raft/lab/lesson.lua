@@ -3,7 +3,7 @@
 -- lesson.lua - explains a failure of the course to the learner.
 
 local check_report = require "raft.check.report"
-local results = require "raft.cli.sim.result"
+local results = require "raft.cli.test.sim.result"
 local rules = require "raft.lab.rules"
 local story = require "raft.lab.story"
 

@@ -12,8 +12,8 @@ local backend = {}
 
 -- In these parts of lua/raft/, a variable named 'handle' is a back end.
 local CALLERS = { "chaos%.lua", "chaos/directory", "chaos/schedule/",
-  "cli/chaos", "cli/sim", "lab", "nemesis", "play", "report", "scenario",
-  "schedule", "shrink", "trace", "workload" }
+  "cli/test/chaos", "cli/test/sim", "lab", "nemesis", "play", "report",
+  "scenario", "schedule", "shrink", "trace", "workload" }
 
 -- The fields of the interface that are not methods.
 local FIELDS = { kind = true, journal = true, startup_timeout = true,

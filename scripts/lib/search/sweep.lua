@@ -20,7 +20,7 @@ local scenario_result = require "raft.scenario.result"
 local shell = require "raft.support.shell"
 local sim = require "raft.sim"
 local slice = require "scripts.lib.search.slice"
-local subjects = require "raft.cli.sim.subjects"
+local subjects = require "raft.cli.test.sim.subjects"
 
 local seconds, seed, lua = tonumber(arg[1]), tonumber(arg[2]), arg[3]
 local bug = arg[4]:match ".+"

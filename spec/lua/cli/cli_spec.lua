@@ -137,7 +137,7 @@ describe("luaraft", function()
 
   it("loads no command for testing or learning to serve", function()
     local before = {}
-    for _, name in ipairs { "raft.cli.bugs", "raft.cli.lab" } do
+    for _, name in ipairs { "raft.cli.test.bugs", "raft.cli.learn.lab" } do
       before[name], package.loaded[name] = require(name), nil
     end
     assert.equal(0, (run("serve", "--help")))

@@ -152,7 +152,7 @@ describe("luaraft", function()
           machine_version = versions[id], machine_version_hash = "ab12",
           machine_version_index = 7 }
       end }
-      require "raft.cli.status".status(
+      require "raft.cli.inspect.status.report".status(
         { out = function(text) out[#out + 1] = text end }, client,
         { to = { "a:1", "b:2", "c:3" } }, error)
       return table.concat(out):match "\nc:3.-\n(.*)"

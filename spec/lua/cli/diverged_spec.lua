@@ -4,7 +4,7 @@
 -- because its state had diverged.
 
 local Cluster = require "spec.real.cluster"
-local diverged = require "raft.cli.diverged"
+local diverged = require "raft.cli.member.serve.diverged"
 
 describe("the file diverged", function()
   local dir, file

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
-local jobs = require "raft.cli.sim.jobs"
+local jobs = require "raft.cli.test.sim.jobs"
 local shell = require "raft.support.shell"
 
 local function count(program, given, last)

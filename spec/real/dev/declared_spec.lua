@@ -6,7 +6,7 @@ local Cluster = require "spec.real.cluster"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
 local input = require "raft.support.input"
-local line = require "raft.cli.dev.line"
+local line = require "raft.cli.begin.dev.line"
 local null = require("raft").null
 local shell = require "raft.support.shell"
 

@@ -3,7 +3,7 @@
 -- How luaraft lock finds the descendants of its command.
 
 local core = require "raft.core"
-local family = require "raft.cli.lock.family"
+local family = require "raft.cli.client.lock.family"
 
 describe("the search for descendants", function ()
   local read, file_look = family.read, core.file_look

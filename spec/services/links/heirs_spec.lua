@@ -3,7 +3,7 @@
 -- Tests which constant of new code takes the place of one of the old code.
 
 local Rig = require "spec.services.rig"
-local cli_upgrade = require "raft.cli.upgrade"
+local cli_upgrade = require "raft.cli.change.upgrade.report"
 local core = require "raft.core"
 local steps = require "spec.services.links.steps"
 

@@ -67,7 +67,7 @@ local function text_of_failed(subject, first)
 end
 
 --- Runs a seed, and returns a scenario file that replays it.
----@param subject table the scenario or profile (cli/sim/subjects.lua)
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param seed integer
 ---@param failure RunFailure? what the command has reported
 ---@return string? text nil: the scenario does not run in the simulator

@@ -168,7 +168,7 @@ end
 
 --- Returns a copy of a recorded schedule for one way to replay it.
 ---@param name string a name in METHODS
----@param subject table the scenario or profile (cli/sim/subjects.lua)
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param recorded Schedule
 ---@return table
 function shrink_command.converted(name, subject, recorded)
@@ -186,7 +186,7 @@ local PROGRAM_EVENTS = 500000
 local STORY_EVENTS = 2000000 -- the same for runs of a scenario's code
 
 --- Shrinks a recorded run that has failed.
----@param subject table the scenario or profile (cli/sim/subjects.lua). Its
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua). Its
 --- function identify(result), if any, says which failures count as the same.
 ---@param first SimResult with its schedule
 ---@param watch fun(schedule: Schedule) is called for every schedule that is
@@ -268,7 +268,7 @@ local function run_own(subject, result, path, watch)
 end
 
 --- Shrinks the run of a failing seed and writes the result to a file.
----@param subject table the scenario or profile (cli/sim/subjects.lua)
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param failure { name: string, text: string, seed: integer }
 ---@param path string the file name; a number is added if the name is taken
 ---@param watch fun(schedule: Schedule) is called for every schedule that is

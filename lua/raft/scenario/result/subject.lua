@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- subject.lua - wraps a scenario for the code that runs many of its seeds and
--- shrinks a failure. cli/sim/subjects.lua describes the fields.
+-- shrinks a failure. cli/test/sim/subjects.lua describes the fields.
 
 local picture = require "raft.scenario.result.picture"
 local warnings = require "raft.sim.warnings"

@@ -1,0 +1,144 @@
+-- SPDX-License-Identifier: MIT
+--
+-- reload.lua - upgrades the cluster of luaraft dev to the saved files, after a
+-- dry run.
+
+local cli_upgrade = require "raft.cli.change.upgrade.report"
+local core = require "raft.core"
+local json = require "raft.support.json"
+local refusal = require "raft.support.refusal"
+local rehearsal = require "raft.upgrade.rehearsal"
+local request = require "raft.admin.request"
+local unshared = require "raft.upgrade.unshared"
+local version = require "raft.upgrade.version"
+
+local reload = {}
+
+local COMMANDS = 100 -- that the dry run repeats
+local ATTEMPTS, PAUSE_US = 5, 200 * 1000 -- the leader may change, or be busy
+local TIMEOUT_US = 10 * 1000 * 1000
+
+local REPEATS = "migrate runs at every save, and would convert the converted"
+  .. " state again. Give the machine a new field 'version', and convert only if"
+  .. " from.version is the old one"
+
+-- Options and sources make the difference. The semantics of a first version may
+-- be older than those of an upgrade.
+local function is_same(code, other_code)
+  local one, other = version.decode(code), version.decode(other_code)
+  return version.encode { one.sources, one.options }
+    == version.encode { other.sources, other.options }
+end
+
+---@param report raft.upgrade.Report
+---@return string[]
+local function warnings_of(report)
+  local texts = cli_upgrade.warnings(report, true)
+  for _, one in ipairs(report.differences) do
+    if not texts[1] and one.old.status == "ok" and one.new.status ~= "ok"
+       and not refusal.of_service(one.new.value, one.new.status) then
+      texts[1] = ("%s has worked, and would fail now: %s"):format(
+        json.encode(one.command), tostring(one.new.value))
+    end
+  end
+  if report.emptied and report.emptied[1] then
+    texts[#texts + 1] = "these fields are now empty or gone: "
+      .. table.concat(report.emptied, ", ")
+  end
+  texts[#texts + 1] = unshared.text(report)
+  return texts
+end
+
+---@param session raft.dev.Session
+---@param code string
+---@return string? problem
+---@return boolean? may_pass another attempt may succeed
+local function upgrade(session, code)
+  local leader = session.members:leader()
+  if not leader then
+    return "the cluster has no leader"
+  end
+  -- If the dry run fails, the upgrade says why.
+  local has_run, report = rehearsal.run(leader.dir, { commands = COMMANDS,
+    machine = session.source.machine, machine_options = session.source.options,
+    repeats_migrate = true })
+  ---@cast report raft.upgrade.Report
+  if session.source:has_changed() then
+    return nil -- that was the dry run of other code, which comes next
+  elseif has_run and report.migrate_repeats then
+    return REPEATS
+  end
+  local ok, result, why = version.propose(function(...)
+    return request.at(leader.dir, nil, ...)
+  end, code, nil, { timeout = TIMEOUT_US })
+  if not ok then
+    return result, why ~= "machine" and why ~= "too_large" and why ~= "timeout"
+  end
+  session:note_version { number = result.number, index = result.index,
+    code = code }
+  session.messages:begin(result.index)
+  session.terminal:say("%s: version %.0f runs, with the state kept",
+    session.source.machine, result.number)
+  local warnings = has_run and warnings_of(report) or {}
+  for _, text in ipairs(warnings) do
+    session.terminal:say("warning: %s", text)
+  end
+  if warnings[1] then
+    session.terminal:say "(:reset starts again from the state that init makes)"
+  end
+end
+
+---@param session raft.dev.Session
+---@param text string
+---@param format string takes the text, and the number of the version in force
+local function complain(session, text, format)
+  if text ~= session.complaint then
+    session.complaint = text
+    session.terminal:say(format, text, session.in_force.number)
+  end
+end
+
+--- Returns whether reload.run has work.
+---@param session raft.dev.Session
+---@return boolean?
+function reload.is_due(session)
+  return session.source:has_changed()
+    or session.is_behind and session.members:has_majority()
+end
+
+--- Upgrades the cluster to the files, and says what came of it.
+---@param session raft.dev.Session
+function reload.run(session)
+  local source, members = session.source, session.members
+  source:settle()
+  session:ask_version() -- luaraft upgrade may have changed it
+  local code, problem = source:load(session.in_force)
+  session.is_behind = false
+  if code and is_same(code, session.in_force.code) then
+    if session.complaint then
+      session.complaint = nil
+      session.terminal:say("%s is the same as version %.0f again",
+        source.machine, session.in_force.number)
+    end
+    return
+  elseif code and not members:has_majority() then
+    session.is_behind = true
+    return complain(session, source.machine, "%s has changed; version %.0f"
+      .. " stays until a majority runs: type start")
+  elseif code then
+    session.complaint = nil
+    for _ = 1, ATTEMPTS do
+      local may_pass
+      problem, may_pass = upgrade(session, code)
+      if not may_pass then
+        break
+      end
+      core.poll({}, {}, PAUSE_US)
+    end
+  end
+  if problem then
+    complain(session, problem, "error: %s\nversion %.0f goes on")
+  end
+end
+
+return reload

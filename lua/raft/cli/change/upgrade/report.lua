@@ -1,0 +1,296 @@
+-- SPDX-License-Identifier: MIT
+--
+-- report.lua - the subcommands luaraft upgrade and luaraft lint --replay:
+-- their options and output. raft/upgrade does the work.
+
+local json = require "raft.support.json"
+local parsers = require "raft.cli.parsers"
+local printable = require "raft.support.printable"
+local quantity = require "raft.support.quantity"
+local shorten = require "raft.support.shorten"
+
+local cli_upgrade = {}
+
+local named = parsers.named
+
+local function named_options(text)
+  local parsed, message = parsers.json(text)
+  if parsed and (type(parsed.value) ~= "table" or parsed.value[1]) then
+    return nil, 'expected a JSON object such as {"bytes":"1GiB"}'
+  end
+  return parsed and parsed.value, message
+end
+
+--- Adds the options that upgrade and lint --replay have in common.
+---@param command table from argparse
+---@return table option --machine-options
+function cli_upgrade.add_shared(command)
+  local option = command:option("--machine-options", "All options for the new"
+    .. " version's new(), as JSON; default: as they are.")
+    :hidden_name("--options")
+    :args(1):argname("JSON"):convert(named("--machine-options", parsers.json))
+  command:option("--memory", "Memory limit for a replay; default 1GiB.")
+    :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
+  return option
+end
+
+--- Adds the subcommand upgrade. The caller must add the options --dir, --to and
+--- --tls (cli/target.lua).
+---@param parser table from argparse
+---@param read table argument parsers, see raft/cli/arguments.lua
+---@return table command
+function cli_upgrade.add(parser, read)
+  local command = parser:command("upgrade",
+    "Change the machine's code on all members.")
+  command:argument("machine", "A module name (raft.kv) or a Lua file.")
+  command:mutex(cli_upgrade.add_shared(command),
+    command:option("--set-options", "Change these machine options, and keep the"
+      .. " others; null removes one.")
+      :args(1):argname("JSON"):convert(named("--set-options", named_options)))
+  command:mutex(
+    command:flag("--no-sandbox", "Run it with all of Lua's libraries."),
+    command:flag("--sandbox", "Run it in the sandbox; default: as before."))
+  command:option("--limits", 'New limits of sessions: {"sessions":10000}.')
+    :args(1):argname("JSON"):convert(named("--limits", parsers.limits))
+  command:option("--replaces", "Upgrade only if this version is in force.")
+    :args(1):argname("N"):convert(named("--replaces", read.number))
+  command:flag("--close-first", "Free the old state before the new one is"
+    .. " built, if memory does not hold both.")
+  command:option("--timeout", "How long members may convert; default 60s.")
+    :args(1):argname("TIME"):convert(read.duration)
+  command:mutex(
+    command:flag("--no-backup", "Do not save the state first."),
+    command:option("--backup-dir", "Save the state below this directory;"
+      .. " default: in --dir, or below ~/.local/state/luaraft.")
+      :args(1):argname("DIR"):convert(read.directory))
+  command:flag("--dry-run", "Change nothing: convert a copy of the state, and"
+    .. " show which answers would differ.")
+  command:option("--commands", "With --dry-run: how many of the latest"
+    .. " commands to compare; default 500.")
+    :args(1):argname("N"):convert(named("--commands", read.number))
+  command:flag("--strict", "With --dry-run: count a warning as a failure.")
+  command:flag("--json", "With --dry-run: print JSON.")
+  return command
+end
+
+--- Returns the options for admin:upgrade.
+---@param given table the parsed arguments
+---@return raft.admin.Upgrade
+function cli_upgrade.options(given)
+  local made = { machine = given.machine, sandbox = given.sandbox,
+    limits = given.limits, replaces = given.replaces, timeout = given.timeout,
+    close_first = given.close_first, dry_run = given.dry_run,
+    commands = given.commands, memory = given.memory,
+    set_options = given.set_options,
+    backup = not given.no_backup, backup_dir = given.backup_dir }
+  if given.no_sandbox then
+    made.sandbox = false
+  end
+  if given.machine_options then
+    local value = given.machine_options.value
+    made.machine_options = value == nil and require("raft.core").null or value
+  end
+  return made
+end
+
+---@param result { status: string, value: any }
+---@return string
+local function answer_text(result)
+  return (result.status == "ok" and "" or "error ")
+    .. shorten.keep_first(json.encode(result.value), 200)
+end
+
+---@param warning raft.upgrade.Warning
+---@return string
+local function warning_text(warning)
+  local text = "on the converted state: " .. warning.text
+  if warning.file then
+    text = ("%s:%d: %s"):format(warning.file, warning.line, text)
+  end
+  if warning.count > 1 then
+    text = ("%s (%d times)"):format(text, warning.count)
+  end
+  if warning.index then
+    text = ("%s\n  with the command of entry %.0f: %s"):format(text,
+      warning.index, shorten.keep_first(json.encode(warning.command), 200))
+  end
+  if warning.traceback and warning.traceback:find ", from " then
+    text = text .. "\n  " .. warning.traceback
+  end
+  return text
+end
+
+--- Returns the warnings of a dry run.
+---@param report raft.upgrade.Report
+---@param with_doubts boolean? about constants, which do not fail --strict
+---@return string[]
+function cli_upgrade.warnings(report, with_doubts)
+  local texts = require("raft.upgrade.settings").warnings(report)
+  for i, text in ipairs(require("raft.upgrade.keep").loss_texts(report)) do
+    if with_doubts or not report.losses[i].is_doubt then
+      texts[#texts + 1] = text
+    end
+  end
+  for _, warning in ipairs(report.warnings or {}) do
+    texts[#texts + 1] = warning_text(warning)
+  end
+  return texts
+end
+
+---@param reruns raft.upgrade.Reruns
+---@return string
+local function reruns_text(reruns)
+  local text = ("remark: timers that had a Lua error run again after the"
+    .. " upgrade, %d in all; luaraft timers lists or drops them\n")
+    :format(reruns.count)
+  for _, timer in ipairs(reruns.timers) do
+    local key = timer.key and json.encode(timer.key) or ""
+    text = ("%s  %s(%s): %s\n"):format(text, printable.line(timer.kind),
+      shorten.keep_first(key, 200), printable.line(timer.error))
+  end
+  return text
+end
+
+---@param one raft.upgrade.Undone
+---@return string
+local function undone_text(one)
+  local entries = table.concat(one.indexes, ", ", 1, math.min(#one.indexes, 10))
+  if one.command ~= nil then
+    entries = entries .. "; the first: "
+      .. shorten.keep_first(json.encode(one.command), 200)
+  end
+  local place = one.file and ("%s:%d: "):format(one.file, one.line) or ""
+  return ("would be undone: %s%s (%s)\n  entries: %s\n"):format(place, one.text,
+    one.count == 1 and "once" or one.count .. " times", entries)
+end
+
+---@param report raft.upgrade.Report
+---@return string
+local function report_text(report)
+  if report.version == 0 then
+    return ("%s: the log has no version; the results of %d commands (entries"
+      .. " %.0f to %.0f) %s\n"):format(report.machine, report.commands,
+      report.first, report.last, report.matches and "are the stored ones"
+        or "differ from the stored ones: other code or options applied them")
+  end
+  local lines = {}
+  for i, one in ipairs(report.differences) do
+    lines[i] = ("entry %.0f: %s\n  version %.0f: %s\n  %s: %s\n"):format(
+      one.index, shorten.keep_first(json.encode(one.command), 200),
+      report.version, answer_text(one.old), report.machine,
+      answer_text(one.new))
+  end
+  for _, one in ipairs(report.undone or {}) do
+    lines[#lines + 1] = undone_text(one)
+  end
+  local skipped = report.skipped
+  if skipped then
+    lines[#lines + 1] = ("remark: %s, because the past state at entry %.0f"
+      .. " cannot be converted (an upgrade converts only the present state):"
+      .. " %s\n"):format(report.first
+        and ("answers were compared only from entry %.0f"):format(report.first)
+        or "answers were not compared", skipped.index, skipped.message)
+  end
+  if report.emptied and report.emptied[1] then
+    lines[#lines + 1] = ("remark: these fields of the machine become empty or"
+      .. " go away: %s\n"):format(table.concat(report.emptied, ", "))
+  end
+  for _, loss in ipairs(report.losses or {}) do
+    if loss.is_doubt then
+      lines[#lines + 1] = "remark: " .. printable.line(loss.text) .. "\n"
+    end
+  end
+  if report.reruns then
+    lines[#lines + 1] = reruns_text(report.reruns)
+  end
+  local warnings = cli_upgrade.warnings(report)
+  for _, text in ipairs(warnings) do
+    lines[#lines + 1] = "warning: " .. text .. "\n"
+  end
+  local shared = require("raft.upgrade.unshared").text(report)
+  if shared then
+    lines[#lines + 1] = "remark: " .. shared .. "\n"
+  end
+  if not report.takes_snapshots then
+    lines[#lines + 1] = ("remark: %s lacks 'snapshot' or 'restore', so the log"
+      .. " will never be compacted\n"):format(report.machine)
+  end
+  lines[#lines + 1] = ("%s: %s; converting the state at entry %.0f pauses"
+    .. " writes for about %.0f ms and needs %.1f MiB%s\n"):format(
+    report.machine,
+    report.commands == 0
+      and (skipped and "no answers compared" or "no commands to compare")
+      or ("%d of %d answers differ from version %.0f"):format(report.differing,
+        report.commands, report.version),
+    report.last, math.ceil(report.pause_us / 1000), report.bytes / 2 ^ 20,
+    warnings[1] and "; warnings: " .. #warnings or "")
+  if report.failing > 0 then
+    lines[#lines + 1] = ("%s: fails: %d of these commands succeeded and now"
+      .. " raise an error\n"):format(report.machine, report.failing)
+  end
+  return table.concat(lines)
+end
+
+--- Prints the outcome of replaying logged commands with new machine code.
+--- Changed answers are not a failure, since an upgrade may be meant to change
+--- them. An error in place of an answer is one, and with --strict a warning.
+---@param console raft.cli.Console
+---@param report raft.upgrade.Report
+---@param given table the parsed arguments
+---@return integer exit_code
+function cli_upgrade.show(console, report, given)
+  console.out(given.json and json.encode(report) .. "\n" or report_text(report))
+  if report.matches == false or (report.failing or 0) > 0 then
+    return 1
+  end
+  return given.strict and cli_upgrade.warnings(report)[1] and 1 or 0
+end
+
+--- Prints what the operator must know about a finished upgrade, if anything.
+---@param console raft.cli.Console
+---@param result table the result of admin:upgrade
+function cli_upgrade.warn(console, result)
+  local texts = require("raft.upgrade.settings").warnings(result)
+  texts[#texts + 1] = require("raft.upgrade.keep").warning(result)
+  texts[#texts + 1] = require("raft.upgrade.unshared").text(result)
+  for _, text in ipairs(require("raft.upgrade.keep").loss_texts(result)) do
+    texts[#texts + 1] = text
+  end
+  for _, text in ipairs(texts) do
+    console.err(("luaraft upgrade: warning: %s\n"):format(text))
+  end
+end
+
+--- luaraft lint --replay
+---@param console raft.cli.Console
+---@param given table the parsed arguments
+---@param failed function prints a failure, see raft/cli.lua
+---@return integer exit_code
+function cli_upgrade.replay(console, given, failed)
+  local path, message = require("raft.machine").find(given.machine,
+    package.path)
+  if not path or not given.replay then
+    console.err(("luaraft lint: %s\n"):format(message
+      or "--memory needs --replay"))
+    return 2
+  elseif given.search or given.search_calls then
+    console.err "luaraft lint: expected --replay or a search, got both\n"
+    return 2
+  elseif given.lcov or given.min_coverage then
+    console.err("luaraft lint: --replay counts no lines; leave out --lcov and"
+      .. " --min-coverage\n")
+    return 2
+  end
+  local wanted = cli_upgrade.options(given)
+  local clear
+  wanted.on_progress, clear = require("raft.cli.replaying").new(console, "lint")
+  local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,
+    wanted)
+  clear()
+  if not ok then
+    return failed(console, "lint", report, code)
+  end
+  return cli_upgrade.show(console, report --[[@as raft.upgrade.Report]], given)
+end
+
+return cli_upgrade

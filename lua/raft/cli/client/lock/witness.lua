@@ -1,0 +1,84 @@
+-- SPDX-License-Identifier: MIT
+--
+-- witness.lua - tells which signals were sent to this process's whole group.
+--
+-- Ctrl-C and "kill %1" reach a command that shares luaraft's process group. If
+-- luaraft passed them on, the second signal would interrupt the cleanup after
+-- the first. A signal does not say whether it was sent to a group. So an idle
+-- process in the group blocks these signals, and /proc shows them as pending.
+-- It runs cat, because pkill would take a mere fork for luaraft. Without cat,
+-- no signal counts as sent to the group.
+
+local family = require "raft.cli.client.lock.family"
+local posix = require("raft.core").posix
+
+---@class raft.cli.lock.Witness
+---@field numbers integer[] the signals that it notices
+---@field pid integer? nil: it does not run
+---@field input integer? cat ends when this descriptor is closed
+local Witness = {}
+Witness.__index = Witness
+
+local witness = {}
+
+---@param self raft.cli.lock.Witness
+local function start(self)
+  local ours, theirs = posix.socketpair()
+  if not ours then
+    return
+  end
+  local parent = posix.getpid()
+  self.input, self.pid = ours, posix.fork()
+  if self.pid == 0 then
+    posix.end_with(parent)
+    for _, number in ipairs(self.numbers) do
+      posix.block(number)
+    end
+    for fd = 0, 2 do
+      posix.dup2(theirs, fd)
+    end
+    posix.exec { "cat" }
+    posix.exit(127)
+  end
+  posix.close(theirs)
+end
+
+---@param numbers integer[] signals
+---@return raft.cli.lock.Witness
+function witness.new(numbers)
+  local self = setmetatable({ numbers = numbers }, Witness)
+  start(self)
+  return self
+end
+
+--- Ends the process. The caller reaps it.
+function Witness:close()
+  if self.pid then
+    posix.kill(self.pid, posix.KILL)
+  end
+  if self.input then
+    posix.close(self.input)
+  end
+  self.pid, self.input = nil, nil
+end
+
+--- Returns the signals that the group has received since the last call.
+---@return table<integer, boolean>
+function Witness:take()
+  local status = self.pid and family.read(self.pid, "status") or ""
+  local mask = tonumber(status:match "\nShdPnd:%s*%x-(%x%x%x%x%x%x%x%x)\n"
+    or "0", 16)
+  local seen = {}
+  for _, number in ipairs(self.numbers) do
+    if math.floor(mask / 2 ^ (number - 1)) % 2 == 1 then
+      seen[number] = true
+    end
+  end
+  if next(seen) then -- only a new process has nothing pending
+    self:close()
+    start(self)
+  end
+  return seen
+end
+
+return witness

@@ -1,0 +1,391 @@
+-- SPDX-License-Identifier: MIT
+--
+-- report.lua - the subcommands status and metrics of luaraft.
+--
+-- They request the status of each given member (its fields are in
+-- docs/reference/status.md) and print it as text, JSON or metrics. The
+-- exit code is 0 if at least one member answered, else 1.
+
+local core = require "raft.core"
+local json = require "raft.support.json"
+local library = require "raft.upgrade.library"
+local metrics = require "raft.node.metrics"
+local outdated = require "raft.upgrade.outdated"
+local output = require "raft.support.output"
+local target = require "raft.cli.target"
+local troubles = require "raft.node.troubles"
+
+local cli_status = {}
+
+--- Adds the subcommands to the parser of luaraft.
+---@param parser table from argparse
+---@param read table argument parsers, see raft/cli/arguments.lua
+function cli_status.add(parser, read)
+  local status = parser:command("status", "Show the status of each member.")
+  read.to(status)
+  status:flag("--long", "Print all details, several lines per member.")
+  status:flag("--json", "Print JSON, one line per member.")
+  local gauges = parser:command("metrics",
+    "Print the status as metrics in the text format of Prometheus.")
+  read.to(gauges)
+  gauges:option("--file", "Replace this file instead of printing.")
+    :args(1):argname("FILE"):convert(read.file)
+  gauges:option("--every", "Repeat after this time, until interrupted: 15s.")
+    :args(1):argname("TIME"):convert(read.named("--every", read.time))
+end
+
+-- ---- one line per member ---------------------------------------------------
+
+local COLUMNS = { "address", "id", "role", "term", "leader", "commit",
+  "applied", "last" }
+
+local function status_line(row)
+  local words = {}
+  for i, column in ipairs(COLUMNS) do
+    local value = row[column]
+    words[i] = ("%-" .. (i == 1 and 22 or 10) .. "s"):format(
+      value == nil and "-" or tostring(value))
+  end
+  return (table.concat(words, " "):gsub("%s+$", "")) .. "\n"
+end
+
+local function header_line()
+  local header = {}
+  for _, column in ipairs(COLUMNS) do
+    header[column] = column
+  end
+  return status_line(header)
+end
+
+-- ---- details of a member ---------------------------------------------------
+
+local function bytes_text(bytes)
+  for _, unit in ipairs { { 2 ^ 30, "GiB" }, { 2 ^ 20, "MiB" },
+    { 2 ^ 10, "KiB" } } do
+    if bytes >= unit[1] then
+      return ("%.1f%s"):format(bytes / unit[1], unit[2])
+    end
+  end
+  return ("%.0fB"):format(bytes)
+end
+
+local function ago_text(ms)
+  for _, unit in ipairs { { 864e5, "d" }, { 36e5, "h" }, { 6e4, "min" },
+    { 1e3, "s" } } do
+    if ms >= 2 * unit[1] then
+      return ("%.0f%s"):format(ms / unit[1], unit[2])
+    end
+  end
+  return ("%.0fms"):format(ms)
+end
+
+-- Returns a percentile of a histogram, as the upper bound of its bucket.
+---@param counts integer[] how many samples are in each bucket; the upper bounds
+--- are powers of two, in microseconds
+---@param part number 0.99 for the 99th percentile
+---@param longest number the largest sample, which serves as the upper bound of
+--- the last bucket
+local function percentile(counts, part, longest)
+  local all, sum = 0, 0
+  for _, count in ipairs(counts) do
+    all = all + count
+  end
+  for i, count in ipairs(counts) do
+    sum = sum + count
+    if count > 0 and sum >= all * part and i < #counts then
+      return math.min(2 ^ (i - 1), longest)
+    end
+  end
+  return longest
+end
+
+local function times_text(counts, longest)
+  local words = {}
+  for _, part in ipairs { 50, 99, 99.9 } do
+    words[#words + 1] = ("p%g %.3fms"):format(part,
+      percentile(counts, part / 100, longest) / 1e3)
+  end
+  return ("%s, longest %.3fms"):format(table.concat(words, ", "),
+    longest / 1e3)
+end
+
+local function snapshot_text(row)
+  if row.snapshot_awaited > 0 then
+    return "to be replaced or damaged; waiting for one from the leader"
+  elseif row.snapshot_index == 0 then
+    return row.takes_snapshots and "none" or "not supported by the machine"
+  end
+  return ("up to %.0f, %s, of %s ago; %.0f taken"):format(row.snapshot_index,
+    bytes_text(row.snapshot_bytes), ago_text(row.snapshot_age_ms),
+    row.snapshots_taken)
+end
+
+---@param row table
+---@return string
+local function machine_text(row)
+  if row.machine_version == 0 then
+    return "no version yet: " .. (row.machine_version_pending or "starting")
+  end
+  return ("%s, version %.0f (%s) since entry %.0f%s"):format(row.machine_name,
+    row.machine_version, row.machine_version_hash, row.machine_version_index,
+    row.upgrade and "; " .. row.upgrade or "")
+end
+
+-- Returns the lines below the status table that show the machine's version.
+-- Members with the same description share a line. The line lists their ids,
+-- unless all members that answered share it.
+---@param rows table[] the status of each member that answered
+---@return string
+local function machine_lines(rows)
+  local lines, members = {}, {}
+  for _, row in ipairs(rows) do
+    if row.machine_version then
+      local text = machine_text(row)
+      if not members[text] then
+        lines[#lines + 1], members[text] = text, {}
+      end
+      table.insert(members[text], ("%.0f"):format(row.id))
+    end
+  end
+  for i, text in ipairs(lines) do
+    local ids = members[text]
+    local label = (#ids == 1 and " of member " or " of members ")
+      .. table.concat(ids, ", ")
+    lines[i] = ("machine%s: %s\n"):format(#ids < #rows and label or "", text)
+  end
+  return table.concat(lines)
+end
+
+---@param row table a status with the key features_held_by
+---@return string
+local function held_text(row)
+  return ("held by member %.0f, until it starts without --hold-features")
+    :format(row.features_held_by)
+end
+
+---@param rows table[] the status of each member that answered
+---@return string line empty if no member holds the features
+local function held_line(rows)
+  for _, row in ipairs(rows) do
+    if row.features_held_by then
+      return "features: " .. held_text(row) .. "\n"
+    end
+  end
+  return ""
+end
+
+---@param rows table[] the status of each member that answered
+---@return string line empty if the machine has the newest semantics
+local function sandbox_line(rows)
+  for _, row in ipairs(rows) do
+    local text = outdated.text(row)
+    if text then
+      return "sandbox: " .. text .. "\n"
+    end
+  end
+  return ""
+end
+
+-- Lists a member's current troubles, and its last warning or error.
+---@param row table
+---@return string
+local function trouble_text(row)
+  local words = {}
+  for i, trouble in ipairs(troubles.of(row)) do
+    -- A text may quote the machine, and so the commands of clients.
+    words[i] = trouble.text:gsub("%c", " ")
+  end
+  local is_repeated = row.snapshot_error
+    and (row.last_error or ""):find "^replica%.snapshot_failed"
+  if row.last_error and not is_repeated then
+    words[#words + 1] = ("%s, %s ago"):format(row.last_error,
+      ago_text(row.last_error_ms_ago))
+  end
+  return #words > 0 and table.concat(words, "; ") or "none"
+end
+
+-- Describes when a peer last answered the leader. If it has not answered this
+-- leader yet, peer.heard_ms_ago is the time since the election.
+---@param peer table an element of 'members' in the leader's status
+---@return string
+local function heard_text(peer)
+  if not peer.heard_ms_ago then
+    return ", no answer yet"
+  end
+  return (peer.match > 0 and ", answered %s ago" or ", no answer for %s")
+    :format(ago_text(peer.heard_ms_ago))
+end
+
+local function peer_text(row, peer)
+  local kind = peer.learner and "learner" or peer.voter and "voter"
+    or "leaves"
+  local text = peer.address .. ", " .. kind
+  if peer.id == row.leader then
+    text = text .. ", leads"
+  end
+  if peer.match then
+    text = ("%s, has %.0f, lag %.0f, %.0f messages (%s) in flight%s%s%s")
+      :format(text, peer.match, peer.lag, peer.inflight_messages,
+        bytes_text(peer.inflight_bytes), heard_text(peer),
+        peer.probing and ", probing" or "",
+        peer.stalled and ", stalled" or "")
+  end
+  return text
+end
+
+local UTC = "!%Y-%m-%d %H:%M UTC"
+
+local function page(row)
+  local lines = { ("%s  member %.0f of %s, %s of term %.0f%s"):format(
+    row.address, row.id, row.name, row.role, row.term,
+    row.leader == row.id and "" or row.leader == 0 and ", no leader known"
+      or (", member %.0f leads"):format(row.leader)) }
+  local function line(name, format, ...)
+    lines[#lines + 1] = ("  %-10s "):format(name) .. format:format(...)
+  end
+  line("log", "%.0f-%.0f, durable %.0f, commit %.0f, applied %.0f; %.0f"
+    .. " segments, %s", row.log_base + 1, row.last, row.stable, row.commit,
+    row.applied, row.segments, bytes_text(row.log_bytes))
+  if row.machine_version then
+    line("machine", "%s", machine_text(row))
+  end
+  local old_sandbox = outdated.text(row)
+  if old_sandbox then
+    line("sandbox", "%s. Then:", old_sandbox)
+    for _, gain in ipairs(outdated.gains(row.machine_semantics)) do
+      line("", "- %s", gain)
+    end
+  end
+  if library.differs(row.machine_library) then
+    line("library", "version %.0f has another raft.kv or service library than"
+      .. " this luaraft; luaraft upgrade would bring this one",
+      row.machine_version)
+  end
+  if row.features_held_by then
+    line("features", "%s", held_text(row))
+  end
+  line("snapshot", "%s", snapshot_text(row))
+  line("sync", "%s; %.0f syncs, %s", times_text(row.sync_us,
+    row.sync_longest_us), row.syncs, bytes_text(row.synced_bytes))
+  if row.turn_us then
+    line("turn", "%s", times_text(row.turn_us, row.turn_longest_us))
+  end
+  line("waiting", "%.0f proposals, %.0f reads, %.0f writes",
+    row.pending_proposals, row.pending_reads, row.pending_writes)
+  line("held", "%.0f sessions (%s), %.0f clients, %.0f cached entries (%s)",
+    row.sessions, bytes_text(row.session_bytes), row.connections,
+    row.cached_entries, bytes_text(row.cached_bytes))
+  line("elections", "%.0f begun, %.0f won, %.0f leaders seen", row.elections,
+    row.leaderships, row.leader_changes)
+  if row.certificate_expires then
+    line("tls", "certificate expires %s, authority %s; %.0f connections, %.0f"
+      .. " plain, %.0f denied", os.date(UTC, row.certificate_expires),
+      os.date(UTC, row.authority_expires), row.tls_connections,
+      row.plain_connections, row.denied)
+  end
+  line("trouble", "%s", trouble_text(row))
+  for _, peer in ipairs(row.members) do
+    line(("member %.0f"):format(peer.id), "%s", peer_text(row, peer))
+  end
+  return table.concat(lines, "\n") .. "\n"
+end
+
+-- ---- the subcommands -------------------------------------------------------
+
+-- Requests the status of each member and calls fn(status). For each member
+-- that does not answer, prints a message and passes fn a table with the
+-- member's 'address' and an 'error', which has a 'code' and a 'text'.
+---@return integer reached how many members answered
+---@return table up { { "127.0.0.1:7101", true }, … }: whether each one answered
+local function each(console, client, given, failed, fn)
+  local reached, up = 0, {}
+  for i, at in ipairs(given.to or { given.dir }) do
+    local ok, row, code
+    if client then
+      ok, row, code = client:status(at, { timeout = given.timeout })
+    else
+      ok, row, code = target.status(given)
+      for _, member in ipairs(ok and row.members or {}) do
+        at = member.id == row.id and member.address or at
+      end
+    end
+    up[i] = { at, ok == true }
+    if ok then
+      reached = reached + 1
+      row.address = at
+      fn(row)
+    else
+      failed(console, given.command, at .. ": " .. tostring(row), code)
+      fn { address = at, error = { code = code, text = tostring(row) } }
+    end
+  end
+  return reached, up
+end
+
+--- luaraft status
+---@param console raft.cli.Console
+---@param client raft.Client? nil with --dir
+---@param given table the options
+---@param failed function prints a failure, see raft/cli.lua
+---@return integer exit_code
+function cli_status.status(console, client, given, failed)
+  local tell = given.json and function (row)
+    return json.encode(row) .. "\n"
+  end or given.long and page or status_line
+  if tell == status_line then
+    console.out(header_line())
+  end
+  local rows = {}
+  local reached = each(console, client, given, failed, function (row)
+    rows[#rows + 1] = not row.error and row or nil
+    if given.json or not row.error then
+      console.out(tell(row))
+    end
+    if tell == status_line and not row.error and troubles.of(row)[1] then
+      console.err(("trouble on member %.0f: %s\n"):format(row.id,
+        trouble_text(row)))
+    end
+  end)
+  if tell == status_line then
+    console.out(machine_lines(rows) .. sandbox_line(rows) .. held_line(rows))
+  end
+  return reached > 0 and 0 or 1
+end
+
+-- Waits for 'us' microseconds while keeping the client's connections alive.
+local function wait(client, us)
+  local ends = core.now() + us
+  repeat
+    local left = math.floor(ends - core.now())
+    if left > 0 and not client then
+      core.poll({}, {}, math.min(left, 1e5))
+    elseif left > 0 then
+      client:step(("%.0fus"):format(math.min(left, 1e6)))
+    end
+  until core.now() >= ends
+end
+
+--- luaraft metrics; the parameters are those of cli_status.status.
+function cli_status.metrics(console, client, given, failed)
+  while true do
+    local rows = {}
+    local reached, up = each(console, client, given, failed, function (row)
+      rows[#rows + 1] = not row.error and row or nil
+    end)
+    local text = metrics.text(rows, up)
+    if not given.file then
+      console.out(text)
+    else
+      local ok, message = output.swap(given.file, "metrics", text)
+      if not ok then
+        return failed(console, "metrics", message)
+      end
+    end
+    if not given.every then
+      return reached > 0 and 0 or 1
+    end
+    wait(client, given.every)
+  end
+end
+
+return cli_status

@@ -1,0 +1,224 @@
+-- SPDX-License-Identifier: MIT
+--
+-- lint.lua - the subcommand luaraft lint: prints the report of raft/lint.lua.
+--
+-- The exit code is 0 if no problem was found, 1 if one was, and 2 if the
+-- machine does not exist. The output contains the command that repeats a failed
+-- test.
+
+local cli_coverage = require("raft.cli.test.coverage")
+local core = require("raft.core")
+local json = require("raft.support.json")
+local output = require("raft.support.output")
+local parsers = require("raft.cli.parsers")
+local shell = require("raft.support.shell")
+local warnings = require("raft.sim.warnings")
+
+local cli_lint = {}
+
+--- Adds the subcommand lint.
+---@param parser table from argparse
+---@param read table argument parsers, see raft/cli/arguments.lua
+function cli_lint.add(parser, read)
+  local named = read.named
+  local command = parser:command("lint",
+    "Test whether a machine computes the same on all members.")
+  command:argument("machine", "A module name (raft.kv) or a Lua file.")
+  command:option("--commands", "How many random commands to apply.")
+    :args(1):argname("N"):convert(named("--commands", read.number))
+    :default("500")
+  command:option("--seed", "Seed of the random commands.")
+    :args(1):argname("N"):convert(named("--seed", read.number)):default("1")
+  command:option("--limit-time", "Time limit for all tests.")
+    :hidden_name("--time"):args(1):argname("TIME")
+    :convert(named("--limit-time", parsers.duration)):default("10s")
+  command:option("--search", "Then search this long for calls that fail, and"
+    .. " save them as a spec.")
+    :args(1):argname("TIME"):convert(named("--search", parsers.duration))
+  command:option("--search-calls", "Search with at most so many calls.")
+    :args(1):argname("N"):convert(named("--search-calls", read.number))
+  command:option("--replay", "Instead: try the file on the state and the latest"
+    .. " commands in a member's directory.")
+    :args(1):argname("DIR"):convert(named("--replay", parsers.directory))
+  require("raft.cli.change.upgrade.report").add_shared(command):description("Options for the"
+    .. " machine's new(), as JSON; default for a replay: the stored ones.")
+  command:flag("--no-sandbox", "Run the machine with all of Lua's libraries.")
+  command:flag("--strict", "Count a warning as a failure.")
+  cli_coverage.add(command)
+  command:flag("--json", "Print JSON.")
+end
+
+local function finding_line(report, given)
+  local finding = report.finding
+  local text = finding.text
+  if not text:find(report.machine, 1, true) then
+    text = report.machine .. ": " .. text
+  end
+  if finding.index and finding.kind ~= "invariant" then -- which names it
+    text = ("%s [entry %d, command %s%s]"):format(text, finding.index,
+      finding.shown, finding.caller and ", as " .. finding.caller or "")
+  end
+  local options = ""
+  if given.machine_options then
+    options = " --machine-options "
+      .. shell.typed(json.encode(given.machine_options.value))
+  end
+  if report.search then
+    options = ("%s --search-calls %d"):format(options,
+      math.max(report.search.calls, 1))
+  end
+  if given.min_coverage then
+    options = ("%s --min-coverage %g"):format(options, given.min_coverage)
+  end
+  return ("%s: %s\n%s  again: luaraft lint %s --seed %d --commands %d%s%s%s\n")
+    :format(finding.kind, text, warnings.indented(finding.traceback),
+      shell.typed(given.machine), given.seed, given.commands, options,
+      given.no_sandbox and " --no-sandbox" or "",
+      given.strict and " --strict" or "")
+end
+
+-- Returns the verdict for the summary line. The lint sends test commands to the
+-- machine, and a command that fails exercises little of the machine's code. So
+-- the verdict is not "fine" if half or more of them failed.
+---@param report table see raft/lint.lua
+---@return string
+local function verdict(report)
+  if not report.ok then
+    return "not fine"
+  end
+  if 2 * report.errors >= math.max(report.commands, 1) then
+    return "nothing found, but little was tested,"
+  end
+  for _, warning in ipairs(report.warnings) do
+    if warning.kind == "never_succeeded" then
+      return "nothing found, but not every handler was tested,"
+    end
+  end
+  return "fine"
+end
+
+-- Returns the end of the summary line.
+local function counts(report)
+  local text = ""
+  if report.errors > 0 then
+    text = ("; %d of %d commands failed"):format(report.errors, report.commands)
+  end
+  if report.raised > 0 then
+    text = ("%s, %d with a Lua error"):format(text, report.raised)
+  end
+  if report.warnings[1] then
+    text = ("%s; warnings: %d"):format(text, #report.warnings)
+  end
+  return text
+end
+
+local function save_spec(console, report)
+  local finding = report.finding
+  local name = report.machine:match "[^/]*$":gsub("%.lua$", "")
+  if core.file_look "spec/" then
+    name = "spec/" .. name
+  end
+  local path, message = output.create(name .. "_found_spec.lua", finding.spec)
+  finding.saved = path
+  if not path then
+    console.err(("luaraft lint: this spec cannot be saved: %s\n%s"):format(
+      message, finding.spec))
+  end
+end
+
+local function saved_line(finding)
+  if not finding.saved then
+    return ""
+  end
+  local text = ("  saved: %s (calls: %d)\n"):format(finding.saved,
+    finding.calls)
+  if finding.is_confirmed then
+    return text
+  end
+  return text .. "  that spec does not show this failure; does the machine keep"
+    .. " state outside its snapshot?\n"
+end
+
+local function as_text(console, report, given)
+  for _, remark in ipairs(report.remarks) do
+    console.out(("remark: %s: %s\n"):format(remark.place, remark.text))
+  end
+  console.out(warnings.text(report.warnings))
+  if report.search then
+    console.out(("search: %d calls in %.1f s; to repeat it: --seed %d"
+      .. " --search-calls %d\n"):format(report.search.calls,
+      report.search.seconds, report.seed, math.max(report.search.calls, 1)))
+  end
+  if report.ok or report.finding.kind == "coverage" then
+    console.out(require("raft.coverage").text(report.coverage))
+  end
+  if report.finding then
+    console.out(finding_line(report, given) .. saved_line(report.finding))
+    if report.commands == 0 then -- the machine could not be loaded
+      return
+    end
+  end
+  console.out(("%s: %s after %d commands to three members and %d to a cluster"
+    .. " with crashes; the longest took about %d thousand instructions%s\n")
+    :format(report.machine, verdict(report),
+      report.commands, report.cluster_commands,
+      math.floor(report.instructions / 1000), counts(report)))
+end
+
+local function as_json(console, report)
+  local finding = report.finding
+  if finding then
+    finding.command = finding.shown
+    finding.shown = nil
+  end
+  console.out(json.encode(report) .. "\n")
+end
+
+--- Runs luaraft lint on one machine and prints the report. Returns 0 if the
+--- machine passes, 1 if it fails, and 2 if it is not found.
+---@param console raft.cli.Console
+---@param given table the parsed command line
+---@return integer exit_code
+function cli_lint.run(console, given)
+  local problem = cli_coverage.write(given)
+  if problem then
+    console.err("luaraft lint: " .. problem .. "\n")
+    return 2
+  end
+  local progress = console.progress or function() end
+  progress(("%s: testing for up to %s"):format(given.machine,
+    given.limit_time))
+  local report, message = require("raft.lint").run {
+    machine = given.machine, commands = given.commands, seed = given.seed,
+    time = given.limit_time, sandbox = not given.no_sandbox,
+    strict = given.strict, progress = progress,
+    search = given.search, search_calls = given.search_calls,
+    machine_options = given.machine_options and given.machine_options.value,
+  }
+  progress(nil)
+  if not report then
+    console.err("luaraft lint: " .. message .. "\n")
+    return 2
+  end
+  problem = cli_coverage.write(given, report.line_hits)
+    or cli_coverage.shortfall(given, report.coverage)
+  report.line_hits = nil
+  if problem and report.ok then
+    report.ok, report.finding = false, { kind = "coverage", text = problem }
+  end
+  if report.finding and report.finding.spec then
+    save_spec(console, report)
+  end
+  if given.json then
+    as_json(console, report)
+  else
+    as_text(console, report, given)
+  end
+  if report.ok and report.search and report.search.interrupted then
+    console.err "luaraft lint: interrupted\n"
+    return require("raft.cli").INTERRUPTED
+  end
+  return report.ok and 0 or 1
+end
+
+return cli_lint

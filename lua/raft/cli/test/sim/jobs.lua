@@ -1,0 +1,166 @@
+-- SPDX-License-Identifier: MIT
+--
+-- jobs.lua - runs the seeds of luaraft sim in several processes.
+--
+-- Each worker process runs the same command on a share of the seeds. As with a
+-- single process, the failure with the lowest seed is reported.
+
+local core = require "raft.core"
+local json = require "raft.support.json"
+local prints = require "raft.support.prints"
+local processes = require "raft.scenario.processes"
+local shell = require "raft.support.shell"
+local subjects = require "raft.cli.test.sim.subjects"
+local totals = require "raft.cli.test.sim.totals"
+
+local jobs = {}
+
+-- Workers are started in rounds. In the first round each gets up to SEEDS_FIRST
+-- seeds. That limit doubles with each round, up to SEEDS_MAX.
+local SEEDS_FIRST, SEEDS_MAX = 8, 512
+-- With this many seeds or more, all cores are used by default.
+local SEEDS_MANY = 200
+
+-- Returns the interpreter and the script of this command line.
+local function command()
+  local arg = rawget(_G, "arg") or {}
+  local words, at = {}, 0
+  while arg[at] do
+    table.insert(words, 1, arg[at])
+    at = at - 1
+  end
+  return words
+end
+
+--- Returns the number of processes to use. The default is one per core. Without
+--- --jobs, a single process is used if there are few seeds, if --time is given,
+--- if this process is itself a worker, or if luaraft is embedded in another
+--- program.
+---@param given table the parsed command line
+---@param seeds { first: integer, last: integer }
+---@return number
+function jobs.count(given, seeds)
+  local count, words = seeds.last - seeds.first + 1, command()
+  if given.jobs then
+    return math.min(given.jobs, count)
+  elseif count < SEEDS_MANY or given.time or given.lines
+         or not (words[#words] or ""):find("luaraft$") then
+    return 1
+  end
+  return tonumber((select(2, shell.finish("nproc")))) or 1
+end
+
+-- Starts a worker process. Its first output line is its process id, which the
+-- shell prints before it execs the command.
+local function start(subject, seeds, given)
+  local line = shell.line("%s", { command(), "sim", subject.words, "--lines",
+    "--seeds", ("%.0f..%.0f"):format(seeds.first, seeds.last),
+    subjects.flags(given), given.strict and "--strict" or {},
+    given.twice and "--twice" or nil })
+  local pipe = shell.open("echo $$; exec %s 2>&1", line)
+  -- Retry if Ctrl-C interrupts the read: stopping the worker needs its pid.
+  local number = pipe:read("*l") or pipe:read("*l")
+  return { pipe = pipe, number = number, line = line.text }
+end
+
+-- Reads the output of a worker process. Returns the worker's totals and
+-- failure, decoded from its last line, and the text that the scenario printed
+-- before that line.
+local function read(job)
+  processes.check_interrupt() -- an earlier Ctrl-C would not end the read
+  local text = job.pipe:read("*a") or ""
+  processes.check_interrupt()
+  job.pipe:close()
+  job.is_read = true
+  local printed, last = text:match("^(.*\n)([^\n]+\n?)$")
+  local ok, value = json.decode(last or text)
+  if not ok or type(value) ~= "table" or not (value.total or value.failure) then
+    error(("a process ended with: %s (%s)"):format(
+      text:gsub("%s+", " "), job.line), 0)
+  end
+  return value, printed or ""
+end
+
+local function read_all(running, total)
+  local failure
+  for _, job in ipairs(running) do
+    local value, printed = read(job)
+    if not failure then
+      prints.pass_on(printed)
+      if value.total then -- missing if the user's code ended the process
+        totals.merge(total, value.total)
+      end
+      failure = value.failure
+    end
+  end
+  return failure
+end
+
+-- Kills the processes whose output has not been read.
+local function stop(running)
+  for _, job in ipairs(running) do
+    if not job.is_read then
+      shell.run("kill %s 2> /dev/null", job.number)
+      job.pipe:close()
+    end
+  end
+end
+
+--- Returns the next range of seeds for each process, with at most 'most' seeds
+--- per range. Any remaining seeds are left for a later call. If few seeds
+--- remain, the ranges shrink so that the processes share them.
+---@param seeds { first: integer, last: integer }
+---@param count integer how many processes there are
+---@param most integer
+---@return table[] ranges each with its 'first' and 'last' seed
+function jobs.parts(seeds, count, most)
+  local size = math.min(most,
+    math.ceil((seeds.last - seeds.first + 1) / count))
+  local parts, from = {}, seeds.first
+  while #parts < count and from <= seeds.last do
+    local last = math.min(from + size - 1, seeds.last)
+    parts[#parts + 1] = { first = from, last = last }
+    from = last + 1
+  end
+  return parts
+end
+
+-- Runs each seed range of 'parts' in its own worker process. Returns the
+-- failure of the lowest seed, or nil.
+local function run_parts(subject, parts, total, given)
+  local running = {}
+  local ok, failure = pcall(function()
+    for i, part in ipairs(parts) do
+      running[i] = start(subject, part, given)
+    end
+    return read_all(running, total)
+  end)
+  if not ok then
+    stop(running)
+    error(failure, 0)
+  end
+  return failure
+end
+
+--- Runs the seeds of a scenario or profile in several processes.
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
+---@param seeds { first: integer, last: integer }
+---@param total table see cli/test/sim/totals.lua
+---@param given table the parsed command line
+---@param progress fun(total: table)
+---@return table? failure of the lowest seed that fails
+function jobs.sweep(subject, seeds, total, given, progress)
+  local from, size, failure = seeds.first, SEEDS_FIRST, nil
+  local count = math.floor(jobs.count(given, seeds))
+  while not failure and from <= seeds.last
+        and not (given.ends and core.now() >= given.ends) do
+    local parts = jobs.parts({ first = from, last = seeds.last }, count, size)
+    failure = run_parts(subject, parts, total, given)
+    from = parts[#parts].last + 1
+    size = math.min(size * 2, SEEDS_MAX)
+    progress(total)
+  end
+  return failure
+end
+
+return jobs

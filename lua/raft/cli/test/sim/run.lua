@@ -1,0 +1,342 @@
+-- SPDX-License-Identifier: MIT
+--
+-- run.lua - the command luaraft sim: runs scenarios in the simulator.
+--
+-- In this file, a 'subject' is one scenario or profile to run
+-- (cli/test/sim/subjects.lua). Subjects run one after the other; the seeds of one
+-- subject may be divided among several processes (cli/test/sim/jobs.lua). After a
+-- failure, the first line of output says what failed and with which seed, and
+-- the second is the command that repeats it.
+--
+-- Exit codes: 0: all runs pass; 1: a run fails; 2: wrong usage, or a file
+--             cannot be read or names a wrong member; 3: a run is inconclusive
+--             or not applicable, or the command was interrupted.
+
+local cli_coverage = require "raft.cli.test.coverage"
+local core = require "raft.core"
+local coverage = require "raft.coverage"
+local exit_code = require "raft.support.exit_code"
+local jobs = require "raft.cli.test.sim.jobs"
+local json = require "raft.support.json"
+local machine_warnings = require "raft.sim.warnings"
+local prints = require "raft.support.prints"
+local processes = require "raft.scenario.processes"
+local recording = require "raft.scenario.result.recording"
+local results = require "raft.cli.test.sim.result"
+local scenario_result = require "raft.scenario.result"
+local scenario_subject = require "raft.scenario.result.subject"
+local seed_ranges = require "raft.cli.test.sim.seeds"
+local shell = require "raft.support.shell"
+local subjects = require "raft.cli.test.sim.subjects"
+local suite = require "raft.cli.test.sim.suite"
+local totals = require "raft.cli.test.sim.totals"
+local limits = require "raft.support.limits"
+local warnings = require "raft.support.warnings"
+
+local cli_sim = {}
+
+local OK, FAILED = exit_code.OK, exit_code.FAILED
+local USAGE, UNKNOWN = exit_code.USAGE, exit_code.UNKNOWN
+
+-- ---- failures -------------------------------------------------------------
+
+-- Says why a run has not passed. In the simulator, an undecided run has a time
+-- too: that of its end.
+local function failure_of(result, seed)
+  local failure = scenario_result.failure(result, seed)
+  if failure and failure.code == UNKNOWN then
+    failure.time = result.now
+  end
+  return failure
+end
+
+-- Returns the command line that reproduces a failure.
+local function again(subject, failure, given)
+  local seeds = { "--seed", ("%.0f"):format(failure.seed) }
+  if failure.seeds then
+    seeds = { "--seeds", failure.seeds }
+  end
+  return shell.line("%s", { "luaraft", "sim", subject.words, seeds,
+    subjects.flags(given), given.strict and "--strict" or {},
+    failure.is_twice and "--twice" or nil }).text
+end
+
+-- Describes a failure, with the command that repeats it.
+local function describe(subject, failure, given)
+  return scenario_result.headline(subject.label, failure.seed, failure)
+    .. again(subject, failure, given) .. "\n" .. results.stderr(failure)
+    .. machine_warnings.indented(failure.machine_traceback)
+end
+
+local function warnings_of(subject, total, failure)
+  return (scenario_subject.warnings(subject, total.notes,
+    failure ~= nil and not failure.seeds))
+end
+
+-- Returns the line that --json prints.
+---@param files table<string, string> the paths of the written files, by kind,
+--- such as "schedule"
+local function as_json(subject, total, failure, given, files)
+  local is_profile = subject.words[1] == "--profile"
+  return results.line(failure, {
+    file = not is_profile and subject.label or nil,
+    profile = is_profile and subject.words[2] or nil,
+    seeds = total.seeds, events = total.events,
+    trace_hash = total.seeds == 1 and total.trace_hash or nil,
+    commands = total.commands, commands_failed = total.commands_failed,
+    commands_raised = total.commands_raised,
+    commands_refused = total.commands_failed - total.commands_raised,
+    warnings = warnings_of(subject, total, failure),
+    simulated_us = total.simulated, faults = total.faults,
+    driven = total.driven, coverage = coverage.summary(total.line_hits),
+    nemeses = total.nemeses, files = core.map(files),
+    command = failure and again(subject, failure, given),
+  })
+end
+
+-- Sets the message to print if the process must exit because the user's code
+-- hangs in a C function such as string.find, which cannot be interrupted.
+local function prepare(subject, seed, given)
+  local failure = { code = FAILED, name = "scenario", seed = seed,
+                    text = limits.CALL, is_endless = true }
+  limits.last_words(FAILED, given.lines
+    and json.encode { failure = failure } .. "\n"
+    or given.json and as_json(subject, totals.new(), failure, given, {})
+    or describe(subject, failure, given))
+end
+
+local function print_failure(print_text, subject, failure, given)
+  print_text(describe(subject, failure, given))
+  if given.traceback and failure.traceback then
+    print_text(failure.traceback .. "\n")
+  end
+end
+
+-- ---- running --------------------------------------------------------------
+
+-- Runs a seed twice. Returns the result of the first run and its failure, if
+-- any. If the runs differ, a failure named "determinism" is returned instead.
+local function run_twice(subject, seed)
+  local twice = require "raft.cli.test.sim.twice"
+  local result, difference = twice.run(subject, seed)
+  local failure = failure_of(result, seed)
+  if difference then
+    failure = { code = FAILED, seed = seed, name = "determinism",
+                text = difference, time = result.now, is_twice = true }
+  end
+  return result, failure
+end
+
+local function run_seed(subject, seed, given)
+  prepare(subject, seed, given)
+  if given.twice then
+    return run_twice(subject, seed)
+  end
+  local result = subject.run(seed)
+  return result, failure_of(result, seed)
+end
+
+-- Runs the seeds of one scenario or profile, until one fails or the time is
+-- over. Returns the failure, or nil.
+local function sweep_here(subject, seeds, total, given, progress)
+  local seed = seeds.first
+  while seed <= seeds.last and not (given.ends and core.now() >= given.ends)
+  do
+    local result, failure = run_seed(subject, seed, given)
+    totals.add(total, result, subject.start)
+    if failure then
+      return failure
+    end
+    seed = seed + 1
+    processes.check_interrupt()
+    progress(total)
+  end
+end
+
+-- Some warnings, such as a handler that never succeeds, come from all seeds
+-- together.
+local function failure_of_all(subject, seeds, total)
+  local _, excess = scenario_subject.warnings(subject, total.notes)
+  return excess and { code = FAILED, name = "warning", text = excess,
+    seed = seeds.first, seeds = ("%.0f..%.0f"):format(seeds.first,
+      seeds.first + total.seeds - 1) }
+end
+
+local function sweep(io, subject, seeds, total, given)
+  local progress = totals.progress(io, subject, seeds, given.all)
+  local failure
+  local all, count = given.all, seeds.last - seeds.first + 1
+  if seeds.last == seed_ranges.UNLIMITED then
+    count = math.huge
+  end
+  all.totals[#all.totals + 1], all.asked = total, all.asked + count
+  given.ends = given.time and core.now() + given.time
+  if jobs.count(given, seeds) > 1 then
+    failure = jobs.sweep(subject, seeds, total, given, progress)
+  else
+    failure = sweep_here(subject, seeds, total, given, progress)
+  end
+  io.progress(nil)
+  all.is_late = all.is_late or not failure and total.seeds < count
+  if not failure and not given.lines then
+    failure = failure_of_all(subject, seeds, total)
+  end
+  if failure then
+    totals.add_failure(all, failure.name, failure.code ~= UNKNOWN)
+  end
+  return failure
+end
+
+-- Returns whether the seed must be run again to produce a trace or other
+-- output. A failed seed is normally rerun to reduce the failure to a small
+-- scenario. The exception is an endless loop, which would only hang again.
+local function needs_output(given, failure)
+  return given.trace or given.view or given.record or given.history
+    or failure and failure.code == FAILED and not failure.is_endless
+end
+
+-- Returns the function that prints human-readable text. With --json or --trace
+-- json that text goes to stderr, so that stdout contains only JSON.
+local function text_output(io, given)
+  return (given.json or given.trace == "json") and io.err or io.out
+end
+
+local function write_warnings(list, all)
+  machine_warnings.write(list)
+  for _, warning in ipairs(list) do
+    all.warnings[warning.key] = true
+  end
+end
+
+local function run_one(io, subject, given)
+  local total, began = totals.new(), core.now()
+  local seeds = seed_ranges.of(subject, given)
+  local failure = sweep(io, subject, seeds, total, given)
+  local code = failure and failure.code or OK
+  if given.lines then
+    totals.pack(total)
+    io.out(json.encode { total = total, failure = failure } .. "\n")
+    return code
+  end
+  local print_text, files = given.suite:tee(text_output(io, given)), {}
+  local problem = failure
+  if failure then
+    print_failure(print_text, subject, failure, given)
+  end
+  print_text(totals.summary(total, subject, core.now() - began))
+  write_warnings(warnings_of(subject, total, failure), given.all)
+  if not failure then
+    print_text(recording.remark(subject))
+  end
+  local of_one_seed = failure and not failure.seeds and failure or nil
+  if needs_output(given, of_one_seed) then
+    prints.mute(true) -- the first run has already printed the scenario's output
+    local ok, message = require("raft.cli.test.sim.views").show(
+      { io = io, print_text = print_text, progress = io.progress,
+        files = files, line_hits = total.line_hits },
+      subject,
+      failure and failure.seed or seeds.first, given, failure)
+    prints.mute(false)
+    if not ok then
+      io.err("luaraft sim: " .. message .. "\n")
+      code = code == OK and FAILED or code
+      problem = problem or { name = "cannot run", text = message }
+    end
+  end
+  given.suite:add(subject.label, (problem or {}).name, (problem or {}).text)
+  if given.json then
+    io.out(as_json(subject, total, failure, given, files))
+  end
+  return code
+end
+
+local function run_all(io, list, given)
+  local code = OK
+  for _, subject in ipairs(list) do
+    code = exit_code.worse(code, run_one(io, subject, given))
+  end
+  return code
+end
+
+-- Reports the lines of all subjects together. A failure ends the seeds early,
+-- so the share means little after one.
+local function conclude_lines(io, given, code)
+  local hits, print_text = {}, given.suite:tee(text_output(io, given))
+  for _, total in ipairs(given.all.totals) do
+    coverage.add(hits, total.line_hits)
+  end
+  local summary = coverage.summary(hits)
+  local problem = cli_coverage.write(given, hits)
+  if code ~= FAILED then
+    print_text(coverage.text(summary))
+    problem = problem or cli_coverage.shortfall(given, summary)
+  end
+  if given.json and (given.min_coverage or given.lcov) then
+    io.out(json.encode { type = "coverage", coverage = summary, text = problem,
+      ok = code ~= FAILED and not problem } .. "\n")
+  end
+  if not problem then
+    return code
+  end
+  print_text("coverage: " .. problem .. "\n")
+  totals.add_failure(given.all, "coverage", true)
+  given.suite:add("coverage", "coverage", problem)
+  return exit_code.worse(code, FAILED)
+end
+
+local function explain(problem)
+  if problem == processes.INTERRUPTED then
+    return problem
+  end
+  return debug.traceback(tostring(problem))
+end
+
+--- Runs luaraft sim, which plays scenarios or profiles in the simulator.
+---@param io { out: function, err: function, progress: function? } the output
+--- functions
+---@param given table the parsed command line
+---@return integer exit_code
+function cli_sim.run(io, given)
+  local list, message
+  given.suite, message = suite.open("luaraft sim", given)
+  if not given.suite then
+    io.err("luaraft sim: " .. message .. "\n")
+    return USAGE
+  end
+  warnings.mute(given.lines == true)
+  list, message = subjects.of(given)
+  if given.json and given.trace == "text" then
+    list, message = nil, "expected --trace json beside --json, got text"
+  end
+  if list and not given.lines then
+    local _, why = require("raft.cli.test.sim.views").check_places(given)
+    message = why or cli_coverage.write(given)
+    list = not message and list or nil
+  end
+  if not list then
+    io.err("luaraft sim: " .. message .. "\n")
+    return given.suite:close(io, USAGE, message)
+  end
+  local quiet = { out = io.out, err = io.err,
+                  progress = io.progress or function(_) end }
+  given.all = totals.new_all()
+  core.sim_interrupt(true)
+  local ok, code = xpcall(function()
+    return run_all(quiet, list, given)
+  end, explain)
+  core.sim_interrupt(false)
+  quiet.progress(nil)
+  if not ok and code == processes.INTERRUPTED then
+    io.err("luaraft sim: interrupted; " .. totals.last_line(given.all))
+    return given.suite:close(io, UNKNOWN, "interrupted")
+  elseif not ok then
+    error(code, 0)
+  end
+  if not given.lines then
+    code = conclude_lines(io, given, code)
+    text_output(io, given)(totals.last_line(given.all))
+  end
+  return given.suite:close(io, code)
+end
+
+return cli_sim

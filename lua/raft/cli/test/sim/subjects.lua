@@ -1,0 +1,193 @@
+-- SPDX-License-Identifier: MIT
+--
+-- subjects.lua - what luaraft sim can run: scenarios, machines (drive.lua),
+-- tables of simulator options, and profiles.
+--
+-- Each scenario, option table or profile is wrapped in a table of the same
+-- shape, called a subject. A subject's 'label' names it in messages, and
+-- 'words' are the command-line arguments that select it. 'seed' is its default
+-- seed, and 'start' is the simulated time at which a run begins. 'is_plain' is
+-- true if the schedules recorded from the subject's runs can be replayed
+-- without a scenario file. The subject of a scenario also has the scenario's
+-- 'title', 'options' and 'workload', and 'is_scenario' is true. That of a
+-- machine also has 'is_machine', and its default 'seeds'.
+--
+-- subject.replay(schedule) repeats a recorded run.
+-- subject.run(seed, watch, record) runs one seed, and records its schedule if
+-- 'record' is true. If the function 'watch' is given, the run keeps up to
+-- TRACES trace records, and calls watch(handle, result, cluster) before it
+-- closes the cluster.
+
+local bugs = require "raft.support.bug"
+local core = require "raft.core"
+local files = require "raft.machine.files"
+local json = require "raft.support.json"
+local kind = require "raft.scenario.kind"
+local picture = require "raft.scenario.result.picture"
+local scenario_subject = require "raft.scenario.result.subject"
+local seed_ranges = require "raft.cli.test.sim.seeds"
+local sim = require "raft.sim"
+local messages = require "raft.support.messages"
+
+local subjects = {}
+
+local TRACES, START_US = picture.TRACES, scenario_subject.START_US
+local MACHINE_SEEDS = { first = 1, last = 5 }
+
+--- Returns the command-line options that affect a run, as a list of arguments.
+---@param given table the parsed command line
+---@return string[]
+function subjects.flags(given)
+  local words = {}
+  for _, pair in ipairs { { "--members", given.nodes },
+    { "--bug", given.bug }, { "--settings", given.settings } } do
+    if pair[2] then
+      words[#words + 1] = pair[1]
+      words[#words + 1] = tostring(pair[2])
+    end
+  end
+  return words
+end
+
+local function of_options(label, words, options, given)
+  local bug = given.bug or options.bug
+  local function run(seed, watch, record)
+    local mixed = sim.mix(options, { seed = seed, members = given.nodes,
+      keep_traces = watch and TRACES or nil, record = record and 1 or nil,
+      bug = bug, settings = given.settings })
+    if not watch then
+      return sim.run(mixed)
+    end
+    local simulation = sim.new(mixed)
+    if given.view then
+      simulation.handle:keep_steps(picture.STEPS)
+    end
+    simulation:run()
+    local result = simulation:result()
+    result.nodes = simulation.members
+    watch(simulation.handle, result)
+    simulation:close()
+    return result
+  end
+  local function replay(given_schedule)
+    return sim.replay(given_schedule, { record = 1, bug = bug })
+  end
+  return { label = label, words = words, run = run, replay = replay,
+           seed = options.seed, start = options.start_us or START_US,
+           is_plain = true, bug = bug }
+end
+
+local function of_profile(name, given)
+  if not sim.profiles[name] or name == "names" then
+    local near = messages.nearest(name, sim.profiles.names)
+    return nil, ('--profile: there is no "%s", %s'):format(name,
+      near and ('did you mean "%s"?'):format(near)
+        or "expected one of " .. table.concat(sim.profiles.names, ", "))
+  end
+  return of_options("profile " .. name, { "--profile", name },
+    sim.profiles[name], given)
+end
+
+local function of_scenario(path, loaded, given)
+  local ok, problem = pcall(loaded.validate, loaded, given.nodes)
+  if not ok then
+    return nil, (tostring(problem):gsub("[\r\n]+", " "))
+  end
+  return scenario_subject.of(path, loaded, given, true)
+end
+
+local function of_machine(name, given)
+  local options, sandbox = given.machine_options, nil
+  if given.no_sandbox then
+    sandbox = false
+  end
+  local made = require("raft.drive").scenario { name = name, machine = name,
+    machine_options = options and options.value,
+    sandbox = sandbox }
+  made.place = ""
+  local subject, message = of_scenario(name, made, given)
+  if subject then
+    subject.is_machine, subject.is_plain = true, true
+    subject.seeds = MACHINE_SEEDS
+    if options then
+      table.insert(subject.words, { "--machine-options",
+        json.encode(options.value) })
+    end
+    if given.no_sandbox then
+      table.insert(subject.words, "--no-sandbox")
+    end
+  end
+  return subject, message
+end
+
+-- Returns the kind of a file, or of a machine that is given as a module.
+local function kind_of(name, given)
+  local path = name
+  if not files.is_path(name) and not core.file_look(name) then
+    path = files.find(name, package.path) or name
+  end
+  return kind.of(path, not given.no_sandbox)
+end
+
+local function of_file(path, given)
+  local found, loaded = kind_of(path, given)
+  if not found then
+    return nil, loaded
+  elseif found == "scenario" then
+    return of_scenario(path, loaded, given)
+  elseif found == "machine" then
+    return of_machine(path, given)
+  elseif found == "program" then
+    return nil, ("%s is a program; run it in a scenario: return"
+      .. " require(\"raft\").scenario { program = %q }"):format(path, path)
+  end
+  local ok, problem = pcall(function()
+    sim.check(sim.read_options(sim.mix(loaded, { members = given.nodes }),
+      1000000))
+  end)
+  if not ok then
+    return nil, path .. ": " .. tostring(problem)
+  end
+  return of_options(path, { path }, loaded, given)
+end
+
+--- Loads the scenarios and profiles that the command line names.
+---@param given table the parsed command line
+---@return table[]? subjects
+---@return string? message one line
+function subjects.of(given)
+  local list, problem = {}, seed_ranges.problem(given)
+  if problem then
+    return nil, problem
+  end
+  if given.bug then
+    local ok, message = bugs.check(given.bug)
+    if not ok then
+      return nil, "--bug: " .. message
+    end
+  end
+  if given.profile then
+    local one, message = of_profile(given.profile, given)
+    if not one then
+      return nil, message
+    end
+    list[1] = one
+  end
+  for _, path in ipairs(given.files) do
+    local one, message = of_file(path, given)
+    if not one then
+      return nil, message
+    elseif not one.is_machine and (given.machine_options or given.no_sandbox)
+    then
+      return nil, ("expected a machine beside --machine-options and"
+        .. " --no-sandbox, got %s"):format(path)
+    end
+    list[#list + 1] = one
+  end
+  if #list == 0 then
+    return nil, "expected a file or --profile NAME, got neither"
+  end
+  return list
+end
+
+return subjects

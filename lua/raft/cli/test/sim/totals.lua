@@ -1,0 +1,283 @@
+-- SPDX-License-Identifier: MIT
+--
+-- totals.lua - counts what happened in all runs of luaraft sim, and shows it:
+-- one line of progress, and the summary at the end.
+--
+-- The totals contain only plain values, so that worker processes can send them
+-- as JSON.
+
+local core = require "raft.core"
+local coverage = require "raft.coverage"
+local ordered = require "raft.ordered"
+local printable = require "raft.support.printable"
+local seed_ranges = require "raft.cli.test.sim.seeds"
+local warnings = require "raft.sim.warnings"
+
+local totals = {}
+
+-- Faults that the simulator counts, in the order in which they are shown.
+local KINDS = { "crashes", "kills", "pauses", "partitions", "resets", "wipes",
+  "rots", "jumps", "disk_failures", "disk_fulls", "machine_failures",
+  "memory_failures", "lost", "duplicated", "reordered", "corrupted" }
+
+--- Creates the counters that sum up the runs of one scenario or profile.
+---@return table
+function totals.new()
+  return { seeds = 0, events = 0, simulated = 0, faults = core.map {},
+           nemeses = core.map {}, commands = 0, commands_failed = 0,
+           commands_raised = 0, notes = {}, line_hits = {} }
+end
+
+local function sum(counts, more)
+  for name, count in pairs(more) do
+    counts[name] = (counts[name] or 0) + count
+  end
+end
+
+local function add_commands(self, more)
+  self.commands = self.commands + (more.commands or 0)
+  self.commands_failed = self.commands_failed + (more.commands_failed or 0)
+  self.commands_raised = self.commands_raised + (more.commands_raised or 0)
+end
+
+-- Adds what the clients of a driven machine have achieved (drive/run.lua).
+local function add_driven(self, more)
+  if not more then
+    return
+  end
+  self.driven = self.driven or { is_guessed = more.is_guessed,
+    counts = core.map {}, handlers = core.map {} }
+  sum(self.driven.counts, more.counts)
+  sum(self.driven.handlers, more.handlers)
+end
+
+--- Adds the result of a run.
+---@param self table the total
+---@param result SimResult
+---@param start integer the simulated time at which the run began
+function totals.add(self, result, start)
+  self.seeds, self.trace_hash = self.seeds + 1, result.trace_hash
+  self.events = self.events + result.events
+  self.simulated = self.simulated + result.now - start
+  add_commands(self, result)
+  add_driven(self, result.driven)
+  for _, kind in ipairs(KINDS) do
+    local count = result[kind] or 0
+    if kind == "partitions" and result.verbs then
+      count = count + (result.verbs.partition or 0)
+        + (result.verbs.cut or 0)
+    end
+    sum(self.faults, { [kind] = count })
+  end
+  for _, row in ipairs(result.nemeses or {}) do
+    sum(self.nemeses, { [row.name] = row.count })
+  end
+  warnings.merge(self.notes, result.watched)
+  coverage.add(self.line_hits, result.line_hits)
+end
+
+--- Prepares a worker's total for JSON, which has neither numbers as keys nor
+--- arbitrary bytes.
+---@param self table
+function totals.pack(self)
+  local _, bytes = assert(core.encode(self.line_hits))
+  self.line_hits = bytes:gsub(".", function(byte)
+    return ("%02x"):format(byte:byte())
+  end)
+end
+
+--- Adds the counters that a worker process has reported.
+---@param self table
+---@param other table
+function totals.merge(self, other)
+  self.seeds = self.seeds + other.seeds
+  self.trace_hash = other.trace_hash or self.trace_hash
+  self.events = self.events + other.events
+  self.simulated = self.simulated + other.simulated
+  add_commands(self, other)
+  add_driven(self, other.driven)
+  sum(self.faults, other.faults)
+  sum(self.nemeses, other.nemeses)
+  warnings.merge(self.notes, other.notes)
+  local bytes = other.line_hits:gsub("..", function(digits)
+    return string.char(tonumber(digits, 16))
+  end)
+  coverage.add(self.line_hits, (select(2, assert(core.decode(bytes)))))
+end
+
+-- ---- output ---------------------------------------------------------------
+
+local function span(us)
+  local seconds = us / 1e6
+  if seconds < 120 then
+    return ("%.1f s"):format(seconds)
+  elseif seconds < 7200 then
+    return ("%.1f min"):format(seconds / 60)
+  end
+  return ("%.1f h"):format(seconds / 3600)
+end
+
+local function listed(names, counts)
+  local parts = {}
+  for _, name in ipairs(names) do
+    if (counts[name] or 0) > 0 then
+      parts[#parts + 1] = ("%s %d"):format((name:gsub("_", " ")),
+        counts[name])
+    end
+  end
+  return parts[1] and table.concat(parts, ", ")
+end
+
+-- Formats the counts, sorted by name.
+local function sorted(counts)
+  local names = {}
+  for name in pairs(counts) do
+    names[#names + 1] = name
+  end
+  table.sort(names)
+  return listed(names, counts)
+end
+
+local function plural(count, word)
+  return ("%d %s%s"):format(count, word, count == 1 and "" or "s")
+end
+
+local function timers_line(notes)
+  local parts = {}
+  for kind, count in ordered.pairs(warnings.timers_of(notes)) do
+    parts[#parts + 1] = ("%s %d"):format(kind, count)
+  end
+  if not parts[1] then
+    return ""
+  end
+  return ("  timers: %s\n"):format(table.concat(parts, ", "))
+end
+
+local function driven_lines(driven, notes)
+  local counts, parts = driven.counts, {}
+  for name, count in ordered.pairs(driven.handlers) do
+    parts[#parts + 1] = ("%s %d"):format(printable.line(name), count)
+  end
+  local text = ("  commands: %d of %d succeeded"):format(counts.succeeded,
+    counts.commands)
+  if parts[1] then
+    text = ("%s (%s)"):format(text, table.concat(parts, ", "))
+  end
+  if counts.declined > 0 then
+    text = ("%s, %d of them with the answer false"):format(text,
+      counts.declined)
+  end
+  text = ("%s\n  questions: %d of %d answered\n%s"):format(text,
+    counts.answered, counts.questions, timers_line(notes))
+  if driven.is_guessed then
+    return text .. "  the commands were guessed; for better ones, give the"
+      .. " machine a function commands(random, earlier)\n"
+  end
+  return text
+end
+
+local function commands_lines(self)
+  local text = self.driven and driven_lines(self.driven, self.notes) or ""
+  if self.commands_failed == 0 or self.driven and self.commands_raised == 0 then
+    return text
+  end
+  return ("%s  commands: %d applied, %d refused, %d with a Lua error\n"):format(
+    text, self.commands, self.commands_failed - self.commands_raised,
+    self.commands_raised)
+end
+
+totals.commands_lines = commands_lines
+
+--- Returns the summary that is printed at the end.
+---@param self table the total
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
+---@param real_us integer how long it took
+---@return string
+function totals.summary(self, subject, real_us)
+  local nemeses = sorted(self.nemeses)
+  return ("%s: %s, %d events, %s simulated in %s, %.0f times as fast\n"
+    .. "  faults: %s\n%s"):format(subject.label, plural(self.seeds, "seed"),
+    self.events, span(self.simulated), span(real_us),
+    self.simulated / math.max(real_us, 1), listed(KINDS, self.faults)
+    or "none", nemeses and "  nemeses: " .. nemeses .. "\n" or "")
+    .. commands_lines(self)
+end
+
+--- The totals over all scenarios and profiles of one command.
+---@class raft.cli.sim.All
+---@field totals table[] one total for each scenario or profile started so far
+---@field asked number how many seeds the command line names, or math.huge
+---@field is_late boolean --time expired before the last seed
+---@field failures table<string, integer> failure counts, by name of the check
+---@field undecided table<string, integer> counts of the results "unknown" and
+--- "not applicable"
+---@field warnings table<string, true> by their keys
+
+---@return raft.cli.sim.All
+function totals.new_all()
+  return { totals = {}, asked = 0, is_late = false, failures = {},
+           undecided = {}, warnings = {} }
+end
+
+--- Counts a failure.
+---@param all raft.cli.sim.All
+---@param name string name of the check that has found it
+---@param is_decided boolean false: the result is unknown or not applicable
+function totals.add_failure(all, name, is_decided)
+  local counts = is_decided and all.failures or all.undecided
+  counts[name] = (counts[name] or 0) + 1
+end
+
+--- Returns the last line that the command prints: how many seeds ran, and how
+--- many failures each check has found, and how many warnings there are.
+---@param all raft.cli.sim.All
+---@return string
+function totals.last_line(all)
+  local seeds = 0
+  for _, total in ipairs(all.totals) do
+    seeds = seeds + total.seeds
+  end
+  local undecided = sorted(all.undecided)
+  local warned = ordered.count(all.warnings)
+  return ("%s ran%s; failures: %s%s%s\n"):format(
+    seeds < all.asked and all.asked < math.huge
+      and ("%d of %.0f seeds"):format(seeds, all.asked)
+      or plural(seeds, "seed"),
+    all.is_late and " until --time was over" or "",
+    sorted(all.failures) or "none",
+    undecided and "; undecided: " .. undecided or "",
+    warned > 0 and ("; warnings: %d"):format(warned) or "")
+end
+
+local PROGRESS_US = 200000 -- interval between two lines of progress
+
+--- Returns a function that prints a progress line from the current totals.
+---@param io { progress: function }
+---@param subject table
+---@param seeds { first: integer, last: integer }
+---@param all raft.cli.sim.All
+---@return fun(total: table)
+function totals.progress(io, subject, seeds, all)
+  local began, shown = core.now(), 0
+  local of = seeds.last < seed_ranges.UNLIMITED
+    and (" of %.0f"):format(seeds.last - seeds.first + 1) or ""
+  return function(self)
+    local now, faults, failures = core.now(), 0, 0
+    if now - shown < PROGRESS_US then
+      return
+    end
+    shown = now
+    for _, count in pairs(self.faults) do
+      faults = faults + count
+    end
+    for _, count in pairs(all.failures) do
+      failures = failures + count
+    end
+    io.progress(("%s: %d%s seeds, %.0f per second, %s, %s"):format(
+      subject.label, self.seeds, of, self.seeds * 1e6
+        / math.max(now - began, 1), plural(failures, "failure"),
+      plural(faults, "fault")))
+  end
+end
+
+return totals

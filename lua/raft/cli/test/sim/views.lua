@@ -1,0 +1,188 @@
+-- SPDX-License-Identifier: MIT
+--
+-- views.lua - the optional output of luaraft sim for one run: counterexample,
+-- history, trace, HTML page, recorded schedule, and shrunk scenario. The seed
+-- is run again to produce this output.
+
+local output = require "raft.support.output"
+local picture = require "raft.scenario.result.picture"
+local recording = require "raft.scenario.result.recording"
+local scenario_subject = require "raft.scenario.result.subject"
+local shrink_command = require "raft.scenario.result.shrink"
+
+local views = {}
+
+local function base_name(subject, seed)
+  return scenario_subject.base_name(subject.label, seed)
+end
+
+-- ---- outputs --------------------------------------------------------------
+
+local function print_counterexample(print_text, result)
+  local _, check = picture.counterexample(result)
+  if check then
+    print_text("\n" .. require("raft.check.report").text(check)
+      :gsub("[^\n]+", "  %0") .. "\n\n")
+  end
+end
+
+local function write_history(print_text, result, path)
+  local form = path:match("%.(%w+)$") or not output.target(path) and "jsonl"
+  if form ~= "jsonl" and form ~= "edn" then
+    return nil, "--history: expected a name that ends in .jsonl or .edn, got "
+      .. path
+  elseif not result.history then
+    return nil, "--history: the run has none"
+  end
+  local ok, message = output.keep(path, "history", function()
+    return result.history:write(path, form)
+  end)
+  if ok then
+    print_text(("  history: %s%s\n"):format(path, message))
+  end
+  return ok, message
+end
+
+local function show_trace(io, run, given)
+  local report = require "raft.report"
+  if given.trace == "text" then
+    io.out(report.text(run))
+    return true
+  end
+  local ok, text = report.jsonl(run)
+  if ok then
+    io.out(text)
+  end
+  return ok, text
+end
+
+local function show_page(output_to, run, subject, seed, given)
+  local print_text = output_to.print_text
+  local report = require "raft.report"
+  if given.view == "" then -- no name was given
+    local name, message = output.create(base_name(subject, seed) .. ".html",
+      select(2, report.html(run)))
+    if name then
+      output_to.files.page = name
+      print_text("  page: " .. name .. "\n")
+    end
+    return name ~= nil, message
+  end
+  local ok, message = output.keep(given.view, "page", function()
+    return report.html(run, given.view)
+  end)
+  if ok then
+    output_to.files.page = given.view
+    print_text(("  page: %s%s\n"):format(given.view, message))
+  end
+  return ok, message
+end
+
+local function record(print_text, subject, seed, path, failure)
+  local text, unchecked = recording.text(subject, seed, failure)
+  if not text then
+    return nil, "--record: the scenario has not run"
+  end
+  local ok, message = output.keep(path, "schedule", function()
+    return output.write(path, "schedule", { text })
+  end)
+  if ok then
+    print_text(("  schedule: %s%s%s\n"):format(path, message,
+      unchecked and "; it cannot repeat the failure, so it has no verdict"
+        or ""))
+  end
+  return ok, message
+end
+
+local function shrink(output_to, subject, seed, failure)
+  local runs = 0
+  local ok, message, path = shrink_command.run(subject, failure,
+    base_name(subject, seed) .. "-small.lua", function(candidate)
+      runs = runs + 1
+      output_to.progress(("%s: making it smaller: %d rows, run %d"):format(
+        subject.label, #candidate.schedule, runs))
+    end)
+  output_to.progress(nil)
+  output_to.files.small = path
+  if ok then
+    output_to.print_text("  " .. message .. "\n")
+  end
+  return ok, message
+end
+
+--- Checks that all files named on the command line can be written, before
+--- anything runs.
+---@param given table the parsed command line
+---@return true? ok
+---@return string? message
+function views.check_places(given)
+  for _, option in ipairs { { "view", "page" }, { "record", "schedule" },
+    { "history", "history" } } do
+    local name, kind = option[1], option[2]
+    if given[name] and given[name] ~= "" then
+      local ok, message = output.check(given[name], kind, given.files)
+      if not ok then
+        return nil, ("--%s: %s"):format(name, message)
+      end
+    end
+  end
+  return true
+end
+
+-- ---- command --------------------------------------------------------------
+
+local function show_run(output_to, subject, seed, given)
+  output_to.progress(("%s: repeating seed %.0f with its trace"):format(
+    subject.label, seed))
+  local run, result = picture.again(("%s, seed %.0f"):format(
+    subject.title or subject.label, seed), function(watch)
+      return subject.run(seed, watch)
+    end)
+  output_to.progress(nil)
+  print_counterexample(output_to.print_text, result)
+  local ok, message = true, nil ---@type boolean?, string?
+  if given.history then
+    ok, message = write_history(output_to.print_text, result, given.history)
+    output_to.files.history = ok and given.history or nil
+  end
+  if ok and given.trace then
+    ok, message = show_trace(output_to.io, run, given)
+  end
+  if ok and given.view then
+    run.line_hits = output_to.line_hits
+    ok, message = show_page(output_to, run, subject, seed, given)
+  end
+  return ok, message
+end
+
+--- Produces all outputs that the command line asks for.
+---@param output_to { io: table, print_text: function, progress: function,
+--- files: table, line_hits: raft.coverage.File[] }
+--- print_text prints human-readable lines. This function stores
+--- the path of each file that it writes in 'files', under the key history,
+--- page, schedule or small (the shrunk scenario).
+---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
+---@param seed integer
+---@param given table the parsed command line
+---@param failure table?
+---@return boolean? ok
+---@return string? message
+function views.show(output_to, subject, seed, given, failure)
+  local ok, message = true, nil ---@type boolean?, string?
+  local has_failed = failure and failure.code == 1 and not failure.seeds
+    and failure.name ~= "determinism"
+  if has_failed or given.trace or given.view or given.history then
+    ok, message = show_run(output_to, subject, seed, given)
+  end
+  if ok and given.record then
+    ok, message = record(output_to.print_text, subject, seed, given.record,
+      failure)
+    output_to.files.schedule = ok and given.record or nil
+  end
+  if ok and has_failed and not given.no_shrink then
+    ok, message = shrink(output_to, subject, seed, failure)
+  end
+  return ok, message
+end
+
+return views
