@@ -46,9 +46,8 @@ describe("tidy: the three uses", function ()
       .. '-- require "raft.sim"\nerror "see raft.sim"\nstatus.raft.sim = 1'))
   end)
 
-  it("lets the dispatcher load them only on demand", function ()
-    assert.equal("", said("cli", 'function f()\n  require "raft.cli.sim"\nend'))
-    assert.matches("must not", said("cli", 'local sim = require "raft.sim"'))
+  it("makes no exception for the dispatcher", function ()
+    assert.matches("must not", said("cli", '  require "raft.cli.sim"'))
   end)
 
   it("does not pass because a heading was renamed", function ()

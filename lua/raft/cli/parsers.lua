@@ -3,7 +3,7 @@
 -- parsers.lua - converts the arguments of the command luaraft to values.
 --
 -- Each parser is a function of a text that returns the value, or nil and a
--- message. cli/arguments.lua assigns them to options.
+-- message. The commands name them in their flags.
 
 local address = require("raft.support.address")
 local bounds = require("raft.node.limits")

@@ -8,44 +8,6 @@ local quantity = require "raft.support.quantity"
 
 local target = {}
 
--- The subcommands that talk to a cluster. Those of a "client" use the network
--- also with --dir, so they may need --tls with it.
-local COMMANDS = {
-  lock = "client", propose = "client", query = "client", watch = "client",
-  locks = "client", timers = "client",
-  backup = "admin", members = "admin", metrics = "admin", snapshot = "admin",
-  state = "admin", status = "admin", ["step-down"] = "admin",
-  transfer = "admin", upgrade = "admin",
-}
-
---- Parses the value of --to as a list of addresses. Also accepts a member id,
---- because `transfer --to 2` is the old spelling of `transfer --member 2`.
----@param text string
----@return string[]|integer?
----@return string? message
-local function addresses_or_id(text)
-  if text:find "^%d+$" then
-    return address.id(text)
-  end
-  return address.list(text)
-end
-
----@param command table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function target.add(command, read)
-  command:option("--dir", "Directory of a member that runs on this computer.")
-    :args(1):argname("DIR"):convert(read.directory)
-  command:option("--to", "Instead of --dir: members that know the leader,"
-    .. " host:port,... Needs --tls and the role admin.")
-    :args(1):argname("ADDRESSES"):convert(read.named("--to",
-      command._name == "transfer" and addresses_or_id or address.list))
-  read.tls(command)
-  if command._name == "members" or command._name == "upgrade" then
-    command:option("--cluster", "Do nothing unless the cluster has this id, as"
-      .. " in status --json."):args(1):argname("ID")
-  end
-end
-
 ---@param name string
 ---@return string? value nil also if the variable is empty
 local function variable(name)
@@ -56,7 +18,7 @@ end
 --- Takes --to, and --tls unless that is given, from the environment.
 ---@param given table the options, which are changed
 ---@return string? mistake
-local function read_variables(given)
+function target.read_variables(given)
   local to, message = variable "LUARAFT_TO", nil
   if to then
     given.to, message = address.list(to)
@@ -65,47 +27,41 @@ local function read_variables(given)
   return message and "LUARAFT_TO: " .. message
 end
 
---- Translates old spellings of options, applies the variables if neither --dir
--- nor --to is given, and checks that there is exactly one target.
----@param given table the options of any subcommand
+--- Applies the variables if neither --dir nor --to is given, and checks that
+--- there is exactly one target. A client uses the network also with --dir, so
+--- it may need --tls with it.
+---@param given table the options
 ---@return string? mistake
-function target.check(given)
-  if given.command == "join" and not given.to then -- its --dir is the new one
-    return read_variables(given) or not given.to
-      and "expected --to ADDRESSES or LUARAFT_TO, got neither" or nil
-  elseif given.verify then
-    return (given.to or given.dir)
-      and "expected either --to, --dir or --verify" or nil
-  elseif given.command == "timers" and given.drop and not given.kind then
-    return "--drop needs the kind of the timers"
-  elseif given.skip_code and not given.every then
-    return "--skip-code needs --every"
-  elseif given.command == "state" and given.backup then
-    return (given.to or given.dir or given.tls or given.member)
-      and "expected either --to, --dir or --backup" or nil
-  elseif not COMMANDS[given.command] then
-    return nil
-  elseif given.dir and given.place then
-    return "expected one directory, got two: --dir DIR"
-  elseif type(given.to) == "number" and given.member then
-    return "--to: expected addresses, got an id"
-  elseif type(given.to) == "number" then
-    given.member, given.to = given.to, nil
-  end
-  given.dir = given.dir or given.place
-  local mistake = not given.dir and not given.to and read_variables(given)
+function target.check_client(given)
+  local mistake = not (given.dir or given.to) and target.read_variables(given)
   if mistake then
     return mistake
   elseif (not given.dir) == (not given.to) then
     return "expected --dir DIR or --to ADDRESSES, got "
       .. (given.dir and "both" or "neither")
-  elseif given.dir and given.tls and COMMANDS[given.command] == "admin" then
+  end
+end
+
+--- Like target.check_client, for a command that uses no network with --dir.
+---@param given table the options
+---@return string? mistake
+function target.check_admin(given)
+  local mistake = target.check_client(given)
+  if not mistake and given.dir and given.tls then
     return "--tls needs --to"
-  elseif given.dir and given.member
-     and (given.command == "snapshot" or given.command == "state") then
+  end
+  return mistake
+end
+
+--- Like target.check_admin, for a command whose --member chooses the target.
+---@param given table the options
+---@return string? mistake
+function target.check_member(given)
+  local mistake = target.check_admin(given)
+  if not mistake and given.dir and given.member then
     return "--member needs --to"
   end
-  return nil
+  return mistake
 end
 
 --- Converts the options to the argument of raft.admin.

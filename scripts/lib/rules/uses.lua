@@ -14,11 +14,6 @@ local uses = {}
 
 local OTHERS = { Test = true, Learn = true }
 
--- The command's dispatcher serves all three uses. It may require any module,
--- but only inside a function, that is, on demand.
-local DISPATCHERS = { ["lua/raft/cli.lua"] = true,
-  ["lua/raft/cli/arguments.lua"] = true }
-
 -- Returns the modules that a line requires, or loads as a field of "raft".
 -- 'bare' is the line without comments and the contents of strings.
 local function modules_of(line, bare)
@@ -40,10 +35,9 @@ end
 local function check_file(rows, file, found)
   local bare = source.lines(source.bare_lua(file.text))
   for number, line in ipairs(source.lines(file.text)) do
-    local is_on_demand = DISPATCHERS[file.path] and line:find "^%s"
     for _, name in ipairs(modules_of(line, bare[number] or "")) do
       local row = include.row_of(rows, "lua/" .. name:gsub("%.", "/"))
-      if row and OTHERS[row.heading] and not is_on_demand then
+      if row and OTHERS[row.heading] then
         found[#found + 1] = { path = file.path, line = number,
           text = ('a module under "Replicate" must not load %s, which is under'
             .. ' "%s" in %s'):format(name, row.heading, include.DOCUMENT) }

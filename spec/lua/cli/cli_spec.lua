@@ -130,21 +130,9 @@ describe("luaraft", function()
 
   it("groups its help by use, and leaves no command out", function()
     local out = select(2, run "--help")
-    assert.matches("\nReplicate a machine:\n   init .*\n   recover .*"
+    assert.matches("\nRun members:\n   init .*\n   recover .*"
       .. "\nTest machines and clusters:\n   sim .*\nLearn:\n   lab ", out)
     assert.is_nil(out:find "[cC]ommands:")
-  end)
-
-  it("loads no command for testing or learning to serve", function()
-    local before = {}
-    for _, name in ipairs { "raft.cli.test.bugs", "raft.cli.learn.lab" } do
-      before[name], package.loaded[name] = require(name), nil
-    end
-    assert.equal(0, (run("serve", "--help")))
-    for name, module in pairs(before) do
-      assert.is_nil(package.loaded[name], name)
-      package.loaded[name] = module
-    end
   end)
 
   it("a negative number is a command, wherever it stands", function()

@@ -6,9 +6,8 @@ local core = require "raft.core"
 local files = require "raft.support.files"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
+local parsers = require "raft.cli.parsers"
 local shell = require "raft.support.shell"
-
-local cli_new = {}
 
 local TEMPLATE = input.here() .. "template/"
 
@@ -20,6 +19,19 @@ local FILES = {
   { "README.md", "README.txt" },
   { ".busted", "busted.txt" },
   { ".luarc.json", "luarc.txt" },
+}
+
+---@class raft.cli.command.new: raft.cli.Command
+local command = {
+  name = "new", group = "begin",
+  summary = "Make a project: a small service with its tests.",
+  flags = {
+    { "folder DIR", "Its directory. No file in it is replaced.",
+      read = parsers.directory, label = "directory" },
+  },
+  exit_codes = {
+    [1] = "A file of the project exists already, or cannot be written.",
+  },
 }
 
 -- Returns the values for ${name} in the template: where this luaraft is.
@@ -59,16 +71,11 @@ local function create(dir)
   return true
 end
 
---- Runs luaraft new.
----@param console raft.cli.Console
----@param given table the parsed command line
----@param failed function prints a failure, see raft/cli.lua
----@return integer exit_code
-function cli_new.run(console, given, failed)
+function command.run(console, given, context)
   local dir = given.folder:gsub("/*$", "/", 1)
   local ok, message, code = create(dir)
   if not ok then
-    return failed(console, "new", message, code)
+    return context:fail(message, code)
   end
   for _, file in ipairs(FILES) do
     console.out(dir .. file[1] .. "\n")
@@ -78,4 +85,4 @@ function cli_new.run(console, given, failed)
   return 0
 end
 
-return cli_new
+return command

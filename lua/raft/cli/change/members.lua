@@ -6,15 +6,10 @@
 local address = require "raft.support.address"
 local change = require "raft.support.change"
 local core = require "raft.core"
+local flags = require "raft.cli.flags"
 local list = require "raft.support.list"
+local parsers = require "raft.cli.parsers"
 local target = require "raft.cli.target"
-
-local cli_members = {}
-
--- How long an operator at a terminal has to cancel the removal of several
--- members.
-cli_members.GRACE_US = 5 * 1000 * 1000
-local PAUSE_US = 50 * 1000
 
 -- ---- arguments -------------------------------------------------------------
 
@@ -31,47 +26,46 @@ local function ids(text)
   return list.read(text, { noun = "member ids", example = "2,3" }, address.id)
 end
 
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_members.add(parser, read)
-  local members = parser:command("members",
-    "Show the members of the cluster, or change them.")
-  target.add(members, read)
-  members:option("--add", "Add these voters, or promote these learners:"
-    .. " 4=host:port. Changes go to the leader.")
-    :args(1):argname("MEMBERS"):convert(read.named("--add", change.members))
-  members:flag("--learner", "With --add: add them without a vote.")
-  members:option("--remove", "Remove these members for good: 2,3.")
-    :args(1):argname("IDS"):convert(read.named("--remove", ids))
-  members:option("--voters", "Change the voters to these: 1,2,4=host:port. New"
-    .. " members need an address.")
-    :args(1):argname("MEMBERS"):convert(read.named("--voters", change.members))
-  members:option("--learners", "With --voters: the members without a vote, or"
-    .. " none.")
-    :args(1):argname("MEMBERS")
-    :convert(read.named("--learners", change.members))
-  members:flag("--remove-several", "Do not wait 5 s on a terminal before"
-    .. " several members are removed.")
-  members:flag("--force", "Do not wait until a majority of the new voters"
-    .. " answers. Without one, the cluster stops.")
-  members:option("--priorities", "Prefer members with high numbers as leader:"
-    .. " 1=200,3=0.")
-    :args(1):argname("PRIORITIES")
-    :convert(read.named("--priorities", change.priorities))
-  members:option("--expected", "Make the change only if the current"
-    .. " configuration has this index.")
-    :args(1):argname("INDEX"):convert(read.named("--expected", read.number))
-  members:option("--lease", "How long a leader may answer reads without asking"
-    .. " the others: 200ms; on means 200ms, off means never.")
-    :args(1):argname("TIME"):convert(read.named("--lease", lease_time))
-  members:option("--drift", "With --lease: the largest error of clock speed,"
-    .. " in parts per million.")
-    :args(1):argname("PPM"):convert(read.named("--drift", read.number))
-  members:option("--timeout", "How long to wait for the change; default 10min.")
-    :args(1):argname("TIME"):convert(read.duration)
-  members:flag("--json", "Print JSON.")
-end
+---@class raft.cli.command.members: raft.cli.Command
+local command = {
+  name = "members", group = "change",
+  summary = "Show the members of the cluster, or change them.",
+  flags = {
+    flags.ADMIN, flags.CLUSTER,
+    { "--add MEMBERS", "Add these voters, or promote these learners:"
+      .. " `4=host:port`.", read = change.members },
+    { "--learner", "With --add: add the members without a vote." },
+    { "--remove IDS", "Remove these members for good: `2,3`.", read = ids },
+    { "--voters MEMBERS", "Change the voters to these: `1,2,4=host:port`. New"
+      .. " members need an address.", read = change.members },
+    { "--learners MEMBERS", "With --voters: all members without a vote, or"
+      .. " `none`. A member that is in neither list is removed.",
+      read = change.members, implied = "none" },
+    { "--remove-several", "Do not wait 5 s on a terminal before several members"
+      .. " are removed." },
+    { "--force", "Do not wait until a majority of the new voters answers."
+      .. " Without that majority, the cluster stops." },
+    { "--priorities PRIORITIES", "Prefer members with high numbers as leader:"
+      .. " `1=200,3=0`. A priority is from 0 to 1000.",
+      read = change.priorities, implied = "unchanged, at first 100" },
+    { "--expected INDEX", "Make the change only if the current configuration"
+      .. " has this index.", read = parsers.number() },
+    { "--lease TIME", "How long a leader may answer reads without asking the"
+      .. " others. `on` means 200ms, and `off` means never.", read = lease_time,
+      implied = "unchanged, at first off" },
+    { "--drift PPM", "The largest error of a clock's speed that leases allow"
+      .. " for, in parts per million.", read = parsers.number(),
+      implied = "unchanged, at first 50000" },
+    { "--timeout TIME", "How long to wait for the change.",
+      read = parsers.duration, implied = "10min" },
+    { "--json", "Print JSON." },
+  },
+}
+
+-- How long an operator at a terminal has to cancel the removal of several
+-- members.
+command.GRACE_US = 5 * 1000 * 1000
+local PAUSE_US = 50 * 1000
 
 ---@param given table the parsed command line
 ---@return any
@@ -82,10 +76,13 @@ end
 
 ---@param given table the parsed command line
 ---@return string? mistake
-local function check(given)
+function command.check(given)
+  local mistake = target.check_admin(given)
   local needy = given.expected and "--expected" or given.force and "--force"
     or given.remove_several and "--remove-several"
-  if (given.add or given.remove) and (given.voters or given.learners) then
+  if mistake then
+    return mistake
+  elseif (given.add or given.remove) and (given.voters or given.learners) then
     return "expected --add and --remove, or --voters and --learners, got both"
   elseif given.learner and not given.add then
     return "--learner needs --add"
@@ -184,8 +181,8 @@ local function announce(console, removed)
   local waits = console.is_terminal and console.is_terminal()
   console.err(("luaraft members: this removes members %s for good%s\n"):format(
     table.concat(removed, ", "), waits and ("; press Ctrl-C within %.0f s to"
-      .. " keep them"):format(cli_members.GRACE_US / 1e6) or ""))
-  local ends = core.now() + cli_members.GRACE_US
+      .. " keep them"):format(command.GRACE_US / 1e6) or ""))
+  local ends = core.now() + command.GRACE_US
   while waits and core.now() < ends do
     core.poll({}, {}, PAUSE_US)
   end
@@ -232,27 +229,17 @@ local function set(operator, console, given)
   return ok, result, code, detail
 end
 
---- Runs luaraft members.
----@param raft table the result of require "raft"
----@param console raft.cli.Console
----@param given table the parsed command line
----@param finish fun(...): integer prints the results of a method of raft.Admin
----@return integer exit_code
-function cli_members.run(raft, console, given, finish)
-  local mistake = check(given)
-  if mistake then
-    console.err(("luaraft: members: %s\n"):format(mistake))
-    return 2
-  end
+function command.run(console, given, context)
   if has_change(given) then
-    return finish(set(raft.admin(target.leader(given)), console, given))
+    local operator = context.raft.admin(target.leader(given))
+    return context:finish(set(operator, console, given))
   end
-  local ok, now, code = raft.admin(target.of(given)):members()
+  local ok, now, code = context.raft.admin(target.of(given)):members()
   if not ok or given.json then
-    return finish(ok, now, code)
+    return context:finish(ok, now, code)
   end
   show(console, now)
   return 0
 end
 
-return cli_members
+return command

@@ -2,26 +2,49 @@
 --
 -- propose.lua - luaraft propose.
 
+local flags = require "raft.cli.flags"
 local json = require "raft.support.json"
+local parsers = require "raft.cli.parsers"
 local posix = require("raft.core").posix
 local signals = require "raft.cli.signals"
+local target = require "raft.cli.target"
 
-local cli_propose = {}
+local REFUSED, INTERRUPTED = 1, 130
 
-local REFUSED, USAGE, INTERRUPTED = 1, 2, 130
+---@class raft.cli.command.propose: raft.cli.Command
+local command = {
+  name = "propose", group = "client",
+  summary = "Send one command, and print the machine's result.",
+  flags = {
+    { "json", "The command. `-` reads it from stdin.", read = parsers.json },
+    flags.CLIENT,
+    { "--wait TIME", "How long the command of a service may wait until it is"
+      .. " ready. The timeout counts on top.", read = parsers.duration,
+      implied = "no wait" },
+    { "--key KEY", "An idempotency key: a repetition with it gets the first"
+      .. " result. It has at most 255 bytes, or 240 with --wait.",
+      read = parsers.key },
+    { "--index", "Also print a log index, for `luaraft query --index`." },
+  },
+  exit_codes = {
+    [3] = "The outcome is unknown: the command may still be applied.",
+  },
+  exit_on = { cancelled = 3, timeout = 3, unknown = 3 },
+  interrupted = "the command may still be applied",
+}
 
 ---@return integer exit_code
-local function report(console, given, failed, ...)
+local function report(console, given, context, ...)
   local ok, result, code, detail = ...
   if detail and detail.refused then
     if detail.retry_ms then
       result = ("%s; try again in %d s"):format(result,
         math.ceil(detail.retry_ms / 1000))
     end
-    failed(console, "propose", result, code)
+    context:fail(result, code)
     return REFUSED -- whatever code the service has chosen
   elseif not ok then
-    return failed(console, "propose", result, code)
+    return context:fail(result, code)
   elseif given.index then
     result = { result = result, index = code.index }
   end
@@ -31,13 +54,13 @@ end
 
 -- Says what has become of a command whose wait a signal has ended.
 ---@param call raft.Call
-local function report_interrupted(console, given, failed, call)
-  local outcome = "the command may still be applied"
+local function report_interrupted(console, given, context, call)
+  local outcome = command.interrupted
   if call:is_done() then
     local ok, _, code, detail = call:wait()
     local is_undone = code == "cancelled" or detail and detail.refused
     if ok or code ~= "cancelled" then
-      report(console, given, failed, call:wait())
+      report(console, given, context, call:wait())
     end
     if ok then
       outcome = "the command had already been applied"
@@ -48,24 +71,22 @@ local function report_interrupted(console, given, failed, call)
   console.err(("luaraft propose: interrupted; %s\n"):format(outcome))
 end
 
---- Runs luaraft propose.
----@param console raft.cli.Console
----@param given table the parsed command line
----@param failed function prints why a subcommand failed
----@param with_client fun(fn: fun(client: raft.Client): integer): integer
----@return integer exit_code
-function cli_propose.run(console, given, failed, with_client)
-  if given.key and given.wait and #given.key > 240 then
-    console.err("luaraft: propose: --key with --wait: expected at most 240"
-      .. " bytes\n")
-    return USAGE
+function command.check(given)
+  local mistake = target.check_client(given)
+  if mistake then
+    return mistake
+  elseif given.key and given.wait and #given.key > 240 then
+    return "--key with --wait: expected at most 240 bytes"
   end
+end
+
+function command.run(console, given, context)
   local options = { timeout = given.timeout, wait = given.wait,
     key = given.key, index = given.index }
   local signal
-  local code = with_client(function(client)
+  local code = context:with_client(function(client)
     if not given.wait then
-      return report(console, given, failed,
+      return report(console, given, context,
         client:propose(given.json.value, options))
     end
     local caught = signals.catch(signals.ENDING)
@@ -77,10 +98,10 @@ function cli_propose.run(console, given, failed, with_client)
     signals.restore(caught) -- writing the result may block
     signal = signal or posix.take_signal()
     if signal then
-      report_interrupted(console, given, failed, call)
+      report_interrupted(console, given, context, call)
       return INTERRUPTED
     end
-    return report(console, given, failed, call:wait())
+    return report(console, given, context, call:wait())
   end)
   if signal and signal ~= posix.INT then
     return signals.raise(signal)
@@ -88,4 +109,4 @@ function cli_propose.run(console, given, failed, with_client)
   return code
 end
 
-return cli_propose
+return command

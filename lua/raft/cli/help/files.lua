@@ -4,32 +4,28 @@
 -- examples are installed.
 
 local files = require "raft.support.files"
+local parsers = require "raft.cli.parsers"
 
-local cli_files = {}
-
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_files.add(parser, read)
-  local names = {}
-  for i, one in ipairs(files.LIST) do
-    names[i] = one.name
-  end
-  parser:command("files", "Show where the manual and the examples are.")
-    :argument("name", "Print only this path: " .. table.concat(names, ", "))
-    :args("?"):argname("NAME"):convert(read.named("NAME", read.one_of(names)))
+local NAMES = {}
+for i, one in ipairs(files.LIST) do
+  NAMES[i] = one.name
 end
 
---- Runs luaraft files.
----@param console raft.cli.Console
----@param given table the options
----@param failed function prints a failure, see raft/cli.lua
----@return integer exit_code
-function cli_files.run(console, given, failed)
+---@class raft.cli.command.files: raft.cli.Command
+local command = {
+  name = "files", group = "help",
+  summary = "Show where the manual and the examples are.",
+  flags = {
+    { "name", "Print only this path: " .. table.concat(NAMES, ", ") .. ".",
+      args = "?", read = parsers.one_of(NAMES), label = "NAME" },
+  },
+}
+
+function command.run(console, given, context)
   for _, one in ipairs(given.name and { given } or files.LIST) do
     local path, message = files.path(one.name)
     if not path then
-      return failed(console, "files", message, "not_found")
+      return context:fail(message, "not_found")
     end
     console.out((given.name and "" or ("%-10s "):format(one.name)) .. path
       .. "\n")
@@ -37,4 +33,4 @@ function cli_files.run(console, given, failed)
   return 0
 end
 
-return cli_files
+return command

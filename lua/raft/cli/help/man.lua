@@ -1,8 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- man.lua - writes the man page luaraft(1) from a parser of argparse.
+-- man.lua - the command luaraft man.
 
-local man = {}
+local arguments = require "raft.cli.arguments"
+
+---@class raft.cli.command.man: raft.cli.Command
+local command = {
+  name = "man", group = "help",
+  summary = "Print the man page.",
+}
 
 local WIDTH = 70 -- with the indent of a section, that fits 80 columns
 
@@ -13,13 +19,13 @@ end
 
 -- A section is the text of --help, since argparse documents no other way to
 -- read a command's options.
-local function add_command(lines, command, name)
+local function add_command(lines, parser, name)
   lines[#lines + 1] = '.SS "' .. escape(name) .. '"\n.nf'
-  for line in command:help_max_width(WIDTH):get_help():gmatch "([^\n]*)\n?" do
+  for line in parser:help_max_width(WIDTH):get_help():gmatch "([^\n]*)\n?" do
     lines[#lines + 1] = escape(line)
   end
   lines[#lines + 1] = ".fi"
-  for _, inner in ipairs(command._commands) do
+  for _, inner in ipairs(parser._commands) do
     add_command(lines, inner, name .. " " .. inner._name)
   end
 end
@@ -28,7 +34,7 @@ end
 ---@param parser table from argparse
 ---@param version string such as "luaraft 1.2.3"
 ---@return string
-function man.page(parser, version)
+function command.page(parser, version)
   local lines = {
     ('.TH LUARAFT 1 %s "%s"'):format(os.date "!%Y-%m-%d", version),
     ".SH NAME", "luaraft \\- replicated state machines in Lua",
@@ -43,4 +49,9 @@ function man.page(parser, version)
   return table.concat(lines, "\n")
 end
 
-return man
+function command.run(console, _, context)
+  console.out(command.page(arguments.parser(), context.raft._VERSION))
+  return 0
+end
+
+return command

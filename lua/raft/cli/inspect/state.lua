@@ -5,12 +5,11 @@
 
 local address = require "raft.support.address"
 local core = require "raft.core"
+local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
-local quantity = require "raft.support.quantity"
 local replaying = require "raft.cli.replaying"
 local signals = require "raft.cli.signals"
-
-local cli_state = {}
+local target = require "raft.cli.target"
 
 local ADVICE = "; --from or a smaller PATH is faster, and so is --fields if"
   .. " snapshot() copies the state"
@@ -21,47 +20,51 @@ local CHANGE_KEYS = { "index", "time", "kind", "version", "client", "session",
 
 local STOP = {} -- is raised when stdout accepts no more
 
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_state.add(parser, read)
-  local named = read.named
-  local command = parser:command("state",
-    "Show the machine's state, or the entries that changed it.")
-  command:argument("path", 'A part of the state: orders.17, codes["17"],'
-    .. ' hosts["a.example"], _service.timers; default: all of it.')
-    :args("?"):argname("PATH")
-  command:option("--dir", "Directory of a member, which may be running.")
-    :args(1):argname("DIR"):convert(read.directory)
-  command:option("--to", "Instead of --dir: members of the cluster,"
-    .. " host:port,... Needs --tls and the role admin.")
-    :args(1):argname("ADDRESSES"):convert(named("--to", address.list))
-  read.tls(command)
-  command:option("--member", "With --to: read this member, not the leader.")
-    :args(1):argname("N"):convert(named("--member", address.id))
-  command:option("--backup", "Instead of --dir: a backup; - is stdin.")
-    :args(1):argname("FILE"):convert(read.file)
-  command:option("--at", "The state as it was after this entry.")
-    :args(1):argname("INDEX"):convert(named("--at", read.number))
-  command:flag("--changes", "List the entries that changed PATH, one per line.")
-  command:option("--from", "With --changes: the first entry; --at is the last.")
-    :args(1):argname("INDEX"):convert(named("--from", read.number))
-  command:flag("--all", "Do not cut large tables.")
-  command:flag("--fields", "Show the machine's fields as they are, not what its"
-    .. " snapshot() returns.")
-  command:option("--machine", "The machine's file, if the log lacks its code.")
-    :args(1):argname("FILE"):convert(read.file)
-  command:flag("--no-sandbox", "Run that file with all of Lua's libraries.")
-  command:option("--machine-options", "For that file, as JSON. Never name the"
-    .. " files of a member here.")
-    :args(1):argname("JSON"):convert(named("--machine-options", parsers.json))
-  command:option("--memory", "Memory limit for the copy; default 1GiB.")
-    :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
+---@class raft.cli.command.state: raft.cli.Command
+local command = {
+  name = "state", group = "inspect",
+  summary = "Show the machine's state, or the entries that changed it.",
+  flags = {
+    { "path", 'A part of the state: `orders.17`, `codes["17"]`,'
+      .. ' `hosts["a.example"]`, `_service.timers`.', args = "?",
+      implied = "all of it" },
+    flags.STORED_DIR, flags.ADMIN_TO, flags.TLS,
+    { "--member N", "With --to: read this member.", read = address.id,
+      implied = "the leader" },
+    { "--backup FILE", "Instead of --dir: read a backup. `-` is stdin.",
+      read = parsers.directory, label = "file" },
+    { "--at INDEX", "Show the state as it was after this entry. With --changes:"
+      .. " the last entry to look at.", read = parsers.number(),
+      implied = "the latest entry" },
+    { "--changes", "List the entries that changed PATH, one per line." },
+    { "--from INDEX", "With --changes: the first entry to look at.",
+      read = parsers.number(), implied = "as far back as the log reaches" },
+    { "--all", "Do not cut large tables." },
+    { "--fields", "Show the machine's fields as they are, not what its"
+      .. " `snapshot()` returns." },
+    { "--machine FILE", "The machine's file, if the log lacks its code.",
+      read = parsers.directory, label = "file" },
+    { "--no-sandbox", "With --machine: run it with all of Lua's libraries." },
+    { "--machine-options JSON", "With --machine: the argument of its `new()`."
+      .. " Never name a member's files in it, since the replay could write to"
+      .. " them.", read = parsers.json },
+    flags.REPLAY_MEMORY,
+  },
+}
+
+local function check_source(given)
+  if not given.backup then
+    return target.check_member(given)
+  elseif given.to or given.dir or given.tls or given.member then
+    return "expected either --to, --dir or --backup"
+  end
 end
 
----@return string? mistake
-local function check(given)
-  if given.from and not given.changes then
+function command.check(given)
+  local mistake = check_source(given)
+  if mistake then
+    return mistake
+  elseif given.from and not given.changes then
     return "--from needs --changes"
   elseif given.changes and given.backup then
     return "--changes needs --dir or --to, because a backup has no log"
@@ -148,26 +151,16 @@ local function summary(result, given)
       or ("the state after entry %.0f"):format(result.oldest))
 end
 
---- Runs luaraft state.
----@param raft table the result of require "raft"
----@param console raft.cli.Console
----@param given table the options
----@param failed function prints a failure, see raft/cli.lua
----@return integer exit_code
-function cli_state.run(raft, console, given, failed)
-  local mistake = check(given)
-  if mistake then
-    console.err("luaraft: state: " .. mistake .. "\n")
-    return 2
-  end
+function command.run(console, given, context)
   local ok, result, code, detail
   if given.changes then
-    ok, result, code, detail = print_changes(raft, console, options_of(given))
+    ok, result, code, detail = print_changes(context.raft, console,
+      options_of(given))
   else
     local wanted = options_of(given)
     local clear
     wanted.on_progress, clear = replaying.new(console, "state")
-    ok, result, code, detail = raft.state.read(wanted)
+    ok, result, code, detail = context.raft.state.read(wanted)
     clear()
     if ok then
       console.out(require("raft.state.text").indented(result.value) .. "\n")
@@ -183,7 +176,7 @@ function cli_state.run(raft, console, given, failed)
   if ok then
     return 0
   end
-  return result and failed(console, "state", result, code) or 1
+  return result and context:fail(result, code) or 1
 end
 
-return cli_state
+return command

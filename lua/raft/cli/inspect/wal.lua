@@ -2,36 +2,39 @@
 --
 -- wal.lua - the subcommand luaraft wal: prints the files and log entries of a
 -- member's directory. raft/inspect.lua reads them.
---
--- The exit code is 0 if everything is intact, and 1 if something is damaged or
--- the directory has no log. The readable part is printed in both cases.
 
 local core = require "raft.core"
+local flags = require "raft.cli.flags"
 local json = require "raft.support.json"
+local parsers = require "raft.cli.parsers"
 local quantity = require "raft.support.quantity"
 
-local cli_wal = {}
+local WORDS = {
+  { "list", "Show the files." },
+  { "verify", "Check all checksums." },
+  { "dump", "Print the log entries as JSON lines." },
+}
 
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_wal.add(parser, read)
-  local command = parser:command("wal",
-    "Show the log and the snapshots of a member; changes nothing.")
-  command:option("--dir", "Directory of the member, which may be running.")
-    :args(1):argname("DIR"):convert(read.directory)
-  command:argument("place", "The same without --dir."):args("?"):hidden(true)
-    :convert(read.directory)
-  command:argument("verb", "list (default): show the files. verify: check all"
-    .. " checksums. dump: print the log entries as JSON lines.")
-    :args("?"):argname("VERB")
-  command:option("--from", "With dump: the first index.")
-    :args(1):argname("INDEX"):convert(read.named("--from", read.number))
-  command:option("--to", "With dump: the last index.")
-    :args(1):argname("INDEX"):convert(read.named("--to", read.number))
-  command:flag("--all", "With dump: also entries that were replaced later.")
-  command:flag("--json", "With list and verify: print a JSON document.")
-end
+---@class raft.cli.command.wal: raft.cli.Command
+local command = {
+  name = "wal", group = "inspect",
+  summary = "Show the log and the snapshots of a member, and change nothing.",
+  flags = {
+    flags.PLACE,
+    { "verb", "What to do.", args = "?", implied = "list", words = WORDS },
+    flags.STORED_DIR,
+    { "--from INDEX", "With dump: the first entry.", read = parsers.number(),
+      implied = "the first in the log" },
+    { "--to INDEX", "With dump: the last entry.", read = parsers.number(),
+      implied = "the last in the log" },
+    { "--all", "With dump: also print entries that a leader has replaced." },
+    { "--json", "With list and verify: print a JSON document." },
+  },
+  exit_codes = {
+    [0] = "All that was read is intact.",
+    [1] = "Something is damaged, or the directory has no log.",
+  },
+}
 
 -- ---- text ------------------------------------------------------------------
 
@@ -147,7 +150,7 @@ local VERBS = { list = true, verify = true, dump = true }
 -- Sets given.dir and given.verb. The directory is the first positional
 -- argument, unless --dir names it.
 ---@return string? message
-local function read_words(given)
+function command.check(given)
   local words = { given.place, given.verb }
   if VERBS[words[1]] and words[2] and not VERBS[words[2]] then
     words = { words[2], words[1] } -- the verb may come first
@@ -159,29 +162,16 @@ local function read_words(given)
   elseif words[2] or not VERBS[given.verb] then
     return "VERB: expected one of list, verify, dump, got "
       .. table.concat(words, " ")
+  elseif given.verb ~= "dump" and (given.from or given.to or given.all) then
+    return "--from, --to and --all need the verb dump"
   end
 end
 
---- Runs luaraft wal, which lists, verifies or dumps a member's stored log.
----@param raft table the result of require "raft"
----@param console raft.cli.Console
----@param given table the options
----@param failed function prints a failure, see raft/cli.lua
----@return integer exit_code
-function cli_wal.run(raft, console, given, failed)
-  local message = read_words(given)
-  if message then
-    console.err("luaraft: wal: " .. message .. "\n")
-    return 2
-  end
-  if given.verb ~= "dump" and (given.from or given.to or given.all) then
-    console.err("luaraft: wal: --from, --to and --all need the verb dump\n")
-    return 2
-  end
-  local ok, found, code = raft.inspect(given.dir,
+function command.run(console, given, context)
+  local ok, found, code = context.raft.inspect(given.dir,
     { blocks = given.verb == "verify" })
   if not ok then
-    return failed(console, "wal", found, code)
+    return context:fail(found, code)
   end
   local result = 0
   if given.verb == "dump" then
@@ -197,4 +187,4 @@ function cli_wal.run(raft, console, given, failed)
   return math.max(result, damage)
 end
 
-return cli_wal
+return command

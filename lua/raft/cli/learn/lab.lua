@@ -1,52 +1,66 @@
 -- SPDX-License-Identifier: MIT
 --
 -- lab.lua - the subcommand luaraft lab: the course "write your own Raft".
---
--- Exit codes: 0: done, or all stages pass; 1: a stage fails, or the directory
---             cannot be written; 2: wrong usage, or a file does not load.
 
 local course = require "raft.lab.course"
 local languages = require "raft.lab.languages"
+local parsers = require "raft.cli.parsers"
 local shell = require "raft.support.shell"
-
-local cli_lab = {}
 
 local OK, FAILED, USAGE = 0, 1, 2
 
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_lab.add(parser, read)
-  local command = parser:command("lab", "Write your own Raft, in ten stages.")
-  command:argument("verb", "new DIR: write the course to a directory. check"
-    .. " [N]: run stage N, or all up to the first failure. solution N: print"
-    .. " the model solution as of stage N."):argname("new|check|solution")
-    :convert(read.named("VERB", read.one_of { "new", "check", "solution" }))
-  command:argument("what", "The directory or the stage."):args("?")
-    :argname("DIR|N")
-  command:option("--dir", "check, solution: the directory of the course;"
-    .. " default: the current one."):argname("DIR")
-    :convert(read.named("--dir", require("raft.cli.parsers").directory))
-  command:option("--seeds", "check: run this many seeds of each scenario.")
-    :argname("N"):convert(read.named("--seeds", function(text)
-      local count = text:find "^[1-9]%d?%d?%d?%d?%d?$" and tonumber(text)
-      return count or nil, "expected a number from 1 to 999999, got " .. text
-    end))
-  command:flag("--installed", "check: run the installed stage files, not the"
-    .. " directory's copies.")
-  command:flag("--json", "check: print JSON, one line per scenario.")
-  command:option("--junit", "check: write the results as JUnit XML.")
-    :args(1):argname("FILE")
-  command:flag("--diff", "solution: print only what stage N changes.")
+local WORDS = {
+  { "new DIR", "Write the course to a directory." },
+  { "check [N]", "Run stage N, or all stages up to the first failure." },
+  { "solution N", "Print the model solution as of stage N." },
+}
+
+local function seed_count(text)
+  local count = text:find "^[1-9]%d?%d?%d?%d?%d?$" and tonumber(text)
+  return count or nil, "expected a number from 1 to 999999, got " .. text
+end
+
+local function language_flags()
+  local list = {}
   for i, language in ipairs(languages.all) do
     if language.name == "program" then
-      command:option("--program", "new: in any other language; the shell runs"
-        .. " this in DIR to start a member."):argname("COMMAND")
+      list[#list + 1] = { "--program COMMAND", "With new: use any other"
+        .. " language. The shell runs COMMAND in DIR to start a member." }
     elseif i > 1 then
-      command:flag("--" .. language.name, "new, solution: in this language.")
+      list[#list + 1] = { "--" .. language.name,
+        "With new and solution: use this language instead of Lua." }
     end
   end
+  return list
 end
+
+---@class raft.cli.command.lab: raft.cli.Command
+local command = {
+  name = "lab", group = "learn",
+  summary = "Write your own Raft, in ten stages.",
+  flags = {
+    { "verb", "What to do.", words = WORDS, label = "VERB",
+      read = parsers.one_of { "new", "check", "solution" } },
+    { "what", "The directory DIR or the stage N.", args = "?" },
+    { "--dir DIR", "With check and solution: the directory of the course.",
+      read = parsers.directory, implied = "the current one" },
+    { "--seeds N", "With check: run this many seeds of each scenario.",
+      read = seed_count, implied = "each scenario has its own number" },
+    { "--installed", "With check: run the installed stage files, not the"
+      .. " directory's copies." },
+    { "--json", "With check: print JSON, one line per scenario." },
+    { "--junit FILE", "With check: write the results as JUnit XML.",
+      is_output = true },
+    { "--diff", "With solution: print only what stage N changes." },
+    language_flags(),
+  },
+  exit_codes = {
+    [0] = "Done, or all checked stages pass.",
+    [1] = "A stage fails, or the directory cannot be written.",
+    [2] = "Wrong usage, or a file does not load.",
+  },
+  runs_user_code = true,
+}
 
 local function refuse(console, code, format, ...)
   console.err("luaraft lab: " .. format:format(...) .. "\n")
@@ -129,12 +143,8 @@ function VERBS.check(console, given)
     require("raft.lab.folder").language(dir), only)
 end
 
---- Runs luaraft lab.
----@param console raft.cli.Console
----@param given table the parsed command line
----@return integer exit_code
-function cli_lab.run(console, given)
+function command.run(console, given)
   return VERBS[given.verb](console, given)
 end
 
-return cli_lab
+return command

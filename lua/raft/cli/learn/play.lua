@@ -1,15 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- play.lua - the subcommand luaraft play: a simulated cluster in the browser.
---
--- Exit codes: 0: ended by Ctrl-C; 1: it cannot listen; 2: wrong usage, or the
---             file does not load.
 
 local core = require "raft.core"
+local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
 local shell = require "raft.support.shell"
-
-local cli_play = {}
 
 local OK, FAILED, USAGE = 0, 1, 2
 local WAIT_MS = 200 -- between two looks for Ctrl-C
@@ -21,28 +17,33 @@ local function parse_listen(text)
   return ok and { host = host, port = port }, message
 end
 
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_play.add(parser, read)
-  local command = parser:command("play",
-    "Open a simulated cluster in the browser.")
-  command:argument("file", "A scenario, a shrunk run, a machine, a program, or"
-    .. " the name of a story such as figure_8. Default: five members with"
-    .. " raft.kv."):args("?"):argname("FILE")
-  command:option("--machine", "The members' machine: a module or a file.")
-    :argname("NAME")
-  command:option("--challenge", "Begin with this challenge."):argname("NAME")
-  command:option("--members", "How many members vote at the start.")
-    :argname("N"):convert(read.named("--members", parsers.number(15)))
-  command:option("--seed", "The seed of the run."):argname("N")
-    :convert(read.named("--seed", parsers.seed))
-  command:option("--bug", "Switch on a known bug; see luaraft bugs.")
-    :argname("NAME")
-  command:option("--listen", "Default: a free port of 127.0.0.1.")
-    :argname("HOST:PORT"):convert(read.named("--listen", parse_listen))
-  command:flag("--no-open", "Only print the URL; do not open a browser.")
-end
+---@class raft.cli.command.play: raft.cli.Command
+local command = {
+  name = "play", group = "learn",
+  summary = "Open a simulated cluster in the browser.",
+  flags = {
+    { "file", "A scenario, a shrunk run, a machine, a program, or the name of a"
+      .. " story such as `figure_8`.", args = "?" },
+    { "--machine NAME", "Instead of FILE: the members' machine, a module or a"
+      .. " file.", implied = "raft.kv" },
+    { "--challenge NAME", "Instead of FILE: begin with this challenge, such as"
+      .. " `step_down`." },
+    { "--members N", "How many members vote at the start, up to 15.",
+      read = parsers.number(15), implied = "as in the file, or 5" },
+    { "--seed N", "The seed of the run.", read = parsers.seed,
+      implied = "the file's seed or 1" },
+    flags.BUG,
+    { "--listen HOST:PORT", "Address at which the page is served.",
+      read = parse_listen, implied = "a free port of 127.0.0.1" },
+    { "--no-open", "Only print the URL, and open no browser." },
+  },
+  exit_codes = {
+    [0] = "Ctrl-C has ended it.",
+    [1] = "It cannot listen at the address.",
+    [2] = "Wrong usage, or the file does not load.",
+  },
+  runs_user_code = true,
+}
 
 local function choice_of(given)
   local challenge = require("raft.play.requests").challenge(given.challenge)
@@ -112,11 +113,7 @@ local function serve(console, play, given)
   return OK
 end
 
---- Runs luaraft play.
----@param console raft.cli.Console
----@param given table the parsed command line
----@return integer exit_code
-function cli_play.run(console, given)
+function command.run(console, given)
   local choice, message = choice_of(given)
   local play
   if choice then
@@ -131,4 +128,4 @@ function cli_play.run(console, given)
   return code
 end
 
-return cli_play
+return command

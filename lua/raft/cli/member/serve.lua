@@ -2,23 +2,81 @@
 --
 -- serve.lua - the subcommand luaraft serve: runs a member until it stops.
 
+local address = require "raft.support.address"
 local diverged = require("raft.cli.member.serve.diverged")
+local flags = require "raft.cli.flags"
 local json = require("raft.support.json")
 local log = require("raft.node.log")
 local lost_commits = require("raft.cli.member.serve.lost_commits")
 local parsers = require("raft.cli.parsers")
 local quantity = require("raft.support.quantity")
 
-local serve = {}
-
--- Exit codes, listed in raft/cli.lua.
-local OK, USAGE, DIVERGED, LOST_COMMITS = 0, 2, 7, 8
+local OK, USAGE, DIVERGED = 0, 2, 7
 
 local DEFAULT_MEMORY = 1024 * 1024 * 1024 -- as in core/port/machine.h
 
----@param given table the options
----@return string? message which option lacks another
-local function misuse(given)
+---@class raft.cli.command.serve: raft.cli.Command
+local command = {
+  name = "serve", group = "member",
+  summary = "Run a member until a signal ends it.",
+  flags = {
+    { "machine", "A Lua file, or a module name such as `raft.kv`.", args = "?",
+      implied = "the version in the log" },
+    { "--upgrade", "For development: upgrade the cluster to the file if it"
+      .. " differs from the running version." },
+    { "--repair N", "Run the file in place of version N, whose code stops the"
+      .. " member.", read = parsers.number() },
+    { "--dir DIR", "The member's data directory, which init has made.",
+      count = 1, read = parsers.directory },
+    { "--listen HOST:PORT", "Address to listen at.", read = parsers.address,
+      implied = "the member's own" },
+    { "--addresses MEMBERS", "Where members are now, if the addresses in the"
+      .. " log are outdated: `1=host:port,2=host:port`.",
+      read = address.members },
+    flags.TLS,
+    { "--tls-allow-plain", "While a cluster changes to TLS: also accept members"
+      .. " and clients without it." },
+    { "--insecure", "Allow an address that other computers can reach, although"
+      .. " there is no authentication." },
+    { "--format N", "The stored format. 1 keeps a cluster in format 1 from"
+      .. " switching. 2 starts a new cluster in format 2 even if members are"
+      .. " absent.", read = parsers.one_of { "1", "2" },
+      implied = "2, once all members have connected" },
+    { "--hold-features", "While you try an update: the cluster enables no new"
+      .. " feature, so its members can return to the previous luaraft." },
+    { "--http HOST:PORT", "A further address to listen at, for HTTP only.",
+      read = parsers.address },
+    { "--http-hosts NAMES", "Further names that HTTP clients use for this"
+      .. " member: `a.example,b.example`." },
+    { "--http-token-file FILE", "With --tls: a file with a token that gives"
+      .. " access to `/metrics` and the live page.", read = parsers.directory },
+    { "--memory SIZE", "Memory limit for the machine.", read = quantity.size,
+      implied = quantity.size_text(DEFAULT_MEMORY) },
+    { "--log FORM", "Format of the log on stderr: `text` or `json`.",
+      read = parsers.one_of { "text", "json" }, default = "text" },
+    flags.NO_SANDBOX,
+    { "--replace-state", "Discard the machine's state, and get the leader's"
+      .. " state." },
+    flags.with(flags.MACHINE_OPTIONS, { alias = "--options" }),
+    { "--limits JSON", "Limits of the member, such as"
+      .. ' `{"snapshot_bytes":"1GiB"}`.', read = parsers.limits },
+    { "--timings JSON", 'Timings of the member, such as `{"heartbeat":"50ms",'
+      .. ' "election_timeout":"250ms"}`.', read = parsers.timings },
+  },
+  exit_codes = {
+    [0] = "A signal has ended the member.",
+    [1] = "The member has failed, or cannot start.",
+    [2] = "Wrong usage, or the machine's file is missing or wrong.",
+    [5] = "The member was removed from its cluster.",
+    [6] = "The member's directory is an older copy.",
+    [7] = "The member does not start, because its state diverged from that of"
+      .. " the others at its last run.",
+    [8] = "The member has committed entries that the leader lacks.",
+  },
+  exit_on = { lost_commits = 8 },
+}
+
+function command.check(given)
   if (given.upgrade or given.repair) and not given.machine then
     return ("--%s needs the machine's file"):format(
       given.upgrade and "upgrade" or "repair")
@@ -56,13 +114,13 @@ end
 
 ---@param console raft.cli.Console
 ---@param given table the options
----@param address string
-local function announce(console, given, address)
+---@param at string
+local function announce(console, given, at)
   if given.log == "json" then
-    console.err(json.encode { kind = "serve.listening", address = address }
+    console.err(json.encode { kind = "serve.listening", address = at }
       .. "\n")
   else
-    console.err(("luaraft serve: listening at %s\n"):format(address))
+    console.err(("luaraft serve: listening at %s\n"):format(at))
   end
 end
 
@@ -78,22 +136,16 @@ local function memory_hint(given)
     quantity.size_text(memory), quantity.size_text(2 * memory))
 end
 
----@param raft table the result of require "raft"
----@param console raft.cli.Console
----@param given table the options
----@param failed fun(...): integer prints a failure and returns the exit code
----@param words string[] the command line
----@return integer exit_code
-function serve.run(raft, console, given, failed, words)
+function command.run(console, given, context)
   local node, message, code
   console = { out = console.out, err = log.unblocked(console.err, function ()
     return not (node and node.handle and node.handle:phase() == "open")
   end) }
+  context.console = console
   local function ended()
-    local exit_code = failed(console, "serve", message, code)
+    local exit_code = context:fail(message, code)
     if code == "lost_commits" then
-      console.err(lost_commits.hint(raft, given.dir, tostring(message)))
-      return LOST_COMMITS
+      console.err(lost_commits.hint(context.raft, given.dir, tostring(message)))
     elseif code == "no_memory" then
       console.err(memory_hint(given))
     end
@@ -102,19 +154,15 @@ function serve.run(raft, console, given, failed, words)
   local function refuses()
     local refusal = diverged.refusal(given, node)
     if refusal then
-      failed(console, "serve", refusal, "diverged")
-      console.err(diverged.hint(given, words))
+      context:fail(refusal, "diverged")
+      console.err(diverged.hint(given, context.words))
     end
     return refusal ~= nil
   end
-  local problem = misuse(given)
-  if problem then
-    console.err("luaraft: serve: " .. problem .. "\n")
-    return USAGE
-  elseif refuses() then
+  if refuses() then
     return DIVERGED
   end
-  node, message, code = raft.node(node_options(console, given))
+  node, message, code = context.raft.node(node_options(console, given))
   if not node then
     local exit_code = ended()
     return code == "machine" and USAGE or exit_code
@@ -132,9 +180,9 @@ function serve.run(raft, console, given, failed, words)
   local exit_code = ended()
   if code == "diverged" then
     diverged.record(given, tostring(message))
-    console.err(diverged.hint(given, words))
+    console.err(diverged.hint(given, context.words))
   end
   return exit_code
 end
 
-return serve
+return command

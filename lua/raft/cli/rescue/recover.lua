@@ -15,9 +15,8 @@ local address = require "raft.support.address"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local list = require "raft.support.list"
+local parsers = require "raft.cli.parsers"
 local shell = require "raft.support.shell"
-
-local cli_recover = {}
 
 local INTERRUPTED = 130 -- the shell's exit code for SIGINT
 
@@ -25,27 +24,31 @@ local function id_list(text)
   return list.read(text, { noun = "members", example = "2,3" }, address.id)
 end
 
---- Adds the subcommand to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_recover.add(parser, read)
-  local command = parser:command("recover", "After the permanent loss of a"
-    .. " majority: compare the remaining members, or make a new cluster from"
-    .. " one of them.")
-  command:option("--dir", "Directory of a remaining member, which must not run."
-    .. " Repeat the option for each of them."):args(1):count("+")
-    :argname("DIR"):convert(read.directory)
-  command:option("--into", "Make this directory: the first member of a new"
-    .. " cluster, with the log of the most up-to-date member.")
-    :args(1):argname("NEW"):convert(read.directory)
-  command:option("--lost", "Ids of all voters that are lost permanently: 2,3.")
-    :args(1):argname("IDS"):convert(read.named("--lost", id_list))
-  command:flag("--accept-loss", "Accept that acknowledged writes may be lost.")
-  command:flag("--accept-second", "Make a new cluster although one was already"
-    .. " made from another member.")
-  read.tls(command)
-  command:flag("--json", "Print JSON.")
-end
+---@class raft.cli.command.recover: raft.cli.Command
+local command = {
+  name = "recover", group = "rescue",
+  summary = "After the permanent loss of a majority: compare the remaining"
+    .. " members, or make a new cluster from one of them.",
+  flags = {
+    { "--dir DIR", "Directory of a remaining member, which must not run. Repeat"
+      .. " the flag for each such member.", count = "+",
+      read = parsers.directory, label = "directory" },
+    { "--into NEW", "Make this directory: the first member of a new cluster,"
+      .. " with the most up-to-date log. This needs --lost and --accept-loss.",
+      read = parsers.directory, label = "directory", implied = "only compare" },
+    { "--lost IDS", "Ids of all voters that are lost permanently: `2,3`.",
+      read = id_list },
+    { "--accept-loss", "Accept that acknowledged writes may be lost." },
+    { "--accept-second", "Make a new cluster although one was already made from"
+      .. " another member." },
+    { "--tls DIR", "Folder of certificates, for the check that the lost members"
+      .. " are unreachable.", read = parsers.directory },
+    { "--json", "Print JSON." },
+  },
+  exit_codes = {
+    [130] = "Ctrl-C has ended it, and there is no new directory.",
+  },
+}
 
 -- ---- output ----------------------------------------------------------------
 
@@ -153,31 +156,23 @@ local function recover(raft, given)
   return ok, found, code
 end
 
---- Runs luaraft recover, which reports the survivor with the most up-to-date
---- log or, with --into, makes a new cluster from that log.
----@param raft table the result of require "raft"
----@param console raft.cli.Console
----@param given table the options
----@param failed fun(console: raft.cli.Console, what: string, message: string,
---- code: string?): integer
----@return integer exit_code
-function cli_recover.run(raft, console, given, failed)
+function command.check(given)
   if not given.into
      and (given.lost or given.accept_loss or given.accept_second) then
-    console.err("luaraft: recover: --lost, --accept-loss and --accept-second"
-      .. " need --into\n")
-    return 2
+    return "--lost, --accept-loss and --accept-second need --into"
   elseif given.into and not (given.lost and given.accept_loss) then
-    console.err("luaraft: recover: --into needs --lost, the ids of all voters"
-      .. " that are lost permanently, and --accept-loss\n")
-    return 2
+    return "--into needs --lost, the ids of all voters that are lost"
+      .. " permanently, and --accept-loss"
   end
-  local ok, found, code = recover(raft, given)
+end
+
+function command.run(console, given, context)
+  local ok, found, code = recover(context.raft, given)
   if not ok and code == "cancelled" then
     console.err("luaraft recover: " .. found .. "\n")
     return INTERRUPTED
   elseif not ok then
-    return failed(console, "recover", found, code)
+    return context:fail(found, code)
   elseif given.into then
     print_made(console, found)
   elseif given.json then
@@ -188,4 +183,4 @@ function cli_recover.run(raft, console, given, failed)
   return 0
 end
 
-return cli_recover
+return command

@@ -1,56 +1,58 @@
 -- SPDX-License-Identifier: MIT
 --
--- chaos.lua - the options of luaraft chaos.
+-- chaos.lua - the command luaraft chaos.
 
+local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
 
-local chaos_arguments = {}
+---@class raft.cli.command.chaos: raft.cli.Command
+local command = {
+  name = "chaos", group = "test",
+  summary = "Run scenarios or machines with real members on this computer.",
+  flags = {
+    { "files FILE", "Lua files that return a scenario or a machine.",
+      args = "+" },
+    { "--time TIME", "How long a workload or a machine runs. Another scenario"
+      .. " is repeated until this time is over.", read = parsers.time,
+      implied = "as in the file, and 30s for a machine" },
+    { "--seed N", "Seed of the random faults.", read = parsers.seed,
+      implied = "the file's seed or 1" },
+    { "--seeds A..B", "Run these seeds, one after the other: `1..5`.",
+      read = parsers.seed_range },
+    flags.SCENARIO,
+    { "--keep DIR", "Keep all files in this directory, which must be new or"
+      .. " empty. Each of several runs gets its own `DIR/FILE-SEED-chaos/`.",
+      read = parsers.directory, implied = "keep files only after a failure" },
+    { "--level LEVEL", "Log level of the members: `info`, `debug` or `wire`."
+      .. " The last logs about 70 KB per second and member.",
+      read = parsers.one_of { "info", "debug", "wire" },
+      implied = "wire, but info for a run of over an hour" },
+    { "--port N", "Members listen at 127.0.0.1, from port N + 1 on.",
+      read = parsers.number(65000),
+      implied = "7100, at a random address in 127.0.0.0/8" },
+    { "--plain", "Use the client in pure Lua, `raft.plain`. It needs LuaSocket,"
+      .. " and LuaSec for --tls." },
+    { "--tls", "Use TLS, and renew certificates during the run." },
+    { "--namespaces", "Give each member its own network namespace, so that real"
+      .. " TCP connections break." },
+    { "--faults", "List the faults that the members can have on this computer,"
+      .. " and run nothing." },
+    { "--shrink RUNS", "After a failure, search for fewer faults that fail too,"
+      .. " in at most this many runs.", read = parsers.number() },
+    { "--json", "Print JSON, one line per run." },
+  },
+  exit_codes = {
+    [0] = "All checks have passed.",
+    [1] = "A check has failed, or a run could not start.",
+    [2] = "Wrong usage, or a mistake in a file.",
+    [3] = "No verdict: the scenario is not applicable, a check could not"
+      .. " decide, or Ctrl-C has ended the run.",
+  },
+  runs_user_code = true,
+}
 
-local named = parsers.named
-local a_port = parsers.number(65000) -- member N listens on this port plus N
-
----@param parser table from argparse
----@param read table see READ in cli/arguments.lua
-function chaos_arguments.add(parser, read)
-  local command = parser:command("chaos",
-    "Run scenarios or machines with real members on this computer.")
-  command:argument("files", "Lua files that return raft.scenario { ... }, or a"
-    .. " machine."):args("+"):argname("FILE")
-  command:option("--machine-options", "For a machine: the argument of its"
-    .. " new(), as JSON.")
-    :args(1):argname("JSON"):convert(named("--machine-options", parsers.json))
-  command:flag("--no-sandbox", "For a machine: all of Lua's libraries.")
-  command:option("--time", "How long a workload or a machine runs; another"
-    .. " scenario is repeated until then."):args(1):argname("TIME")
-    :convert(named("--time", parsers.time))
-  command:option("--seed", "Seed of the random faults; default 1.")
-    :args(1):argname("N"):convert(named("--seed", parsers.seed))
-  command:option("--seeds", "Run these seeds, one after the other: 1..5.")
-    :args(1):argname("A..B"):convert(named("--seeds", parsers.seed_range))
-  command:flag("--strict", "Count a warning about the machine as a failure.")
-  read.member_count(command)
-  command:option("--keep", "Keep all files in this directory; default: keep"
-    .. " them only after a failure."):args(1):argname("DIR")
-    :convert(named("--keep", parsers.directory))
-  command:option("--bug", "Members with this known bug: see luaraft bugs.")
-    :args(1):argname("NAME")
-  command:option("--level", "Log level of the members: info, debug or wire.")
-    :args(1):argname("LEVEL"):convert(named("--level",
-      parsers.one_of { "info", "debug", "wire" }))
-  command:option("--port", "Members use the ports after this one.")
-    :args(1):argname("N"):convert(named("--port", a_port))
-  command:flag("--plain", "Use the client in pure Lua, raft.plain.")
-  read.reports(command)
-  command:flag("--tls", "Use TLS, and renew certificates during the run.")
-  command:flag("--namespaces", "Give each member its own network namespace, so"
-    .. " that real TCP connections break.")
-  command:flag("--faults", "List the faults that the members can have on this"
-    .. " computer, and run nothing.")
-  command:option("--shrink", "After a failure, search fewer faults that fail"
-    .. " too, in at most this many runs."):args(1):argname("RUNS")
-    :convert(named("--shrink", read.number))
-  command:flag("--traceback", "Show the traceback of an error in luaraft.")
-  command:flag("--json", "Print JSON, one line per run.")
+function command.run(console, given)
+  return require("raft.cli.test.chaos.run").run(console, given)
 end
 
-return chaos_arguments
+return command

@@ -3,7 +3,6 @@
 -- coverage.lua - the options --lcov and --min-coverage of sim and lint.
 
 local output = require "raft.support.output"
-local parsers = require "raft.cli.parsers"
 
 local cli_coverage = {}
 
@@ -16,14 +15,13 @@ local function percent(text)
   return value
 end
 
----@param command table from argparse
-function cli_coverage.add(command)
-  command:option("--lcov", "Write how often each line ran, for genhtml.")
-    :args(1):argname("FILE")
-  command:option("--min-coverage", "Fail if a smaller share of the lines ran.")
-    :args(1):argname("PERCENT")
-    :convert(parsers.named("--min-coverage", percent))
-end
+cli_coverage.FLAGS = {
+  { "--lcov FILE", "Write how often each line of the machine ran, for"
+    .. " genhtml.",
+    is_output = true },
+  { "--min-coverage PERCENT", "Fail if a smaller share of the lines ran.",
+    read = percent },
+}
 
 --- Writes the file of --lcov, if there is one. A command first writes it
 --- without hits, so that a wrong path fails early and no old result stays.

@@ -1,52 +1,48 @@
 -- SPDX-License-Identifier: MIT
 --
 -- lint.lua - the subcommand luaraft lint: prints the report of raft/lint.lua.
---
--- The exit code is 0 if no problem was found, 1 if one was, and 2 if the
--- machine does not exist. The output contains the command that repeats a failed
--- test.
 
 local cli_coverage = require("raft.cli.test.coverage")
 local core = require("raft.core")
+local flags = require "raft.cli.flags"
 local json = require("raft.support.json")
 local output = require("raft.support.output")
 local parsers = require("raft.cli.parsers")
 local shell = require("raft.support.shell")
+local upgrade_report = require "raft.cli.change.upgrade.report"
 local warnings = require("raft.sim.warnings")
 
-local cli_lint = {}
-
---- Adds the subcommand lint.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_lint.add(parser, read)
-  local named = read.named
-  local command = parser:command("lint",
-    "Test whether a machine computes the same on all members.")
-  command:argument("machine", "A module name (raft.kv) or a Lua file.")
-  command:option("--commands", "How many random commands to apply.")
-    :args(1):argname("N"):convert(named("--commands", read.number))
-    :default("500")
-  command:option("--seed", "Seed of the random commands.")
-    :args(1):argname("N"):convert(named("--seed", read.number)):default("1")
-  command:option("--limit-time", "Time limit for all tests.")
-    :hidden_name("--time"):args(1):argname("TIME")
-    :convert(named("--limit-time", parsers.duration)):default("10s")
-  command:option("--search", "Then search this long for calls that fail, and"
-    .. " save them as a spec.")
-    :args(1):argname("TIME"):convert(named("--search", parsers.duration))
-  command:option("--search-calls", "Search with at most so many calls.")
-    :args(1):argname("N"):convert(named("--search-calls", read.number))
-  command:option("--replay", "Instead: try the file on the state and the latest"
-    .. " commands in a member's directory.")
-    :args(1):argname("DIR"):convert(named("--replay", parsers.directory))
-  require("raft.cli.change.upgrade.report").add_shared(command):description("Options for the"
-    .. " machine's new(), as JSON; default for a replay: the stored ones.")
-  command:flag("--no-sandbox", "Run the machine with all of Lua's libraries.")
-  command:flag("--strict", "Count a warning as a failure.")
-  cli_coverage.add(command)
-  command:flag("--json", "Print JSON.")
-end
+---@class raft.cli.command.lint: raft.cli.Command
+local command = {
+  name = "lint", group = "test",
+  summary = "Test whether a machine computes the same on all members.",
+  flags = {
+    flags.MACHINE,
+    { "--commands N", "How many random commands to apply. With --replay: how"
+      .. " many of the latest to compare.", read = parsers.number(),
+      default = "500" },
+    { "--seed N", "Seed of the random commands.", read = parsers.number(),
+      default = "1" },
+    { "--limit-time TIME", "Limit of processor time for all tests.",
+      read = parsers.duration, alias = "--time", default = "10s" },
+    { "--search TIME", "After the tests, search this long for calls that fail,"
+      .. " and save them as a spec.", read = parsers.duration },
+    { "--search-calls N", "Search with at most this many calls.",
+      read = parsers.number() },
+    { "--replay DIR", "Instead of the tests: try the machine on the state and"
+      .. " the latest commands in a member's directory.",
+      read = parsers.directory },
+    flags.with(flags.MACHINE_OPTIONS,
+      { alias = "--options", implied = "with --replay, the stored options" }),
+    flags.REPLAY_MEMORY, flags.NO_SANDBOX, flags.STRICT, cli_coverage.FLAGS,
+    { "--json", "Print JSON." },
+  },
+  exit_codes = {
+    [0] = "No problem was found.",
+    [1] = "A problem was found.",
+    [2] = "Wrong usage, or there is no such machine.",
+  },
+}
 
 local function finding_line(report, given)
   local finding = report.finding
@@ -174,12 +170,10 @@ local function as_json(console, report)
   console.out(json.encode(report) .. "\n")
 end
 
---- Runs luaraft lint on one machine and prints the report. Returns 0 if the
---- machine passes, 1 if it fails, and 2 if it is not found.
----@param console raft.cli.Console
----@param given table the parsed command line
----@return integer exit_code
-function cli_lint.run(console, given)
+function command.run(console, given, context)
+  if given.replay or given.memory then
+    return upgrade_report.replay(console, given, context)
+  end
   local problem = cli_coverage.write(given)
   if problem then
     console.err("luaraft lint: " .. problem .. "\n")
@@ -221,4 +215,4 @@ function cli_lint.run(console, given)
   return report.ok and 0 or 1
 end
 
-return cli_lint
+return command

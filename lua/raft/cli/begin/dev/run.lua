@@ -2,9 +2,6 @@
 --
 -- run.lua - the subcommand luaraft dev: a cluster that follows the files of
 -- a machine, and a prompt.
---
--- Exit codes: 0: ended by the user; 1: the cluster cannot start; 2: there is no
---             machine, or it does not load.
 
 local Session = require "raft.cli.begin.dev.session"
 local Source = require "raft.cli.begin.dev.source"
@@ -84,15 +81,15 @@ end
 --- Runs luaraft dev.
 ---@param console raft.cli.Console
 ---@param given table the parsed command line
----@param failed function prints a failure, see raft/cli.lua
+---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_dev.run(console, given, failed)
+function cli_dev.run(console, given, context)
   local terminal, machine, problem = Terminal.new(console), given.machine, nil
   if not machine then
     machine, problem = Source.find()
   end
   if not machine then
-    failed(console, "dev", problem)
+    context:fail(problem)
     return USAGE
   end
   local options = given.machine_options and given.machine_options.value
@@ -108,7 +105,7 @@ function cli_dev.run(console, given, failed)
     if not ok then
       error(code, 0)
     elseif message then
-      failed(console, "dev", message)
+      context:fail(message)
     end
     return code
   end)

@@ -1,77 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- report.lua - the subcommands luaraft upgrade and luaraft lint --replay:
--- their options and output. raft/upgrade does the work.
+-- report.lua - what luaraft upgrade and luaraft lint --replay have in common.
+-- raft/upgrade does the work.
 
 local json = require "raft.support.json"
-local parsers = require "raft.cli.parsers"
 local printable = require "raft.support.printable"
-local quantity = require "raft.support.quantity"
 local shorten = require "raft.support.shorten"
 
 local cli_upgrade = {}
-
-local named = parsers.named
-
-local function named_options(text)
-  local parsed, message = parsers.json(text)
-  if parsed and (type(parsed.value) ~= "table" or parsed.value[1]) then
-    return nil, 'expected a JSON object such as {"bytes":"1GiB"}'
-  end
-  return parsed and parsed.value, message
-end
-
---- Adds the options that upgrade and lint --replay have in common.
----@param command table from argparse
----@return table option --machine-options
-function cli_upgrade.add_shared(command)
-  local option = command:option("--machine-options", "All options for the new"
-    .. " version's new(), as JSON; default: as they are.")
-    :hidden_name("--options")
-    :args(1):argname("JSON"):convert(named("--machine-options", parsers.json))
-  command:option("--memory", "Memory limit for a replay; default 1GiB.")
-    :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
-  return option
-end
-
---- Adds the subcommand upgrade. The caller must add the options --dir, --to and
---- --tls (cli/target.lua).
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
----@return table command
-function cli_upgrade.add(parser, read)
-  local command = parser:command("upgrade",
-    "Change the machine's code on all members.")
-  command:argument("machine", "A module name (raft.kv) or a Lua file.")
-  command:mutex(cli_upgrade.add_shared(command),
-    command:option("--set-options", "Change these machine options, and keep the"
-      .. " others; null removes one.")
-      :args(1):argname("JSON"):convert(named("--set-options", named_options)))
-  command:mutex(
-    command:flag("--no-sandbox", "Run it with all of Lua's libraries."),
-    command:flag("--sandbox", "Run it in the sandbox; default: as before."))
-  command:option("--limits", 'New limits of sessions: {"sessions":10000}.')
-    :args(1):argname("JSON"):convert(named("--limits", parsers.limits))
-  command:option("--replaces", "Upgrade only if this version is in force.")
-    :args(1):argname("N"):convert(named("--replaces", read.number))
-  command:flag("--close-first", "Free the old state before the new one is"
-    .. " built, if memory does not hold both.")
-  command:option("--timeout", "How long members may convert; default 60s.")
-    :args(1):argname("TIME"):convert(read.duration)
-  command:mutex(
-    command:flag("--no-backup", "Do not save the state first."),
-    command:option("--backup-dir", "Save the state below this directory;"
-      .. " default: in --dir, or below ~/.local/state/luaraft.")
-      :args(1):argname("DIR"):convert(read.directory))
-  command:flag("--dry-run", "Change nothing: convert a copy of the state, and"
-    .. " show which answers would differ.")
-  command:option("--commands", "With --dry-run: how many of the latest"
-    .. " commands to compare; default 500.")
-    :args(1):argname("N"):convert(named("--commands", read.number))
-  command:flag("--strict", "With --dry-run: count a warning as a failure.")
-  command:flag("--json", "With --dry-run: print JSON.")
-  return command
-end
 
 --- Returns the options for admin:upgrade.
 ---@param given table the parsed arguments
@@ -264,9 +200,9 @@ end
 --- luaraft lint --replay
 ---@param console raft.cli.Console
 ---@param given table the parsed arguments
----@param failed function prints a failure, see raft/cli.lua
+---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_upgrade.replay(console, given, failed)
+function cli_upgrade.replay(console, given, context)
   local path, message = require("raft.machine").find(given.machine,
     package.path)
   if not path or not given.replay then
@@ -288,7 +224,7 @@ function cli_upgrade.replay(console, given, failed)
     wanted)
   clear()
   if not ok then
-    return failed(console, "lint", report, code)
+    return context:fail(report, code)
   end
   return cli_upgrade.show(console, report --[[@as raft.upgrade.Report]], given)
 end

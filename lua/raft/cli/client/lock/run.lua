@@ -100,7 +100,7 @@ local function await(client, call, to_front)
 end
 
 -- Returns the lock; or nil and the exit code.
-local function acquire(console, client, given, failed, to_front)
+local function acquire(client, given, context, to_front)
   local held
   local call = require("raft.client.lock").start(client, given.name,
     { ttl = given.ttl, wait = given.wait, owner = given.owner,
@@ -117,15 +117,16 @@ local function acquire(console, client, given, failed, to_front)
   if ok then
     return held
   elseif code == "not_ready" then
-    local usual = failed(console, "lock", describe_busy(client, given), code)
+    local usual = context:fail(describe_busy(client, given), code)
     return nil, given.busy_code or usual
   end
-  return nil, failed(console, "lock", message, code)
+  return nil, context:fail(message, code)
 end
 
 -- As acquire, but only for the first caller of a period. The others learn that
 -- at once, and so do not wait for the lock into the next period.
-local function acquire_once(console, client, given, failed, to_front, job)
+local function acquire_once(client, given, context, to_front, job)
+  local console = context.console
   local call, id = period.claim(client, given)
   local signal = await(client, call, to_front)
   if signal then
@@ -134,7 +135,7 @@ local function acquire_once(console, client, given, failed, to_front, job)
   end
   local ok, claim, code = call:wait()
   if not ok then
-    return nil, failed(console, "lock", claim, code)
+    return nil, context:fail(claim, code)
   elseif not claim.is_yours then
     if console.is_terminal and console.is_terminal() then -- cron would mail it
       console.err(("luaraft lock: %s\n"):format(
@@ -143,7 +144,7 @@ local function acquire_once(console, client, given, failed, to_front, job)
     return nil, given.skip_code or SKIPPED
   end
   job.period = math.floor(claim.period / 1e6)
-  local lock, refusal = acquire(console, client, given, failed, to_front)
+  local lock, refusal = acquire(client, given, context, to_front)
   if not lock then
     period.give_back(client, given.name, id)
   end
@@ -153,31 +154,29 @@ end
 --- Runs luaraft lock. It returns in both of its processes.
 ---@param console raft.cli.Console
 ---@param given table the parsed command line
----@param words string[] the command line
----@param failed function prints why a subcommand failed
----@param with_client fun(fn: fun(client: raft.Client): integer): integer
+---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_lock.run(console, given, words, failed, with_client)
-  warn_of_taken_words(console, given, words)
+function cli_lock.run(console, given, context)
+  warn_of_taken_words(console, given, context.words)
   local job = prepare()
   given.owner = given.owner or ("%s:%d"):format(posix.gethostname(), job.pid)
   local front_end, holder_end = posix.socketpair()
   if not front_end then
-    return failed(console, "lock", "cannot make a socket: " .. holder_end)
+    return context:fail("cannot make a socket: " .. holder_end)
   end
   local holder, message = posix.fork()
   if not holder then
-    return failed(console, "lock", "cannot fork: " .. message)
+    return context:fail("cannot fork: " .. message)
   elseif holder ~= 0 then
     posix.close(holder_end)
     return front.run(job, link.new(front_end), holder)
   end
   posix.close(front_end)
   local to_front = link.new(holder_end)
-  return with_client(function(client)
+  return context:with_client(function(client)
     warn_unless_answered(console, client, given)
     local obtain = given.every and acquire_once or acquire
-    local lock, refusal = obtain(console, client, given, failed, to_front, job)
+    local lock, refusal = obtain(client, given, context, to_front, job)
     if not lock then
       return refusal --[[@as integer]]
     end

@@ -1,38 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- report.lua - the subcommands status and metrics of luaraft.
---
--- They request the status of each given member (its fields are in
--- docs/reference/status.md) and print it as text, JSON or metrics. The
--- exit code is 0 if at least one member answered, else 1.
+-- report.lua - requests the status of members, and prints it as text or JSON.
+-- docs/reference/status.md lists its fields.
 
-local core = require "raft.core"
 local json = require "raft.support.json"
 local library = require "raft.upgrade.library"
-local metrics = require "raft.node.metrics"
 local outdated = require "raft.upgrade.outdated"
-local output = require "raft.support.output"
 local target = require "raft.cli.target"
 local troubles = require "raft.node.troubles"
 
 local cli_status = {}
-
---- Adds the subcommands to the parser of luaraft.
----@param parser table from argparse
----@param read table argument parsers, see raft/cli/arguments.lua
-function cli_status.add(parser, read)
-  local status = parser:command("status", "Show the status of each member.")
-  read.to(status)
-  status:flag("--long", "Print all details, several lines per member.")
-  status:flag("--json", "Print JSON, one line per member.")
-  local gauges = parser:command("metrics",
-    "Print the status as metrics in the text format of Prometheus.")
-  read.to(gauges)
-  gauges:option("--file", "Replace this file instead of printing.")
-    :args(1):argname("FILE"):convert(read.file)
-  gauges:option("--every", "Repeat after this time, until interrupted: 15s.")
-    :args(1):argname("TIME"):convert(read.named("--every", read.time))
-end
 
 -- ---- one line per member ---------------------------------------------------
 
@@ -290,14 +267,14 @@ local function page(row)
   return table.concat(lines, "\n") .. "\n"
 end
 
--- ---- the subcommands -------------------------------------------------------
+-- ---- requests --------------------------------------------------------------
 
 -- Requests the status of each member and calls fn(status). For each member
 -- that does not answer, prints a message and passes fn a table with the
 -- member's 'address' and an 'error', which has a 'code' and a 'text'.
 ---@return integer reached how many members answered
 ---@return table up { { "127.0.0.1:7101", true }, … }: whether each one answered
-local function each(console, client, given, failed, fn)
+function cli_status.each(client, given, context, fn)
   local reached, up = 0, {}
   for i, at in ipairs(given.to or { given.dir }) do
     local ok, row, code
@@ -315,7 +292,7 @@ local function each(console, client, given, failed, fn)
       row.address = at
       fn(row)
     else
-      failed(console, given.command, at .. ": " .. tostring(row), code)
+      context:fail(at .. ": " .. tostring(row), code)
       fn { address = at, error = { code = code, text = tostring(row) } }
     end
   end
@@ -326,9 +303,9 @@ end
 ---@param console raft.cli.Console
 ---@param client raft.Client? nil with --dir
 ---@param given table the options
----@param failed function prints a failure, see raft/cli.lua
+---@param context raft.cli.Context
 ---@return integer exit_code
-function cli_status.status(console, client, given, failed)
+function cli_status.status(console, client, given, context)
   local tell = given.json and function (row)
     return json.encode(row) .. "\n"
   end or given.long and page or status_line
@@ -336,7 +313,7 @@ function cli_status.status(console, client, given, failed)
     console.out(header_line())
   end
   local rows = {}
-  local reached = each(console, client, given, failed, function (row)
+  local reached = cli_status.each(client, given, context, function (row)
     rows[#rows + 1] = not row.error and row or nil
     if given.json or not row.error then
       console.out(tell(row))
@@ -350,42 +327,6 @@ function cli_status.status(console, client, given, failed)
     console.out(machine_lines(rows) .. sandbox_line(rows) .. held_line(rows))
   end
   return reached > 0 and 0 or 1
-end
-
--- Waits for 'us' microseconds while keeping the client's connections alive.
-local function wait(client, us)
-  local ends = core.now() + us
-  repeat
-    local left = math.floor(ends - core.now())
-    if left > 0 and not client then
-      core.poll({}, {}, math.min(left, 1e5))
-    elseif left > 0 then
-      client:step(("%.0fus"):format(math.min(left, 1e6)))
-    end
-  until core.now() >= ends
-end
-
---- luaraft metrics; the parameters are those of cli_status.status.
-function cli_status.metrics(console, client, given, failed)
-  while true do
-    local rows = {}
-    local reached, up = each(console, client, given, failed, function (row)
-      rows[#rows + 1] = not row.error and row or nil
-    end)
-    local text = metrics.text(rows, up)
-    if not given.file then
-      console.out(text)
-    else
-      local ok, message = output.swap(given.file, "metrics", text)
-      if not ok then
-        return failed(console, "metrics", message)
-      end
-    end
-    if not given.every then
-      return reached > 0 and 0 or 1
-    end
-    wait(client, given.every)
-  end
 end
 
 return cli_status

@@ -5,10 +5,6 @@
 -- The scenario files run one after the other; in this file each is called a
 -- 'subject'. After a failure the first line of output says what failed.
 -- cli/test/chaos/seed.lua does one run.
---
--- Exit codes: 0: all runs pass; 1: a run fails or could not start; 2: wrong
---             usage, or a file cannot be read; 3: a run is inconclusive or not
---             applicable, or the command was interrupted before the run failed.
 
 local Audit = require "raft.chaos.audit.audit"
 local chaos_seed = require "raft.cli.test.chaos.seed"

@@ -3,10 +3,6 @@
 -- run.lua - the command luaraft check: reports whether histories in files
 -- are linearizable. check/transactions.lua reports on transactions, and
 -- check/promises.lua on weaker promises.
---
--- Exit codes: 0: all are linearizable; 1: one is not; 2: a file could not be
---             read or does not fit its model; 3: no verdict, because a check
---             reached a limit or a history has tested nothing.
 
 local check = require("raft.check")
 local check_evidence = require("raft.check.evidence")

@@ -3,8 +3,8 @@
 -- result.lua - the lines that luaraft sim and luaraft chaos print with --json.
 --
 -- Each line is an object with type = "result", which distinguishes it from
--- other JSON output. Times are in microseconds. docs/reference.md lists the
--- keys.
+-- other JSON output. Times are in microseconds. docs/reference/json.md lists
+-- the keys.
 
 local core = require "raft.core"
 local json = require "raft.support.json"

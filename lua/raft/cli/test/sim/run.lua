@@ -3,14 +3,10 @@
 -- run.lua - the command luaraft sim: runs scenarios in the simulator.
 --
 -- In this file, a 'subject' is one scenario or profile to run
--- (cli/test/sim/subjects.lua). Subjects run one after the other; the seeds of one
--- subject may be divided among several processes (cli/test/sim/jobs.lua). After a
+-- (subjects.lua). Subjects run one after the other; the seeds of one
+-- subject may be divided among several processes (jobs.lua). After a
 -- failure, the first line of output says what failed and with which seed, and
 -- the second is the command that repeats it.
---
--- Exit codes: 0: all runs pass; 1: a run fails; 2: wrong usage, or a file
---             cannot be read or names a wrong member; 3: a run is inconclusive
---             or not applicable, or the command was interrupted.
 
 local cli_coverage = require "raft.cli.test.coverage"
 local core = require "raft.core"

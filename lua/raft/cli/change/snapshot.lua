@@ -1,0 +1,33 @@
+-- SPDX-License-Identifier: MIT
+--
+-- snapshot.lua - the command luaraft snapshot.
+
+local address = require "raft.support.address"
+local flags = require "raft.cli.flags"
+local target = require "raft.cli.target"
+
+---@class raft.cli.command.snapshot: raft.cli.Command
+local command = {
+  name = "snapshot", group = "change",
+  summary = "Make a running member take a snapshot now.",
+  flags = {
+    flags.PLACE, flags.ADMIN,
+    { "--member N", "With --to: the member that takes the snapshot.",
+      read = address.id, implied = "the leader" },
+  },
+}
+
+function command.check(given)
+  if given.dir and given.place then
+    return "expected one directory, got two: --dir DIR"
+  end
+  given.dir = given.dir or given.place
+  return target.check_member(given)
+end
+
+function command.run(_, given, context)
+  local operator = context.raft.admin(target.of(given, given.member))
+  return context:finish(operator:snapshot())
+end
+
+return command

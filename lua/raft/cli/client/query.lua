@@ -1,0 +1,46 @@
+-- SPDX-License-Identifier: MIT
+--
+-- query.lua - the command luaraft query.
+
+local flags = require "raft.cli.flags"
+local parsers = require "raft.cli.parsers"
+local target = require "raft.cli.target"
+
+---@class raft.cli.command.query: raft.cli.Command
+local command = {
+  name = "query", group = "client",
+  summary = "Send one question, and print the machine's answer.",
+  flags = {
+    { "json", "The question. `-` reads it from stdin.", read = parsers.json },
+    flags.CLIENT,
+    { "--read HOW", "Consistency: `linear`, `lease`, `follower` or `stale`.",
+      read = parsers.one_of { "linear", "lease", "follower", "stale" },
+      default = "linear" },
+    { "--max-age TIME", "With `--read stale`: the oldest state to accept.",
+      read = parsers.duration, implied = "any age" },
+    { "--index INDEX", "With `--read stale`: a log entry that the member must"
+      .. " have applied.", read = parsers.number() },
+    { "--wait TIME", "How long the query may wait for a change. The timeout"
+      .. " counts on top.", read = parsers.duration, implied = "no wait" },
+  },
+}
+
+function command.check(given)
+  local mistake = target.check_client(given)
+  if mistake then
+    return mistake
+  elseif given.read ~= "stale" and (given.max_age or given.index) then
+    return (given.max_age and "--max-age" or "--index") .. " needs --read stale"
+  end
+end
+
+function command.run(_, given, context)
+  return context:with_client(function(client)
+    local ok, answer, code = client:query(given.json.value,
+      { timeout = given.timeout, read = given.read,
+        max_age = given.max_age, index = given.index, wait = given.wait })
+    return context:finish(ok, answer, code)
+  end)
+end
+
+return command

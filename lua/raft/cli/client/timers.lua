@@ -1,0 +1,63 @@
+-- SPDX-License-Identifier: MIT
+--
+-- timers.lua - the command luaraft timers.
+
+local flags = require "raft.cli.flags"
+local json = require "raft.support.json"
+local parsers = require "raft.cli.parsers"
+local target = require "raft.cli.target"
+
+---@class raft.cli.command.timers: raft.cli.Command
+local command = {
+  name = "timers", group = "client",
+  summary = "List, retry or drop the failed timers of a service.",
+  flags = {
+    { "kind", "Only the timers of this kind.", args = "?" },
+    { "key", "Only the timer with this key.", args = "?" },
+    flags.CLIENT,
+    { "--retry", "Run the timers once more." },
+    { "--drop", "Remove the timers. This needs KIND." },
+    { "--limit N", "List at most this many timers.", read = parsers.number(),
+      implied = "1000" },
+  },
+  exclusive = { { "--retry", "--drop", "--limit" } },
+  exit_codes = {
+    [1] = "The request has failed, or a retried timer has failed again.",
+  },
+}
+
+function command.check(given)
+  if given.drop and not given.kind then
+    return "--drop needs the kind of the timers"
+  end
+  return target.check_client(given)
+end
+
+local function perform(console, client, given, context)
+  local method = client.failed_timers
+  if given.retry then
+    method = client.retry_timers
+  elseif given.drop then
+    method = client.drop_timers
+  end
+  local ok, result, code = method(client, { kind = given.kind, key = given.key,
+    limit = given.limit, timeout = given.timeout })
+  if not ok then
+    return context:fail(result, code)
+  elseif given.retry or given.drop then
+    console.out(json.encode(result) .. "\n")
+    return (result.failed or 0) > 0 and 1 or 0
+  end
+  for _, timer in ipairs(result --[[@as table]]) do
+    console.out(json.encode(timer) .. "\n")
+  end
+  return 0
+end
+
+function command.run(console, given, context)
+  return context:with_client(function(client)
+    return perform(console, client, given, context)
+  end)
+end
+
+return command

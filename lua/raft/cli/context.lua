@@ -1,0 +1,68 @@
+-- SPDX-License-Identifier: MIT
+--
+-- context.lua - what a running command needs besides its console and its flags.
+
+local commands = require "raft.cli.commands"
+local json = require "raft.support.json"
+local target = require "raft.cli.target"
+
+---@class raft.cli.Context
+---@field raft table the result of require "raft", or a test's replacement
+---@field command raft.cli.Command
+---@field console raft.cli.Console receives what the methods print
+---@field given table the parsed command line
+---@field words string[] the command line
+local Context = {}
+Context.__index = Context
+
+---@param fields table all fields of the class
+---@return raft.cli.Context
+function Context.new(fields)
+  return setmetatable(fields, Context)
+end
+
+--- Prints why the command has failed.
+---@param message any
+---@param code string? the error code
+---@return integer exit_code
+function Context:fail(message, code)
+  self.console.err(("luaraft %s: %s%s\n"):format(self.command.name,
+    tostring(message), code and " (" .. tostring(code) .. ")" or ""))
+  local own = self.command.exit_on or {}
+  return own[code] or commands.EXIT_ON[code] or 1
+end
+
+--- Prints the result of a request as JSON, or why it has failed.
+---@return integer exit_code
+function Context:finish(ok, result, code, detail)
+  if ok then
+    self.console.out(json.encode(result) .. "\n")
+    return 0
+  elseif code == "not_leader" and type(detail) == "table" and detail.leader then
+    result = ("%s: the leader is member %d at %s"):format(result, detail.leader,
+      detail.address or "?")
+  end
+  return self:fail(result, code)
+end
+
+--- Calls fn(client) and closes the client afterwards, also after an error.
+---@param fn fun(client: raft.Client): integer
+---@return integer exit_code
+function Context:with_client(fn)
+  local wanted, message, code = target.client(self.given)
+  local client
+  if wanted then
+    client, message, code = self.raft.client(wanted)
+  end
+  if not client then
+    return self:fail(message, code)
+  end
+  local ok, result = pcall(fn, client)
+  client:close()
+  if not ok then
+    error(result, 0)
+  end
+  return result
+end
+
+return Context

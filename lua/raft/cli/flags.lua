@@ -1,0 +1,78 @@
+-- SPDX-License-Identifier: MIT
+--
+-- flags.lua - the flags that several commands have.
+
+local address = require "raft.support.address"
+local parsers = require "raft.cli.parsers"
+local quantity = require "raft.support.quantity"
+
+local flags = {}
+
+--- Returns a copy of a flag, with other values in some fields.
+---@param flag raft.cli.Flag
+---@param changes table
+---@return raft.cli.Flag
+function flags.with(flag, changes)
+  return setmetatable(changes, { __index = flag })
+end
+
+-- ---- finding a cluster; see target.lua -------------------------------------
+
+flags.TO = { "--to ADDRESSES", "Members of the cluster: `host:port,host:port`.",
+  read = address.list, implied = "the variable `LUARAFT_TO`" }
+flags.ADMIN_TO = { "--to ADDRESSES", "Members of the cluster:"
+  .. " `host:port,host:port`. This needs --tls and the role admin.",
+  read = address.list, implied = "the variable `LUARAFT_TO`" }
+flags.DIR = { "--dir DIR", "Instead of --to: the directory of a member that"
+  .. " runs on this computer.", read = parsers.directory, label = "directory" }
+flags.STORED_DIR = { "--dir DIR", "Directory of a member, which may be"
+  .. " running.", read = parsers.directory, label = "directory" }
+flags.PLACE = { "place", "The same as --dir.", args = "?", hidden = true,
+  read = parsers.directory, label = "directory" }
+flags.TLS = { "--tls DIR", "Use TLS, with a folder of certificates or one"
+  .. " certificate in it.", read = parsers.directory }
+flags.CLUSTER = { "--cluster ID", "Do nothing unless the cluster has this id,"
+  .. " which `luaraft status --json` shows." }
+
+flags.ADMIN = { flags.DIR, flags.ADMIN_TO, flags.TLS }
+flags.CLIENT = {
+  flags.TO, flags.with(flags.DIR, { label = "--dir" }), flags.TLS,
+  { "--timeout TIME", "How long to wait for an answer.",
+    read = parsers.duration, implied = "5s" },
+}
+
+-- ---- new members -----------------------------------------------------------
+
+flags.ID = { "--id N", "Id of the member, from 1.", count = 1,
+  read = address.id }
+flags.NEW_DIR = { "--dir DIR", "A directory that is empty or does not exist.",
+  count = 1, read = parsers.directory, label = "directory" }
+flags.MEMBERS = { "--members MEMBERS", "All members of the new cluster:"
+  .. " `1=host:port,2=host:port`.", count = 1, read = address.members }
+
+-- ---- machines and tests ----------------------------------------------------
+
+flags.MACHINE = { "machine", "A Lua file, or a module name such as"
+  .. " `raft.kv`." }
+flags.MACHINE_OPTIONS = { "--machine-options JSON", "The argument of the"
+  .. " machine's `new()`.", read = parsers.json }
+flags.NO_SANDBOX = { "--no-sandbox", "Run the machine with all of Lua's"
+  .. " libraries." }
+flags.REPLAY_MEMORY = { "--memory SIZE", "Memory limit for the machine that"
+  .. " replays a copy of the log.", read = quantity.size, implied = "1GiB" }
+flags.STRICT = { "--strict", "Count a warning about the machine as a"
+  .. " failure." }
+flags.BUG = { "--bug NAME", "Give the members this known bug. `luaraft bugs`"
+  .. " lists the names." }
+
+flags.SCENARIO = {
+  { "--members N", "Number of members.", alias = "--nodes", key = "nodes",
+    read = parsers.number(address.MEMBERS_MAX), implied = "as in the file" },
+  flags.MACHINE_OPTIONS, flags.NO_SANDBOX, flags.STRICT, flags.BUG,
+  { "--junit FILE", "Write the results as JUnit XML.", is_output = true },
+  { "--tap FILE", "Write the results as TAP. `-` is stdout.",
+    is_output = true },
+  { "--traceback", "Show the traceback of an error in luaraft." },
+}
+
+return flags

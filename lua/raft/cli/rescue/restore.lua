@@ -1,0 +1,33 @@
+-- SPDX-License-Identifier: MIT
+--
+-- restore.lua - the command luaraft restore.
+
+local backup = require "raft.cli.rescue.backup"
+local flags = require "raft.cli.flags"
+local parsers = require "raft.cli.parsers"
+
+---@class raft.cli.command.restore: raft.cli.Command
+local command = {
+  name = "restore", group = "rescue",
+  summary = "Make the directory of a member of a new cluster from a backup.",
+  flags = {
+    { "file", "The backup, the same for all members. `-` is stdin.",
+      read = parsers.directory },
+    flags.ID, flags.NEW_DIR, flags.MEMBERS,
+    { "--name NAME", "Name of the new cluster.", read = parsers.cluster_name,
+      implied = "the old name, followed by `-restored`" },
+  },
+}
+
+function command.run(console, given, context)
+  local ok, info, code = context.raft.backup.restore { file = given.file,
+    dir = given.dir, id = given.id, members = parsers.by_id(given.members),
+    name = given.name }
+  if not ok then
+    return context:fail(info, code)
+  end
+  console.out(backup.describe(info))
+  return 0
+end
+
+return command

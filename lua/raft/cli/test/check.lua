@@ -1,0 +1,47 @@
+-- SPDX-License-Identifier: MIT
+--
+-- check.lua - the command luaraft check.
+
+local parsers = require "raft.cli.parsers"
+local quantity = require "raft.support.quantity"
+
+---@class raft.cli.command.check: raft.cli.Command
+local command = {
+  name = "check", group = "test",
+  summary = "Check whether recorded histories are linearizable, or isolated.",
+  flags = {
+    { "files FILE", "Histories as JSON, EDN or logs of Jepsen. `-` is stdin.",
+      args = "+" },
+    { "--model MODEL", "Name of a model, or a Lua file that returns one.",
+      implied = "guessed from the history" },
+    { "--isolation LEVEL", "The isolation level that transactions must have,"
+      .. " such as `serializable`." },
+    { "--promises LIST", "Check only these weaker promises:"
+      .. " `no-lost-writes,replicas-agree`." },
+    { "--initial JSON", "First state of each object, such as `0`.",
+      read = parsers.json, implied = "that of the model" },
+    { "--limit-states N", "Stop the search of a key after this many states.",
+      read = parsers.number(), default = "20000000" },
+    { "--limit-memory SIZE", "Memory limit for reading and searching.",
+      read = quantity.size, default = "1GiB" },
+    { "--limit-time TIME", "Limit of processor time for each file.",
+      read = quantity.duration, alias = "--time", implied = "no limit" },
+    { "--no-partition", "Check all keys together, not one by one." },
+    { "--json", "Print JSON, one line per file." },
+  },
+  exit_codes = {
+    [0] = "Each history is linearizable, or keeps its isolation level or its"
+      .. " promises.",
+    [1] = "A history has failed the check.",
+    [2] = "Wrong usage, or a file cannot be read or does not fit its model.",
+    [3] = "No verdict: a limit was reached, nothing was tested, or transactions"
+      .. " have no --isolation.",
+  },
+  runs_user_code = true,
+}
+
+function command.run(console, given)
+  return require("raft.cli.test.check.run").run(console, given)
+end
+
+return command

@@ -1,0 +1,68 @@
+-- SPDX-License-Identifier: MIT
+--
+-- sim.lua - the command luaraft sim.
+
+local coverage = require "raft.cli.test.coverage"
+local flags = require "raft.cli.flags"
+local parsers = require "raft.cli.parsers"
+
+local function store_page(given, _, words)
+  given.view = words[1] or ""
+end
+
+---@class raft.cli.command.sim: raft.cli.Command
+local command = {
+  name = "sim", group = "test",
+  summary = "Run scenarios or machines in the simulator.",
+  flags = {
+    { "files FILE", "Lua files that return a scenario, a machine, or the"
+      .. " options of `raft.sim.run`.", args = "*" },
+    { "--profile NAME", "Run a built-in profile, such as `everything`." },
+    { "--seeds A..B", "Run these seeds: `1..1000`. A single number is one"
+      .. " seed.", read = parsers.seed_range },
+    { "--seed N", "Run this seed.", read = parsers.seed_range,
+      implied = "the file's seed or 1, and 1..5 for a machine" },
+    { "--shard K/N", "Run the Kth of N parts of the seeds: `2/8`. N is at most"
+      .. " 100,000.", read = parsers.shard },
+    { "--jobs N", "Run this many processes at once.", read = parsers.number(),
+      implied = "1, but one per core for 200 seeds or more without --time" },
+    { "--time TIME", "Run further seeds until this time is over, for each"
+      .. " file.", read = parsers.time },
+    flags.SCENARIO,
+    { "--settings N", "2 gives members the features of a new real cluster. 1"
+      .. " leaves them out, to repeat old seeds.", read = parsers.number(2),
+      implied = "2 for profiles, machines and workloads, else 1" },
+    { "--trace FORM", "Print the trace of the run: `text` or `json`.",
+      read = parsers.one_of { "text", "json" } },
+    { "--view PAGE", "Write a page of HTML that shows the run. Without PAGE, it"
+      .. " is named after the file and the seed.", args = "?",
+      action = store_page, is_output = true },
+    { "--record FILE", "Write a schedule that replays the run.",
+      is_output = true },
+    { "--history FILE", "Write the clients' operations. The name ends in"
+      .. " `.jsonl` or `.edn`.", is_output = true },
+    coverage.FLAGS,
+    { "--twice", "Run each seed twice and compare the traces." },
+    { "--no-shrink", "Do not search for a shorter failing schedule." },
+    { "--json", "Print JSON, one line per file or profile." },
+    { "--lines", "Print JSON lines, as --jobs reads them.", hidden = true },
+  },
+  exit_codes = {
+    [0] = "All checks have passed.",
+    [1] = "A check has failed.",
+    [2] = "Wrong usage, or a mistake in a file.",
+    [3] = "No verdict: the scenario is not applicable, a check could not"
+      .. " decide, or Ctrl-C has ended the run.",
+  },
+  runs_user_code = true,
+}
+
+function command.prints_json(given)
+  return given.json or given.trace == "json"
+end
+
+function command.run(console, given)
+  return require("raft.cli.test.sim.run").run(console, given)
+end
+
+return command
