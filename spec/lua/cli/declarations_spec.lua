@@ -1,0 +1,107 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The declarations of the commands, and what is made from them.
+
+local arguments = require "raft.cli.arguments"
+local command_line = require "spec.support.command_line"
+local commands = require "raft.cli.commands"
+local flag_tree = require "spec.support.flag_tree"
+local generator = require "scripts.lib.reference.pages.commands"
+local input = require "raft.support.input"
+local json = require "raft.support.json"
+local moved = require "raft.compat.moved"
+
+-- The modules below raft.cli that versions up to 1.0.0 have installed.
+local OLD_MODULES = [[
+  admin arguments backup bugs cert chaos chaos.describe chaos.faults
+  chaos.replay chaos.scratch chaos.seed check check.promises
+  check.transactions dev.calls dev.command dev.line dev.members dev.messages
+  dev.reload dev.session dev.source dev.terminal dev.words diverged files
+  help.command help.man lab lab.check lint lock lock.command lock.family
+  lock.front lock.link lock.period lock.witness lost_commits members parsers
+  play project.arguments project.new propose recover serve services signals
+  sim sim.jobs sim.result sim.seeds sim.shrink sim.subjects sim.suite
+  sim.totals sim.twice sim.views state.command status target upgrade wal
+]]
+
+describe("the commands of luaraft", function ()
+  it("take all flags of 1.0.0 as that version did", function ()
+    local has, count = {}, 0
+    for _, line in ipairs(flag_tree.lines(arguments.parser())) do
+      has[line] = true
+    end
+    for line in io.lines "spec/fixture/flags_1.0.0.txt" do
+      assert.is_true(has[line], line)
+      count = count + 1
+    end
+    assert.equal(377, count)
+  end)
+
+  it("load by their old module names", function ()
+    for short in OLD_MODULES:gmatch "%S+" do
+      local name = "raft.cli." .. short
+      assert.is_table((require(moved[name] or name)), name)
+    end
+  end)
+
+  it("declare the name and group under which they are listed", function ()
+    for _, group in ipairs(commands.GROUPS) do
+      for _, name in ipairs(group) do
+        local command = commands.load(name)
+        assert.same({ name, group.name, "function" },
+          { command.name, command.group, type(command.run) })
+      end
+    end
+  end)
+
+  it("load no other command", function ()
+    local load = spy.on(commands, "load")
+    finally(function () load:revert() end)
+    assert.is_table((arguments.read("1", { "serve", "--dir", "d" })))
+    assert.spy(load).was_called()
+    for _, call in ipairs(load.calls) do
+      assert.equal("serve", call.vals[1])
+    end
+  end)
+
+  it("have their exit codes in the man page #slow", function ()
+    local _, page = command_line.run { "man" }
+    assert.matches("130: Interrupted.*luaraft lock.* 75: The lock was", page)
+  end)
+
+  it("report on stderr if --lcov has stdout", function ()
+    local write = stub(require "raft.support.output", "write", true)
+    finally(function () write:revert() end)
+    local code, out, err = command_line.run { "sim", "--profile", "quiet",
+      "--lcov", "-" }
+    assert.same({ 0, "" }, { code, out })
+    assert.matches("profile quiet", err)
+    assert.equal("-", write.calls[1].vals[1])
+  end)
+end)
+
+describe("the reference of the commands #once", function ()
+  it("refuses a name without a meaning, and the reverse", function ()
+    assert.error_matches(function ()
+      generator.page({ name = "x", flags = { { "--y" } } }, "About.")
+    end, "x %-%-y has no meaning")
+    assert.error_matches(function ()
+      generator.page({ name = "x", exit_on = { busy = 9 } }, "About.")
+    end, "exit code 9 has no meaning")
+    assert.error_matches(function () generator.pages "@ new\nAbout." end,
+      "luaraft dev has no section")
+    assert.error_matches(function () generator.pages "@ old\nAbout." end,
+      "there is no command old")
+  end)
+
+  it("has the keys of sim --json", function ()
+    local keys = assert(input.read "docs/reference/json.md")
+      :match "\n## luaraft sim and chaos\n(.*)\n### Further keys of chaos"
+    local _, out = command_line.run { "sim", "--profile", "quiet", "--json" }
+    local ok, line = json.decode(out)
+    assert.is_true(ok, line)
+    for key in pairs(line) do
+      assert.truthy(keys:find("\n| `" .. key .. "` |", 1, true), key)
+    end
+  end)
+end)
