@@ -11,6 +11,10 @@
 ** and must not be used. The marker is created before the first segment, and
 ** removed when the directory is complete.
 **
+** The file "log-moved" is the first segment, with only its first batch, while
+** recovery renames it. The next recovery renames it back if there is no other
+** segment, and deletes it otherwise.
+**
 ** All numbers are little-endian. A sector is 512 bytes.
 **
 ** A segment is a file of fixed length: a header of one sector, batches that
@@ -155,6 +159,7 @@
 #define WAL_BASE_MAX (RAFT_INDEX_MAX / 2)
 
 #define WAL_NAME_NEW "log-new"
+#define WAL_NAME_MOVED "log-moved"
 #define WAL_NAME_UNFINISHED "recovery-unfinished"
 /* The file that uv/remote_lock.c locks if the directory is on a network file
 ** system. A directory that contains only this file counts as empty. */

@@ -59,7 +59,8 @@ static void list_files (const struct raft_buffer *names,
   }
   files->segments = files->count;
   for (const char *name = first; name < end; name += strlen (name) + 1) {
-    if (wal_segment_number (name) == 0) {
+    /* WAL_NAME_MOVED may be needed or not, so its damage has no verdict. */
+    if (wal_segment_number (name) == 0 && strcmp (name, WAL_NAME_MOVED) != 0) {
       add_file (files, name);
     }
   }

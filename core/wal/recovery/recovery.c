@@ -20,7 +20,8 @@
 **
 ** If the log has only batch 1, the name of its segment may not be durable,
 ** because an earlier sync of the directory may have failed. Recovery therefore
-** writes a copy of that segment and renames it over the original.
+** writes a copy of that segment and renames it over the original. On a full
+** disk it renames the segment itself, to "log-moved" and back.
 ** Sources: Rebello et al., USENIX ATC 2020; Alagappan et al., FAST 2018. */
 
 #include <stdio.h>
@@ -28,6 +29,7 @@
 
 #include "base/panic.h"
 #include "wal/inside.h"
+#include "wal/recovery/listing.h"
 #include "wal/recovery/replay.h"
 
 #define RECOVERY_PART RAFT_MIB /* bytes read and replayed per loop iteration */
@@ -38,15 +40,11 @@ struct wal_recovery {
   struct raft_buffer list;    /* file names, each followed by a zero byte */
   struct raft_buffer bytes;   /* bytes of the segment being read */
   struct raft_buffer kept;    /* bytes of the last segment with a batch */
-  uint64_t count;             /* number of the last segment in the list */
+  struct wal_listing listing;
   uint64_t number;            /* number of the segment being read */
   uint64_t size;              /* size of that segment's file */
   uint64_t kept_used; /* 'kept' contains only zeros after this offset */
   uint64_t cut;               /* number of bytes overwritten with zeros */
-  /* If the segment numbers have a gap, recovery starts after it, and this is
-  ** the number of the last missing segment. Otherwise 0. */
-  uint64_t missing;
-  bool has_leftover;
   bool has_empty;             /* the last segment contains no batch */
   char name[WAL_NAME_BYTES];
   struct raft_slice slice;
@@ -153,7 +151,7 @@ static void finish_opening (struct wal_recovery *recovery) {
   const struct wal_place *last = &recovery->replay.last;
   uint64_t fields[4]
     = { wal->contents.last_index, wal->contents.term, recovery->cut,
-        recovery->count + 1 - recovery->replay.first };
+        recovery->listing.last + 1 - recovery->replay.first };
   wal->identity = recovery->replay.identity;
   wal->options.member = wal->identity.member;
   wal->next_number = recovery->replay.next_number;
@@ -260,6 +258,29 @@ static void on_replaced_closed (struct fs_request *request) {
   }
 }
 
+/* Renames WAL_NAME_MOVED to the first segment. */
+static void move_back (struct wal_recovery *recovery, step_function done) {
+  struct fs_request *request = prepare (recovery, FS_RENAME);
+  wal_segment_name (1, recovery->name);
+  request->name = WAL_NAME_MOVED;
+  request->target = recovery->name;
+  submit (recovery, done);
+}
+
+static void on_moved_back (struct fs_request *request) {
+  struct wal_recovery *recovery = request->owner;
+  if (is_good (recovery, "renamed")) {
+    erase_tail (recovery);
+  }
+}
+
+static void on_moved (struct fs_request *request) {
+  struct wal_recovery *recovery = request->owner;
+  if (is_good (recovery, "renamed")) {
+    move_back (recovery, on_moved_back);
+  }
+}
+
 static void on_remade (struct wal_maker *maker, int status) {
   struct wal_recovery *recovery = maker->owner;
   struct wal *wal = recovery->wal;
@@ -268,7 +289,9 @@ static void on_remade (struct wal_maker *maker, int status) {
     wal->current.file = maker->file;
     submit (recovery, on_replaced_closed);
   } else if (status == RAFT_EDISK_FULL) {
-    erase_tail (recovery);
+    wal_segment_name (1, recovery->name);
+    prepare (recovery, FS_RENAME)->target = WAL_NAME_MOVED;
+    submit (recovery, on_moved);
   } else {
     fail_opening (recovery,
                   raft_fail (&recovery->detail, status, "%s: %s failed: %s",
@@ -376,9 +399,10 @@ static void on_older_closed (struct fs_request *request) {
 ** advance, may be empty. The very first segment is never empty, because it is
 ** created with a batch. */
 static int check_empty (struct wal_recovery *recovery) {
-  if (recovery->number == recovery->replay.first && recovery->missing != 0) {
+  if (recovery->number == recovery->replay.first
+      && recovery->listing.missing != 0) {
     char before[WAL_NAME_BYTES];
-    wal_segment_name (recovery->missing, before);
+    wal_segment_name (recovery->listing.missing, before);
     return raft_fail (&recovery->detail, RAFT_ECORRUPT, "%s: expected at "
                       "offset 0, the file is missing, and %s is there",
                       before, recovery->name);
@@ -387,7 +411,7 @@ static int check_empty (struct wal_recovery *recovery) {
     return wal_replay_report_damage (&recovery->replay,
                                      "the segment was created with a batch");
   }
-  if (recovery->number < recovery->count) {
+  if (recovery->number < recovery->listing.last) {
     return wal_replay_report_damage (&recovery->replay,
                                      "there is a later segment");
   }
@@ -407,7 +431,7 @@ static void finish_segment (struct wal_recovery *recovery) {
   wal->spare.size = replay->head.size;
   wal->spare.salt = replay->head.salt;
   if (is_empty) {
-    recovery->number = recovery->count;
+    recovery->number = recovery->listing.last;
     all_replayed (recovery);
   } else if (wal->current.number != 0) {
     if (wal_remover_reserve (wal) != RAFT_OK) {
@@ -474,7 +498,7 @@ static void on_opened (struct fs_request *request) {
 }
 
 static void next_segment (struct wal_recovery *recovery) {
-  if (recovery->number == recovery->count) {
+  if (recovery->number == recovery->listing.last) {
     all_replayed (recovery);
     return;
   }
@@ -486,48 +510,15 @@ static void next_segment (struct wal_recovery *recovery) {
 
 /* ---- locking and listing the directory --------------------------------- */
 
-/* Finds the range of segment numbers in the directory listing. A gap in the
-** numbers is an error unless there is a snapshot, in which case the log starts
-** after the last gap. wal_replay_end checks later that the snapshot covers all
-** missing entries. */
-static int read_list (struct wal_recovery *recovery) {
-  struct wal_replay *replay = &recovery->replay;
-  const char *name = (const char *)recovery->list.data;
-  const char *end = name + recovery->list.size;
-  for (; name < end; name += strlen (name) + 1) {
-    uint64_t number = wal_segment_number (name);
-    if (strcmp (name, WAL_NAME_NEW) == 0) {
-      recovery->has_leftover = true;
-    } else if (strcmp (name, WAL_NAME_UNFINISHED) == 0
-               && !recovery->wal->options.is_unfinished) {
-      return raft_fail (&recovery->detail, RAFT_ENOT_INITIALISED, "%s",
-                        WAL_UNFINISHED);
-    } else if (number != 0
-               && (replay->first == 0
-                   || (number != recovery->count + 1
-                       && replay->covered > 0))) {
-      /* A segment before a gap was probably removed, but the removal was lost
-      ** because a sync of the directory failed. wal_replay_end checks that a
-      ** snapshot covers the missing entries. */
-      recovery->missing = replay->first == 0 ? 0 : number - 1;
-      replay->first = number;
-      recovery->number = number - 1;
-      recovery->count = number;
-    } else if (number != 0 && number != recovery->count + 1) {
-      wal_segment_name (recovery->count + 1, recovery->name);
-      return raft_fail (&recovery->detail, RAFT_ECORRUPT, "%s: expected at "
-                        "offset 0, the file is missing, and %s is there",
-                        recovery->name, name);
-    } else if (number != 0) {
-      recovery->count = number;
-    }
+static void on_listed (struct fs_request *request);
+
+static void on_name_restored (struct fs_request *request) {
+  struct wal_recovery *recovery = request->owner;
+  if (is_good (recovery, "renamed")) {
+    recovery->list.size = 0;
+    prepare (recovery, FS_LIST)->bytes = &recovery->list;
+    submit (recovery, on_listed);
   }
-  if (recovery->count == 0) {
-    return raft_fail (&recovery->detail, RAFT_ENOT_INITIALISED,
-                      "expected a log made by init, %s%0*d, got none",
-                      WAL_NAME_PREFIX, WAL_NAME_DIGITS, 1);
-  }
-  return RAFT_OK;
 }
 
 static void on_leftover_removed (struct fs_request *request) {
@@ -543,12 +534,17 @@ static void on_listed (struct fs_request *request) {
   if (!is_good (recovery, "listed")) {
     return;
   }
-  status = read_list (recovery);
+  status = wal_listing_read (&recovery->listing, &recovery->list,
+                             &recovery->wal->options, &recovery->detail);
+  recovery->replay.first = recovery->listing.first;
+  recovery->number = recovery->listing.first - 1;
   if (status != RAFT_OK) {
     fail_opening (recovery, status);
-  } else if (recovery->has_leftover) {
+  } else if (recovery->listing.is_moved) {
+    move_back (recovery, on_name_restored);
+  } else if (recovery->listing.leftover != NULL) {
     (void)snprintf (recovery->name, sizeof recovery->name, "%s",
-                    WAL_NAME_NEW);
+                    recovery->listing.leftover);
     (void)prepare (recovery, FS_REMOVE);
     submit (recovery, on_leftover_removed);
   } else {

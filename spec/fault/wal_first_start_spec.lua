@@ -1,0 +1,66 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A new log fails to open twice, at each pair of requests. Meanwhile its disk
+-- becomes full. What it writes afterwards must survive a power loss.
+
+local harness = require "spec.support.wal_harness"
+
+local NEVER = 1000000 -- more requests than any start makes
+
+-- Returns a copy of the disk after a start whose nth request has failed, or nil
+-- if a start makes fewer requests. 'mask' says which changes the failure keeps.
+local function after_failed_start(original, nth, mask)
+  local disk = original:copy()
+  disk:choose(mask)
+  disk:fail("any", nth, "io")
+  local failed, log = disk:counts().failed, harness.log(disk)
+  log:open()
+  disk:drain()
+  log:free()
+  disk:kill()
+  if disk:counts().failed == failed then
+    return nil
+  end
+  return disk
+end
+
+local function check_durable(disk, story)
+  local log = harness.opened(disk)
+  assert.equal("ok", log:persist { ticket = 2, term = 7 })
+  disk:drain()
+  assert.equal(2, log:events().durable, story)
+  log:free()
+  disk:crash(0)
+  log = harness.opened(disk)
+  assert.equal(7, log:told().term, story)
+  harness.close(log, disk)
+  assert.is_nil(table.concat(disk:names(), " "):find "moved", story)
+end
+
+describe("wal: first starts that fail, and a full disk #slow", function ()
+  for mask = 0, 3 do
+    it("lose no later term, with mask " .. mask, function ()
+      local made, moved = harness.made(), 0
+      for first = 0, NEVER do
+        local once = after_failed_start(made, first, 0)
+        if not once then
+          break
+        end
+        once:capacity(1)
+        for second = 0, NEVER do
+          local twice = after_failed_start(once, second, mask)
+          if not twice then
+            break
+          elseif twice:names()[1] == "log-moved" then
+            moved = moved + 1
+          end
+          local story = ("requests %d and %d"):format(first, second)
+          check_durable(twice:copy(), story)
+          twice:crash(mask)
+          check_durable(twice, story .. ", then a power loss")
+        end
+      end
+      assert.is_true(moved > 0)
+    end)
+  end
+end)
