@@ -5,6 +5,7 @@
 -- A generator is a module in pages/. Its function pages() maps the path of each
 -- of its pages to the text. It raises an error if a name lacks its meaning.
 
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 local generators = {}
@@ -38,12 +39,8 @@ end
 function generators.stale(name)
   local pages = generators.pages(name)
   for path, text in pairs(pages) do
-    local file = io.open(path, "rb")
-    if file then
-      if file:read "*a" == text then
-        pages[path] = nil
-      end
-      file:close()
+    if input.read(path) == text then
+      pages[path] = nil
     end
   end
   return pages
