@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: MIT
+"""Makes a site of pages that are written to be read as files."""
+
+import logging
+import os
+import re
+from pathlib import Path
+from typing import Any
+from urllib.parse import unquote
+
+from mkdocs.structure.files import File
+
+log = logging.getLogger("mkdocs.hooks")  # a warning fails the build
+
+LINK = re.compile(r"(?<=\]\()[\w./@-]+(?=[#)])")
+ITEM = re.compile(r"^- \[([^]]+)\]\(([^)#]+)\)", re.MULTILINE)
+
+
+def anchor_of(heading: str, separator: str) -> str:
+    """Returns the anchor that GitHub gives a heading."""
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", separator)
+
+
+def navigation(docs: Path) -> list[Any]:
+    """Reads the index. A README.md stands for all pages of its directory."""
+    sections, listed = [], {"README.md"}
+    for text in (docs / "README.md").read_text().split("\n## ")[1:]:
+        items = []
+        for title, path in ITEM.findall(text):
+            entry: Any = path
+            listed.add(path)
+            if path.endswith("/README.md"):
+                entry = sorted(str(page.relative_to(docs))
+                               for page in (docs / path).parent.glob("*.md"))
+                listed.update(entry)
+            items.append({title.replace("`", ""): entry})
+        sections.append({text.splitlines()[0]: items})
+    for page in sorted(docs.rglob("*.md")):
+        if str(page.relative_to(docs)) not in listed:
+            log.warning("docs/README.md does not list %s", page)
+    return ["README.md", *sections]
+
+
+def on_config(config: Any) -> None:
+    config["nav"] = navigation(Path(config["docs_dir"]))
+    config["mdx_configs"]["toc"]["slugify"] = anchor_of
+
+
+def target_of(file: Any, link: str) -> Path:
+    return Path(os.path.normpath(Path(file.abs_src_path).parent / link))
+
+
+def on_files(files: Any, config: Any) -> None:
+    """Adds the files outside docs/ that pages link to, such as the course."""
+    docs = Path(config["docs_dir"])
+    unread = list(files.documentation_pages())
+    while unread:
+        page = unread.pop()
+        for link in LINK.findall(Path(page.abs_src_path).read_text()):
+            target = target_of(page, link)
+            if target.is_relative_to(docs) or not target.is_file():
+                continue
+            path = str(target.relative_to(docs.parent))
+            if not files.get_file_from_path(path):
+                file = File(path, str(docs.parent), config["site_dir"], False)
+                files.append(file)
+                if file.is_documentation_page():
+                    unread.append(file)
+
+
+def on_page_markdown(markdown: str, page: Any, files: Any, **_: Any) -> str:
+    """Redirects links to where the site has their files."""
+    places = {Path(file.abs_src_path): file.src_uri for file in files}
+
+    def redirected(link: re.Match[str]) -> str:
+        place = places.get(target_of(page.file, link[0]))
+        if not place:
+            return link[0]
+        return str(os.path.relpath(place, Path(page.file.src_uri).parent))
+
+    return LINK.sub(redirected, markdown)
+
+
+def check_anchors(site: Path) -> None:
+    """MkDocs checks only the file of a link."""
+    pages = {path: path.read_text() for path in site.rglob("*.html")}
+    for path, html in pages.items():
+        for file, anchor in re.findall(r'href="([^":#]*)#([^"]+)"', html):
+            target = (path.parent / (file or path.name)).resolve()
+            if f'id="{unquote(anchor)}"' not in pages.get(target, ""):
+                log.warning("%s links to %s#%s, which is no heading",
+                            path.relative_to(site), file, anchor)
+
+
+def on_post_build(config: Any) -> None:
+    site = Path(config["site_dir"]).resolve()
+    check_anchors(site)
+    # A page that is opened as a file may load scripts, but no JSON.
+    texts = (site / "search/search_index.json").read_text()
+    (site / "search/texts.js").write_text(f"const TEXTS = {texts}.docs;\n")

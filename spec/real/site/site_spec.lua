@@ -1,0 +1,64 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Builds the manual as a site, and uses it in headless Chromium.
+
+local Cluster = require "spec.real.cluster"
+local json = require "raft.support.json"
+local ordered = require "raft.ordered"
+local shell = require "raft.support.shell"
+
+-- What a reader types, and the page that must come first.
+local FIRST = {
+  ["--hold-features"] = "update.html",
+  ["client:failed_timers"] = "reference/lua/client.html",
+  ["SESSION_EXPIRED"] = "reference/errors.html",
+  ["raft_elections_total"] = "reference/metrics.html",
+  ["snapshot_window"] = "reference/limits.html",
+  ["commit_stuck"] = "troubles.html",
+  ["How do I restore a backup?"] = "backup.html",
+  ["<xqz> * ^ ~"] = "",
+}
+
+describe("the site #once", function ()
+  local dir
+
+  before_each(function ()
+    dir = Cluster.folder()
+  end)
+
+  after_each(function ()
+    shell.finish("rm -rf %s", dir)
+  end)
+
+  it("builds, fits a phone, and finds names without a network", function ()
+    local code, out = Cluster.sh("scripts/site " .. dir .. "/site")
+    assert.equal(0, code, out)
+    local _, text = shell.finish("timeout 300 /usr/bin/python3 -B"
+      .. " spec/real/site/reader.py %s/site %s/browser %s 2>&1", dir, dir,
+      ordered.keys(FIRST))
+    local ok, seen = json.decode(text)
+    assert(ok, text)
+    assert.same({ first = FIRST, too_wide = {}, complaints = {} }, seen)
+  end)
+
+  it("refuses dead links, and a page that the index lacks", function ()
+    local code, out = Cluster.sh(([[
+      cp -r --parents .mkdocs.yml scripts/site scripts/lib/site @ && cd @
+      mkdir docs
+      printf '# Index\n## All\n- [A](a.md)\n' > docs/README.md
+      printf '# A\n[1](gone.md) [2](b.md#gone) [3](b.md#b---c)\n' > docs/a.md
+      printf '# B --c\n' > docs/b.md
+      scripts/site]]):gsub("@", dir))
+    assert.equal(1, code, out)
+    assert.matches("does not list %S+/b%.md", out)
+    assert.matches("'gone.md'", out, 1, true)
+    assert.matches("b.html#gone, which is no heading", out, 1, true)
+    assert.matches("3 warnings", out)
+  end)
+
+  it("does not empty a directory that has other files", function ()
+    local _, out = Cluster.sh((("touch @/mine; scripts/site @; ls @")
+      :gsub("@", dir)))
+    assert.matches("expected a new or empty directory.*\nmine\n$", out)
+  end)
+end)
