@@ -4,7 +4,7 @@
 **
 ** The status lists the rows that apply. /health, luaraft status, the metric
 ** raft_trouble and the live page all repeat that list, and judge nothing
-** themselves. docs/monitoring.md describes each row.
+** themselves. docs/troubles.md describes each row.
 **
 ** Rule: a row reads only the other keys of the status. So the evidence for a
 **       trouble is visible, and looking for troubles costs a command nothing.

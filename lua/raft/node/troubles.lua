@@ -7,7 +7,7 @@
 
 local troubles = {}
 
---- Something that keeps a member from doing its job; see docs/monitoring.md.
+--- Something that keeps a member from doing its job; see docs/troubles.md.
 ---@class raft.node.Trouble
 ---@field name string such as "disk_full"
 ---@field severity string "critical" or "warning"
