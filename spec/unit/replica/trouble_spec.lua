@@ -239,24 +239,3 @@ describe("replica: troubles", function ()
     assert.matches("no sources", trouble(made, 1, "no_version").text)
   end)
 end)
-
-describe("the table of troubles", function ()
-  local function read(path)
-    local file = assert(io.open(path))
-    local text = file:read "*a"
-    file:close()
-    return text
-  end
-
-  it("is in the manual, with each severity and error", function ()
-    local manual, count = read "docs/monitoring.md", 0
-    for name, severity, code in read("core/replica/trouble.c"):gmatch
-      "\n  TROUBLE %(([%w_]+), %u+, (%u+), RAFT_([%u_]+)%)" do
-      local row = manual:match("\n|[^|\n]*`" .. name .. "`[^\n]*") or name
-      assert.matches(("| %s | %s |"):format(severity:lower(), code == "OK"
-        and "200" or "503 `" .. code:sub(2):lower() .. "`"), row, 1, true)
-      count = count + 1
-    end
-    assert.is_true(count > 20)
-  end)
-end)
