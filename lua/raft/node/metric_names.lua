@@ -5,7 +5,7 @@
 -- A metric's name ends with its unit, a counter's with _total; times are in
 -- seconds, sizes in bytes. The meaning of a name never changes, because
 -- dashboards depend on it. Source: Prometheus, "Exposition formats" and "Metric
--- and label naming".
+-- and label naming". The help texts are also those of the manual's reference.
 
 local names = {}
 
@@ -30,19 +30,21 @@ names.PLAIN = {
     "Elections that the member won." },
   { "raft_leader_changes_total", "counter", "leader_changes",
     "How often the member learned of a new leader." },
-  { "raft_log_bytes", "gauge", "log_bytes", "Size of all log segments." },
-  { "raft_log_segments", "gauge", "segments", "Log segments." },
+  { "raft_log_bytes", "gauge", "log_bytes",
+    "Size of all files of the log." },
+  { "raft_log_segments", "gauge", "segments",
+    "Number of files of the log." },
   { "raft_synced_bytes_total", "counter", "synced_bytes",
     "Bytes written to the log and synced." },
   { "raft_snapshot_index", "gauge", "snapshot_index",
-    "Last log entry that the newest snapshot covers; 0: no snapshot." },
+    "Last log entry that the newest snapshot covers, or 0 without one." },
   { "raft_snapshot_bytes", "gauge", "snapshot_bytes",
-    "Size of the newest snapshot, without its file format." },
+    "Size of the contents of the newest snapshot. Its file is a bit larger." },
   { "raft_snapshot_age_seconds", "gauge", "snapshot_age_ms",
     "Age of the last log entry that the newest snapshot covers.", 1e-3 },
   { "raft_snapshot_awaited_index", "gauge", "snapshot_awaited",
-    "The member lost its state and needs a snapshot of at least this log"
-    .. " entry; 0: it has its state." },
+    "Normally 0. A member that has lost its state needs a snapshot that covers"
+    .. " at least this log entry." },
   { "raft_snapshots_taken_total", "counter", "snapshots_taken",
     "Snapshots that the member took." },
   { "raft_snapshots_failed_total", "counter", "snapshots_failed",
@@ -56,9 +58,9 @@ names.PLAIN = {
     "Size of the results that sessions keep for repeated commands." },
   { "raft_connections", "gauge", "connections", "Client connections." },
   { "raft_pending_proposals", "gauge", "pending_proposals",
-    "Commands that the member received and that are not committed yet." },
+    "Commands that wait for a majority or for the machine." },
   { "raft_pending_reads", "gauge", "pending_reads",
-    "Linear reads that are not answered yet." },
+    "Queries that are not answered yet, except raft_waiting_reads." },
   { "raft_waiting_reads", "gauge", "waiting_reads",
     "Queries that wait for a topic or an index." },
   { "raft_ticks_total", "counter", "ticks", "Ticks that the machine applied." },
@@ -93,22 +95,23 @@ names.PLAIN = {
   { "raft_links_up", "gauge", "links_up",
     "Open connections to other members." },
   { "raft_apply_stalled", "gauge", "apply_stalled",
-    "1: the machine takes longer than apply_stall_limit for a command." },
+    "1 if a committed entry has not been applied within the limit"
+    .. " apply_stall, else 0." },
   { "raft_sync_stalled", "gauge", "sync_stalled",
-    "1: the disk takes longer than sync_stall_limit for a sync." },
+    "1 if a sync of the log lasts longer than the limit sync_stall, else 0." },
   { "raft_disk_full", "gauge", "disk_full",
-    "1: the disk has no space for new log entries." },
+    "1 if the disk has no space for new log entries, else 0." },
   { "raft_diverged", "gauge", "diverged",
-    "1: members have different results for the same command." },
+    "1 if members have different results for the same command, else 0." },
   { "raft_disk_size_bytes", "gauge", "disk_bytes",
     "Size of the file system of the member's directory." },
   { "raft_disk_free_bytes", "gauge", "disk_free_bytes",
-    "Free space in that file system." },
+    "Free space in the file system of the member's directory." },
   { "raft_idempotency_keys", "gauge", "keys", "Stored idempotency keys." },
   { "raft_idempotency_key_bytes", "gauge", "key_bytes",
-    "Size of these keys and their results." },
+    "Size of the stored idempotency keys and their results." },
   { "raft_idempotency_key_limit_bytes", "gauge", "key_bytes_limit",
-    "The size at which new idempotency keys are refused." },
+    "The limit key_bytes, at which new idempotency keys are refused." },
   { "raft_machine_bytes", "gauge", "machine_bytes",
     "Memory of the machine, with compact maps and garbage." },
   { "raft_machine_needed_bytes", "gauge", "machine_bytes_needed",
@@ -116,9 +119,9 @@ names.PLAIN = {
   { "raft_machine_limit_bytes", "gauge", "machine_bytes_limit",
     "The option --memory: a machine that needs more stops the member." },
   { "raft_service_bytes", "gauge", "service_bytes",
-    "What counts towards the service's option bytes." },
+    "Size of the service's data, as its machine option bytes counts it." },
   { "raft_service_limit_bytes", "gauge", "service_bytes_limit",
-    "The size at which the service refuses to grow." },
+    "The machine option bytes: the service refuses more data beyond it." },
   { "raft_service_waiters", "gauge", "service_waiters",
     "Commands that wait in the service's lines." },
   { "raft_service_waiters_limit", "gauge", "service_waiters_limit",
@@ -138,13 +141,16 @@ names.PLAIN = {
   { "raft_service_keys", "gauge", "service_keys", "Keys in the store." },
   { "raft_service_leases", "gauge", "service_leases", "Leases of the store." },
   { "raft_sessions_limit", "gauge", "sessions_limit",
-    "Beyond this number the least recently used session is closed." },
+    "The limit sessions, beyond which the least recently used session"
+    .. " is closed." },
   { "raft_session_limit_bytes", "gauge", "session_bytes_limit",
-    "Beyond this size the least recently used session is closed." },
+    "The limit session_bytes, beyond which the least recently used"
+    .. " session is closed." },
   { "raft_unapplied_bytes", "gauge", "unapplied_bytes",
-    "Size of the log entries that are not applied yet." },
+    "Size of the log entries that are not applied yet, and of the"
+    .. " commands that wait to enter the log." },
   { "raft_unapplied_limit_bytes", "gauge", "unapplied_bytes_limit",
-    "The size at which a leader refuses commands." },
+    "The limit unapplied_bytes, at which a leader refuses commands." },
   { "raft_pending_reads_limit", "gauge", "pending_reads_limit",
     "The number of pending reads at which more are refused." },
   { "raft_waiting_reads_limit", "gauge", "waiting_reads_limit",
@@ -152,34 +158,38 @@ names.PLAIN = {
   { "raft_certificate_expiry_timestamp_seconds", "gauge", "certificate_expires",
     "When the member's certificate expires." },
   { "raft_authority_expiry_timestamp_seconds", "gauge", "authority_expires",
-    "When the certificate of its authority expires." },
+    "When the certificate of the member's certificate authority expires." },
   { "raft_tls_connections", "gauge", "tls_connections",
     "Connections of members and clients with TLS." },
   { "raft_plain_connections", "gauge", "plain_connections",
     "Connections without TLS, at a member with TLS." },
   { "raft_unauthenticated_connections", "gauge", "unauthenticated_connections",
-    "Connections that have not shown who they are." },
+    "Connections that are not authenticated yet." },
   { "raft_handshakes_failed_total", "counter", "handshakes_failed",
     "TLS handshakes that failed." },
   { "raft_denied_total", "counter", "denied",
     "Connections and calls refused because of their certificate or role." },
   { "raft_busy_connections", "gauge", "busy_connections",
-    "Client connections that would not give way to another." },
+    "Client connections that the member would not close to make room"
+    .. " for a new client." },
   { "raft_busy_connections_limit", "gauge", "busy_connections_limit",
     "The number of busy connections at which clients are refused." },
   { "raft_connections_displaced_total", "counter", "connections_displaced",
     "Idle connections that were closed to make room." },
   { "raft_connections_refused_total", "counter", "sockets_refused",
-    "Connections refused because of a limit." },
+    "How often a limit on connections made the member refuse a"
+    .. " connection or a request." },
 }
 
 -- Counters with an outcome label. Each row is { metric name, status field, help
 -- text }.
 names.OUTCOMES = {
   { "raft_commands_total", "commands",
-    "Commands that the member answered, by outcome: ok or an error code." },
+    "Commands that the member answered, by outcome: ok, refused by a"
+    .. " service, or an error code." },
   { "raft_queries_total", "queries",
-    "Queries that the member answered, by outcome: ok or an error code." },
+    "Queries that the member answered, by outcome: ok, refused by a"
+    .. " service, or an error code." },
 }
 
 -- Each row is { metric name, status field with the bucket counts, status field
@@ -209,7 +219,8 @@ names.PEERS = {
   { "raft_peer_inflight_messages", "inflight_messages",
     "Leader only: messages to the other member that are not answered yet." },
   { "raft_peer_inflight_bytes", "inflight_bytes",
-    "Leader only: size of the log entries in those messages." },
+    "Leader only: size of the log entries that were sent to the other"
+    .. " member and are not acknowledged yet." },
   { "raft_peer_silence_seconds", "heard_ms_ago",
     "Leader only: time since the last answer of the other member.", 1e-3 },
 }

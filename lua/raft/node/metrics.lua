@@ -171,12 +171,12 @@ local function states(out, list)
     end
   end
   header(out, "raft_leader_id", "gauge",
-    "Id of the leader, as far as the member knows; 0: none.")
+    "Id of the leader, or 0 if the member knows no leader.")
   for _, status in ipairs(list) do
     sample(out, "raft_leader_id", labels_of(status), status.leader)
   end
   header(out, "raft_info", "gauge",
-    "Always 1; the labels describe the cluster, the machine and the build.")
+    "Always 1. The labels describe the cluster, the machine and the build.")
   for _, status in ipairs(list) do
     local labels = labels_of(status)
     labels[#labels + 1] = { "cluster_name", status.name }
@@ -192,7 +192,7 @@ end
 ---@param list table[] statuses
 local function trouble_samples(out, list)
   header(out, "raft_troubles", "gauge",
-    "How many troubles the member has; raft_trouble names them.")
+    "How many troubles the member has. The metric raft_trouble names them.")
   for _, status in ipairs(list) do
     sample(out, "raft_troubles", labels_of(status), #troubles.of(status))
   end
@@ -206,7 +206,7 @@ local function trouble_samples(out, list)
         and { "peer", ("%.0f"):format(trouble.peer) }
       if not is_headed then
         header(out, "raft_trouble", "gauge",
-          "1 for each current trouble of the member; absent otherwise.")
+          "1 for each current trouble of the member. Absent without troubles.")
         is_headed = true
       end
       sample(out, "raft_trouble", labels, 1)
@@ -222,7 +222,7 @@ end
 function metrics.text(list, up)
   local out = {}
   if up then
-    header(out, "raft_up", "gauge", "1: the member answered, 0: it did not.")
+    header(out, "raft_up", "gauge", "1 if the member answered, else 0.")
     for _, pair in ipairs(up) do
       sample(out, "raft_up", labels_of_address(list, pair[1]), pair[2])
     end
