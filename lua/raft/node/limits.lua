@@ -72,13 +72,24 @@ local UNITS = {
 }
 local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 
--- The lowest allowed value of the limit entry_bytes. An entry also holds a
--- header and session data, so a lower limit would leave no space for commands.
-local ENTRY = { "size", min = 1024, max = 2 ^ 30 }
+-- The limits whose range is not that of their unit.
+local OWN_RANGES = {
+  -- An entry also holds a header and session data, so a lower limit would leave
+  -- no space for commands.
+  entry_bytes = { "size", min = 1024, max = 2 ^ 30 },
+  -- Each snapshot rewrites the whole state, so a large state needs a large
+  -- value.
+  snapshot_bytes = { "size", min = 1, max = 2 ^ 40 },
+  query_time_us = { "microseconds", min = 0, max = HOUR },
+  key_expire_us = { "microseconds", min = 1, max = 30 * 24 * HOUR },
+}
 
--- The range of the limit snapshot_bytes. Each snapshot rewrites the whole
--- state, so a large state needs a large value.
-local LOG = { "size", min = 1, max = 2 ^ 40 }
+--- Returns the values that a user may give to a limit.
+---@param limit { name: string, unit: string } an element of core.limits
+---@return { [1]: string, min: number, max: number } entry of a schema
+function bounds.range(limit)
+  return OWN_RANGES[limit.name] or UNITS[limit.unit] or COUNT
+end
 
 --- Returns the user-facing name of a limit. Users write durations with a unit
 -- ("5s"), so the suffix "_us" is dropped: close_us becomes close.
@@ -104,12 +115,8 @@ function bounds.limits(where, given, level)
   for _, limit in ipairs(core.limits) do
     local name = bounds.public_name(limit)
     schema[limit.name] = { alias = name }
-    schema[name] = UNITS[limit.unit] or COUNT
+    schema[name] = bounds.range(limit)
   end
-  schema.entry_bytes = ENTRY
-  schema.snapshot_bytes = LOG
-  schema.query_time = { "microseconds", min = 0, max = HOUR }
-  schema.key_expire = { "microseconds", min = 1, max = 30 * 24 * HOUR }
   local read, limits = options.check(where .. ": limits", given, schema,
     level), {}
   for _, limit in ipairs(core.limits) do
