@@ -15,12 +15,11 @@ local LIMITS = { snapshot_bytes = "4KiB", entry_bytes = "16KiB" }
 -- The keys that every status must have, taken from the manual.
 local KEYS = {}
 local page = assert(io.open "docs/reference/status.md")
-for line in page:read "*a":match "^.-\n## ":gmatch "[^\n]+" do
-  for key in (line:match "^| (`[%w_`, ]+`) |" or ""):gmatch "`([%w_]+)`" do
-    KEYS[key] = true
-  end
-end
+local OF_STATUS, OF_ITEMS = page:read "*a":match "^(.-)\n## Each item(.*)"
 page:close()
+for key in OF_STATUS:gmatch "\n| `([%w_]+)` |" do
+  KEYS[key] = true
+end
 -- These keys are optional.
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   leader_age_us = true, snapshot_error = true,
@@ -91,6 +90,12 @@ describe("the status of members #once", function ()
       for key in pairs(KEYS) do
         assert.is_true(row[key] ~= nil or AT_TIMES[key] == true, key)
       end
+    end
+  end)
+
+  it("describes other members with keys that the manual lists", function ()
+    for key in pairs(rows()[leader].members[leader % 3 + 1]) do
+      assert.truthy(OF_ITEMS:find("\n| `" .. key .. "` |"), key)
     end
   end)
 
@@ -202,6 +207,24 @@ describe("the status of members #once", function ()
       code = luaraft("metrics --timeout 1s --to %s:9", cluster.host)
       assert.equal(1, code)
     end)
+
+  it("metrics are in the manual, with their types and labels", function ()
+    local file = assert(io.open "docs/reference/metrics.md")
+    local manual = file:read "*a"
+    file:close()
+    local _, text = luaraft("metrics --to %s", to())
+    local read = exposition.read(text)
+    assert.truthy(read.raft_up and read.raft_commands_total)
+    for name, family in pairs(read) do
+      local help, kind, labels = manual:match("\n### `" .. name
+        .. "`\n\n([^\n]+)\nType: (%a+)%. Labels: ([^\n]+)")
+      assert.equal(family.type, kind, name)
+      assert.equal(family.help, (help:gsub("`", "")))
+      for label in pairs(family.samples[1].labels) do
+        assert.matches("`" .. label .. "`", labels)
+      end
+    end
+  end)
 
   it("metrics are written to a file atomically and repeatedly", function ()
     local path = cluster.dir .. "/raft.prom"
