@@ -103,3 +103,16 @@ tests:
           - {labels: '{alertname="RaftMemoryAlmostFull",cluster="a"}', value: 1}
           - {labels: '{alertname="RaftServiceAlmostFull",cluster="a"}', value: 1}
           - {labels: '{alertname="RaftTrouble",cluster="a"}', value: 1}
+  # An alert links to the section of its trouble, in the site that Prometheus serves.
+  - interval: 1m
+    external_url: http://localhost:9090
+    input_series:
+      - {series: 'raft_trouble{cluster="a",member="1",trouble="no_version",severity="warning"}', values: 1x9}
+    alert_rule_test:
+      - alertname: RaftTrouble
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {cluster: a, member: 1, trouble: no_version, severity: warning}
+            exp_annotations:
+              summary: "Member 1 of a reports no_version: see luaraft status."
+              runbook_url: "http://localhost:9090/user/luaraft/troubles.html#no_version"
