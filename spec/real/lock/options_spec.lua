@@ -91,12 +91,21 @@ describe("luaraft lock", function ()
     end
   end)
 
+  local function run_example(heading)
+    rig:write("example.lua", assert(input.read "docs/services/lock.md")
+      :match(heading .. ".-```lua\n(.-)```"))
+    return { Cluster.sh(("timeout 120 %s %s/example.lua %s"):format(
+      Cluster.COMMAND:match "^%S+", rig.cluster.dir,
+      rig.cluster.addresses[1])) }
+  end
+
   it("has a manual whose example runs", function ()
-    rig:write("example.lua",
-      assert(input.read "docs/services/lock.md"):match "```lua\n(.-)```")
-    assert.same({ 0, "not_ready\ntrue\n" }, { Cluster.sh(
-      ("%s %s/example.lua %s"):format(Cluster.COMMAND:match "^%S+",
-        rig.cluster.dir, rig.cluster.addresses[1])) })
+    assert.same({ 0, "not_ready\ntrue\n" }, run_example "# Locks")
+  end)
+
+  it("has a manual whose election gets a second leader", function ()
+    assert.same({ 0, "10.0.0.1:80\n10.0.0.2:80\n" },
+      run_example "## Leader election")
   end)
 end)
 
