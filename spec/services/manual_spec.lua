@@ -111,7 +111,7 @@ local function prepare(unit, section)
   return values
 end
 
-describe("the manual of services #once", function()
+describe("the manual of services #once #slow", function()
   local unit, path
 
   local function open(source)
@@ -188,7 +188,7 @@ describe("the manual of services #once", function()
   end)
 
   it("shows how to override a handler", function()
-    open(REFERENCE:match "### Override.-```lua\n(.-)```")
+    open(REFERENCE:match "## Override.-```lua\n(.-)```")
     assert(unit:propose { "put", "mail", 1 })
     assert.equal("no_such_queue", (select(3, unit:propose { "put", "x", 1 })))
   end)
