@@ -1,0 +1,189 @@
+-- SPDX-License-Identifier: MIT
+--
+-- outline.lua - decides which sections the pages of Lua functions have.
+--
+-- A page has a 'name', a 'title', a 'summary' for the index, an opening 'text',
+-- and perhaps 'common': meanings by name, for rows that have none. Its items:
+--
+--   { "node", "node.start", as = "raft.node" }   one function of raft/node.lua
+--   { "node", "Node:", as = "node:", without = "a b" }   all with this prefix
+--   { heading = "The node", text = "…", class = "raft.Node", only = "a b" }
+--
+-- The last form is a section with the class's comment and fields, if it names a
+-- class; 'is_options' adds a column of defaults. 'only' and 'without' select
+-- functions or fields. Any other class gets a section after its first use.
+-- A function or a row whose text begins with "not public" is left out.
+
+local outline = {}
+
+local function is_public(text)
+  return not text:find "^%s*[Nn]ot public"
+end
+
+-- Applies an item's 'only' or 'without' to a list of things with a 'name'.
+local function selected(list, item, prefix)
+  local by_name, named, is_named = {}, {}, {}
+  for _, one in ipairs(list) do
+    by_name[one.name] = one
+  end
+  for name in (item.only or item.without or ""):gmatch "%S+" do
+    local one = assert(by_name[prefix .. name], "not found: " .. prefix .. name)
+    named[#named + 1], is_named[one] = one, true
+  end
+  if item.only then
+    return named
+  end
+  local rest = {}
+  for _, one in ipairs(list) do
+    if not is_named[one] then
+      rest[#rest + 1] = one
+    end
+  end
+  return rest
+end
+
+-- A class's own fields come first, and hide those of its parents.
+local function fields_of(index, name, fields, seen)
+  local class = assert(index.classes[name], "no such class: " .. name)
+  for _, field in ipairs(class.fields) do
+    if not seen[field.name] and is_public(field.text) then
+      fields[#fields + 1] = field
+    end
+    seen[field.name] = true
+  end
+  for _, parent in ipairs(class.parents) do
+    fields_of(index, parent, fields, seen)
+  end
+  return fields
+end
+
+local function functions_of(index, item)
+  local file, wanted = item[1], item[2]
+  local found = {}
+  for _, fn in ipairs(assert(index.functions[file], "no such file: " .. file)) do
+    local prefix = fn.name:match "^(.*[.:])%a[%w_]*$"
+    if fn.name == wanted or prefix == wanted and is_public(fn.lines[1] or "") then
+      found[#found + 1] = fn
+    end
+  end
+  assert(#found > 0, "not found: " .. wanted)
+  return selected(found, item, wanted)
+end
+
+--- Returns the alternatives of a row's type, with aliases replaced.
+---@return string[]
+function outline.types(index, row, types)
+  types = types or {}
+  for _, name in ipairs(row.types) do
+    if index.aliases[name] then
+      outline.types(index, index.aliases[name], types)
+    else
+      types[#types + 1] = name
+    end
+  end
+  return types
+end
+
+--- Returns the names of the classes that a type mentions.
+---@return string[]
+function outline.classes(index, type)
+  local names = {}
+  for name in type:gsub('%b""', ""):gmatch "[%w_.]+" do
+    if index.classes[name] then
+      names[#names + 1] = name
+    end
+  end
+  return names
+end
+
+local function add(plan, page, section)
+  local anchor = section.heading:lower():gsub("[^%w_ -]", ""):gsub(" ", "-")
+  section.link = page.name .. ".md#" .. anchor
+  assert(not plan.is_taken[section.link], "two headings: " .. section.link)
+  plan.is_taken[section.link] = true
+  table.insert(plan.sections[page], section)
+  return section.link
+end
+
+local add_classes
+
+local function add_section(plan, page, item, level)
+  local section = { heading = item.heading, level = level, text = item.text,
+    is_options = item.is_options, fields = {} }
+  local link = add(plan, page, section)
+  if item.class then
+    plan.classes[item.class] = link
+    section.fields = selected(fields_of(plan.index, item.class, {}, {}), item,
+      "")
+    section.text = item.text
+      or table.concat(plan.index.classes[item.class].lines, "\n")
+    add_classes(plan, page, section.fields, item.is_options)
+  end
+end
+
+-- Adds a section for each class of these rows that has none yet.
+function add_classes(plan, page, rows, is_input, owner)
+  for _, row in ipairs(rows) do
+    for _, type in ipairs(outline.types(plan.index, row)) do
+      for _, class in ipairs(outline.classes(plan.index, type)) do
+        local item = { class = class, heading = "Fields of " .. class,
+          is_options = is_input and not type:find "^fun" }
+        if owner and type == class and not is_input then
+          item.heading = "Result of " .. owner
+        elseif owner and type == class and row.name == "options" then
+          item.heading = "Options of " .. owner
+        end
+        if not plan.classes[class] then
+          add_section(plan, page, item, 3)
+          owner = nil
+        end
+      end
+    end
+  end
+end
+
+local function add_function(plan, page, fn, name)
+  local params = {}
+  for _, param in ipairs(fn.params) do
+    local is_receiver = param.name == "self" and name:find ":"
+    if is_public(param.text) and not is_receiver then
+      params[#params + 1] = setmetatable(
+        { name = param.name:gsub("^given$", "options") }, { __index = param })
+    end
+  end
+  plan.functions[name] = add(plan, page,
+    { heading = name, level = 2, fn = fn, params = params })
+  add_classes(plan, page, params, true, name)
+  add_classes(plan, page, fn.results, false, name)
+end
+
+---@param index table from annotations.read
+---@param pages table[]
+---@return table plan 'sections' by page; links to 'functions' and 'classes'
+function outline.plan(index, pages)
+  local plan = { index = index, sections = {}, functions = {}, classes = {},
+    is_taken = {} }
+  for _, page in ipairs(pages) do
+    for _, item in ipairs(page) do
+      if item.class then
+        plan.classes[item.class] = "reserved"
+      end
+    end
+  end
+  for _, page in ipairs(pages) do
+    plan.sections[page] = {}
+    for _, item in ipairs(page) do
+      if item.heading then
+        add_section(plan, page, item, 2)
+      else
+        for _, fn in ipairs(functions_of(index, item)) do
+          add_function(plan, page, fn,
+            (item.as or item[2]) .. fn.name:sub(#item[2] + 1))
+        end
+      end
+    end
+  end
+  return plan
+end
+
+return outline

@@ -1,0 +1,74 @@
+-- SPDX-License-Identifier: MIT
+--
+-- lua.lua - the pages of Lua functions, from the annotations in lua/raft.
+
+local annotations = require "scripts.lib.reference.lua.annotations"
+local markdown = require "scripts.lib.reference.markdown"
+local render = require "scripts.lib.reference.lua.render"
+local shell = require "raft.support.shell"
+
+local lua = {}
+
+-- Each file returns groups of pages. lua/outline.lua describes a page.
+local CONTENTS = { "replicate", "test" }
+
+local OPENING = [[
+# Lua functions
+
+These pages list all public modules, functions and options. Other names, such as
+`raft.core`, may change in any version. Earlier names of options still work,
+such as `deadline` for `timeout`.]]
+
+local CONVENTIONS = [[
+## Durations, sizes and members
+
+- A duration is a string, such as `"150ms"`, `"2min"` or `"1h"`.
+- A size is a number of bytes, or a string such as `"64KiB"`.
+- A list of members is a table, or a string: `"1=host:port,2=host:port"`.
+
+## Results and errors
+
+Most functions return `true, result`, or
+[`nil, message, code, detail`](../errors.md). A function that makes an object
+returns the object in place of `true`. Wrong arguments raise an error.
+
+A name with a colon, such as `node:run`, is a method of an object.]]
+
+local function read_sources()
+  local names = {}
+  local pipe = shell.open "find lua/raft -name '*.lua' | LC_ALL=C sort"
+  for path in pipe:lines() do
+    names[#names + 1] = path:match "^lua/raft/(.*)%.lua$"
+  end
+  pipe:close()
+  return annotations.read(names, function (name)
+    local file = assert(io.open("lua/raft/" .. name .. ".lua", "rb"))
+    local source = file:read "*a"
+    file:close()
+    return source
+  end)
+end
+
+function lua.pages()
+  local pages, blocks = {}, { OPENING }
+  for _, name in ipairs(CONTENTS) do
+    for _, group in ipairs(require("scripts.lib.reference.lua." .. name)) do
+      local rows = {}
+      for i, page in ipairs(group) do
+        pages[#pages + 1] = page
+        rows[i] = { ("[%s](%s.md)"):format(page.title, page.name), page.summary }
+      end
+      blocks[#blocks + 1] = "## " .. group.title
+      blocks[#blocks + 1] = markdown.table({ "page", "subject" }, rows)
+    end
+  end
+  blocks[#blocks + 1] = CONVENTIONS
+  local texts = { ["docs/reference/lua/README.md"] =
+    table.concat(blocks, "\n\n") }
+  for name, text in pairs(render.pages(read_sources(), pages)) do
+    texts["docs/reference/lua/" .. name .. ".md"] = text
+  end
+  return texts
+end
+
+return lua
