@@ -35,23 +35,27 @@ local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 ---@field voters string|table? all voters after the change, new members with
 --- their address: "1,2,4=host:port" or { 1, 2, { 4, "host:port" } }; default:
 --- the membership does not change
----@field learners string|table? all members without a vote, in the same form,
---- or "none"
----@field expected integer? log index of the configuration that the change is
---- based on; if another configuration is current, the change is refused
+---@field learners string|table? with 'voters': all members without a vote, in
+--- the same form, or "none"
+---@field expected integer? the change is refused unless the current
+--- configuration has this log index
 ---@field remove_several boolean? false refuses the removal of more than one
---- member
+--- member; default true
 ---@field await_majority boolean? first waits until a majority of the new voters
---- answers, as `luaraft members` does by default
----@field on_wait fun(text: string)? is called once if that wait is long
----@field lease string? how long a leader may answer reads without a round of
---- heartbeats: "200ms"; "on" means 200 ms, "off" or "0ms" means never
+--- answers, as `luaraft members` does. See
+--- docs/membership.md#transfer-leadership-remove-a-member; default false
+---@field on_wait fun(text: string)? gets one message if await_majority takes
+--- long
+---@field lease string? how long a leader may answer reads without asking the
+--- others, see docs/reads.md#leases. "on" means "200ms", and "off" or "0ms"
+--- means never; default: unchanged
 ---@field drift integer? the maximum error of a clock's rate that leases allow
---- for, in parts per million
----@field priorities string|table? "1=200,3=0" or { { 1, 200 }, { 3, 0 } }:
---- leadership moves to the voter with the highest priority, 0 to 1000; members
---- that are not in the list keep their priority, which is initially 100
----@field timeout string? how long to wait for that majority, and for the change
+--- for, in parts per million; default: unchanged, at first 50,000
+---@field priorities string|table? priorities from 0 to 1000, by member:
+--- "1=200,3=0" or { { 1, 200 }, { 3, 0 } }. Leadership moves to the voter with
+--- the highest one; default: unchanged, at first 100
+---@field timeout string? how long to wait for await_majority, and how long for
+--- the change; default "10min"
 
 local SET = {
   await_majority = { "boolean" },
@@ -66,14 +70,17 @@ local SET = {
   voters = { "list" },
 }
 
+--- Give either 'to' or 'dir'.
 ---@class raft.admin.Options
----@field to string|string[]? addresses of members; requests go to the leader
----@field dir string? instead of 'to': the directory of a running member
+---@field to string|string[]? addresses of members. Requests go to the leader.
+---@field dir string? the directory of a member that runs on this computer
 ---@field forward boolean? with 'dir': the member passes the requests of
---- admin:members, admin:set and admin:transfer to the leader
----@field cluster string? id of the cluster; requests to another cluster fail
----@field tls string? a folder with a certificate that has the admin role
----@field member integer? requests go to this member instead of the leader
+--- admin:members, admin:set and admin:transfer to the leader; default false
+---@field cluster string? the cluster's id. Requests to another cluster fail
+--- with wrong_cluster.
+---@field tls string? with 'to': a folder with a certificate of the role
+--- 'admin', see docs/secure.md#administration
+---@field member integer? with 'to': the member to ask; default: the leader
 
 local LOCAL = {
   cluster = { "string" },
@@ -93,14 +100,14 @@ local ask = admin_request.send
 --- raft.admin: returns an object that sends admin requests to the member with
 -- this directory, or to the leader of a cluster.
 --
---   local members = raft.admin "data/1"
---   local ok, now = members:members()
---   assert(members:set { voters = { 1, 2, { 4, "127.0.0.1:7104" } },
---                        expected = now.index })
+--   local admin = raft.admin "data/1"
+--   local ok, now = admin:members()
+--   assert(admin:set { voters = { 1, 2, { 4, "127.0.0.1:7104" } },
+--                      expected = now.index })
 --
 ---@param given string|raft.admin.Options options, or the directory that
 --- raft.init made
----@return raft.Admin
+---@return raft.Admin admin
 function admin.open(given)
   local is_remote = type(given) == "table" and (given.to or not given.dir)
   local o = options.check("raft.admin",
@@ -113,22 +120,6 @@ function admin.open(given)
   o.seen = {}
   return setmetatable(o, Admin)
 end
-
----@class raft.admin.Members
----@field index integer index of the log entry with this configuration
----@field committed boolean
----@field joint boolean joint consensus: old and new voters both vote
----@field used integer the highest member id that was ever used
----@field leader integer
----@field role string of the member that has answered
----@field members table[] each has 'id', 'address' and the booleans 'voter',
---- 'learner' and 'outgoing' (a voter of the old set in joint consensus). A
---- leader adds 'match' (the last replicated index), 'lag' (entries behind) and
---- 'silent'.
----@field changing boolean? leader only: a change is in progress
----@field catching_up table[]? leader only: new members that are still receiving
---- the log. Each has its 'id', the number of its catch-up 'round', the index
---- that it has reached ('match') and the index that ends the round ('target').
 
 --- Returns the current configuration of the cluster.
 ---@return true?
@@ -183,13 +174,13 @@ local function check_removal(self, wanted)
     "invalid", { removes = removed }
 end
 
---- Changes the configuration of the cluster and waits until the change has
--- ended. The request must reach the leader. After a timeout, repeating the call
--- continues the same change instead of starting a new one.
+--- Adds or removes members, or changes priorities or leases, as `luaraft
+--- members` does. It waits until the change has ended. The request must reach
+--- the leader. After a timeout, repeating the call continues the same change.
 ---@param given raft.admin.Change
 ---@return true?
----@return table|string? result { index = 9 }, the log entry with the new
---- configuration; or the error message
+---@return table|string? result its 'index' is the log entry with the new
+--- configuration; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Admin:set(given)
@@ -235,7 +226,7 @@ end
 --- Transfers leadership to another member. The request must reach the leader.
 ---@param id integer? the new leader; default: the leader chooses
 ---@return true?
----@return table|string result has the new leader's id in 'leader'; on failure,
+---@return table|string result the new leader, as in { leader = 2 }; on failure:
 --- the error message
 ---@return string? code
 ---@return table? detail
@@ -244,8 +235,8 @@ function Admin:transfer(id)
 end
 
 ---@class raft.admin.StepDown
----@field with_leader boolean? if true, the result is a table that names the new
---- leader, if known, as admin:transfer does. This costs one more request.
+---@field with_leader boolean? the result names the new leader, if one is known.
+--- This costs one more request; default false
 
 local STEP_DOWN = { with_leader = { "boolean" } }
 
@@ -262,9 +253,8 @@ end
 -- next election.
 ---@param given raft.admin.StepDown?
 ---@return true?
----@return true|table|string result true; with the option with_leader, a table
---- whose 'leader' is the id of the new leader if one is known already; on
---- failure, the error message
+---@return true|table|string result true. With with_leader it is { leader = 2 },
+--- or {} if no new leader is known yet; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Admin:step_down(given)
@@ -280,38 +270,42 @@ end
 --- Takes a snapshot of this member's machine and waits until it is durable. The
 -- member may be a leader or a follower.
 ---@return true?
----@return table|string snapshot { index = 9 }, the last entry that it covers;
---- or the error message
----@return string? code "no_method": the machine has no method 'snapshot';
---- "busy": a snapshot is being taken; "exists": nothing was applied since the
---- last snapshot
+---@return table|string snapshot its 'index' is the last entry that it covers;
+--- on failure: the error message
+---@return string? code as for node:snapshot
 ---@return table? detail
 function Admin:snapshot()
   return ask(self, "snapshot", {}, SNAPSHOT_TIMEOUT_US)
 end
 
 ---@class raft.admin.Upgrade
----@field machine string a module name, or the path of a Lua file
----@field machine_options any? default: the options of the running machine
---- version
----@field set_options table? instead: the options to change; null removes one
----@field sandbox boolean? default: the setting of the running machine version
----@field limits table? new values for the limits sessions, session_bytes and
---- session_expire
+---@field machine string the new code: a module name, or the path of a Lua file
+---@field machine_options any? replaces all options of the machine; default:
+--- unchanged
+---@field set_options table? instead of machine_options: changes these options,
+--- and keeps the others. raft.null removes an option.
+---@field sandbox boolean? whether the new code runs in the sandbox; default:
+--- unchanged
+---@field limits table? new values for the limits 'sessions', session_bytes and
+--- session_expire; default: unchanged
 ---@field replaces integer? the upgrade is refused unless the running machine
 --- version has this number
 ---@field close_first boolean? members free the old machine before they build
---- the new one, so that only one state is in memory
+--- the new one, so that only one state is in memory; default false
 ---@field timeout string? how long members may take to convert their state;
 --- default "60s"
----@field backup boolean? false: the state is not saved before the upgrade
----@field backup_dir string? where it is saved; default: the member's directory,
---- or for an upgrade over the network ~/.local/state/luaraft
----@field dry_run boolean? changes nothing, and returns a raft.upgrade.Report
+---@field backup boolean? whether the state is saved before the upgrade, see
+--- docs/upgrade.md#the-state-before-an-upgrade; default true
+---@field backup_dir string? where that backup is saved; default: the member's
+--- directory, or with 'to' below ~/.local/state/luaraft
+---@field dry_run boolean? changes nothing, but converts a copy of the state and
+--- compares answers; default false
 ---@field commands integer? how many of the latest commands a dry run replays to
 --- compare the answers of the old and new code; default 500
----@field memory string|integer? memory limit for the machine in a dry run
----@field on_progress fun(index: integer, last: integer)? in a dry run
+---@field memory string|integer? the limit of the machine's memory in a dry run;
+--- default "1GiB"
+---@field on_progress fun(index: integer, last: integer)? in a dry run: gets the
+--- current and the last index of each pass over the log
 
 local UPGRADE = {
   backup = { "boolean" },
@@ -336,9 +330,8 @@ local UPGRADE = {
 --- request to the leader.
 ---@param given raft.admin.Upgrade
 ---@return true?
----@return any result the version's 'number', 'hash' and log 'index', and
---- 'changed' (false if that code was active already), and what Keep:finish in
---- upgrade/keep.lua and settings.note add; or the error message
+---@return any result a raft.admin.Upgraded, or from a dry run a
+--- raft.upgrade.Report; on failure: the error message
 ---@return string? code "machine": the new code failed, and the old one stays
 ---@return table? detail
 function Admin:upgrade(given)

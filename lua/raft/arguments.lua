@@ -16,9 +16,11 @@ local ordered = require "raft.ordered"
 local arguments = {}
 
 ---@class raft.arguments.Options
----@field min number|string|nil default: 0. Only a duration's may be a string
----@field max number|string|nil
----@field pattern string? must match all of a text
+---@field min number|string|nil the lower bound. Only a duration's may be a
+--- string; default 0
+---@field max number|string|nil the upper bound; default: see each function
+---@field pattern string? a Lua pattern that must match all of a text. It needs
+--- 'examples'.
 ---@field examples any[]? what generated calls mostly use
 ---@field from string? the command whose answers generated calls mostly use
 
@@ -105,31 +107,36 @@ local function bounded(kind, options)
   return made
 end
 
----@param options raft.arguments.Options? min and max count bytes
+--- Accepts a string, by default of up to 1000 bytes.
+---@param options raft.arguments.Options? 'min' and 'max' count bytes
 ---@return raft.arguments.Type
 function arguments.text(options)
   return (bounded("text", options))
 end
 
+--- Accepts a whole number, by default from 0 to 2^53 - 1.
 ---@param options raft.arguments.Options?
 ---@return raft.arguments.Type
 function arguments.whole(options)
   return (bounded("whole", options))
 end
 
+--- Accepts a number, by default from 0 to 2^53 - 1.
 ---@param options raft.arguments.Options?
 ---@return raft.arguments.Type
 function arguments.number(options)
   return (bounded("number", options))
 end
 
+--- Accepts a duration, by default up to "3650d". It arrives as microseconds.
 ---@param options raft.arguments.Options?
----@return raft.arguments.Type type whose values arrive as microseconds
+---@return raft.arguments.Type
 function arguments.duration(options)
   return (bounded("duration", options))
 end
 
----@param choices (string|number)[]
+--- Accepts one of some strings or numbers.
+---@param choices (string|number)[] the allowed values
 ---@return raft.arguments.Type
 function arguments.choice(choices)
   expect(type(choices) == "table" and #choices > 0, 1, "a list of choices",
@@ -145,18 +152,21 @@ function arguments.choice(choices)
     expected = table.concat(shown, " or ") }
 end
 
+--- Accepts true or false.
 ---@return raft.arguments.Type
 function arguments.boolean()
   return { kind = "boolean", expected = "true or false" }
 end
 
+--- Accepts any value of up to 32 nested tables.
 ---@return raft.arguments.Type
 function arguments.any()
   return { kind = "any", expected = "a value" }
 end
 
----@param item raft.arguments.Type
----@param options { min: integer?, max: integer? }?
+--- Accepts a list, by default of up to 1000 items.
+---@param item raft.arguments.Type the type of each item, which is not optional
+---@param options { min: integer?, max: integer? }? bounds on the length
 ---@return raft.arguments.Type
 function arguments.list(item, options)
   expect_type(item, 1, "the items")
@@ -168,7 +178,8 @@ function arguments.list(item, options)
   return made
 end
 
----@param fields table<string, raft.arguments.Type>
+--- Accepts an object with these fields, and no others.
+---@param fields table<string, raft.arguments.Type> their types, by name
 ---@return raft.arguments.Type
 function arguments.object(fields)
   expect(type(fields) == "table", 1, "a table of fields", fields)
@@ -180,8 +191,9 @@ function arguments.object(fields)
     names = ordered.keys(fields) }
 end
 
----@param inner raft.arguments.Type
----@param default any stands for a value that is null or missing
+--- Also accepts null or nothing.
+---@param inner raft.arguments.Type the type of any other value
+---@param default any? stands for a value that is null or missing
 ---@return raft.arguments.Type
 function arguments.optional(inner, default)
   expect_type(inner, 1, "the optional value")
@@ -196,9 +208,9 @@ function arguments.optional(inner, default)
 end
 
 --- Returns a value as a declared handler would get it, or refuses the call.
----@param wanted raft.arguments.Type
+---@param wanted raft.arguments.Type the type
 ---@param value any
----@param name string? begins the path in the message
+---@param name string? begins the path in the message; default "value"
 ---@return any
 function arguments.check(wanted, value, name)
   expect_type(wanted, 1, "the check")
@@ -228,7 +240,8 @@ end
 --- Declares the arguments of a command and of its guard.
 ---@param part raft.Service
 ---@param name string
----@param ... table<string, raft.arguments.Type> { name = type } for each
+---@param ... table<string, raft.arguments.Type> one { name = type } for each
+--- argument
 function arguments.command(part, name, ...)
   declare("command", part, name, ...)
 end
@@ -236,7 +249,8 @@ end
 --- Declares the arguments of a question.
 ---@param part raft.Service
 ---@param name string
----@param ... table<string, raft.arguments.Type> { name = type } for each
+---@param ... table<string, raft.arguments.Type> one { name = type } for each
+--- argument
 function arguments.question(part, name, ...)
   declare("question", part, name, ...)
 end

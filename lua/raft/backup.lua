@@ -28,22 +28,6 @@ local PART_BYTES = 1024 * 1024 -- copied at a time between a file and a pipe
 -- Error codes of temporary refusals: a later attempt may succeed.
 local PASSING = { busy = true, not_leader = true, overloaded = true }
 
----@class raft.backup.Info
----@field file string
----@field name string name of the cluster
----@field cluster string id of the cluster
----@field member integer id of the member that has written the state
----@field index integer index of the last entry that the state contains
----@field time_us integer time of the entry at 'index', in microseconds since
---- 1970
----@field machine_version integer? nil: the machine's code was not yet stored in
---- the log
----@field machine_hash string?
----@field bytes integer
----@field checksum string
----@field dir string? the restored directory; after a restore, name, cluster and
---- member describe the new cluster
-
 -- ---- temporary files -------------------------------------------------------
 
 -- Returns the results of use(path), where 'path' is a new private file that is
@@ -146,7 +130,7 @@ end
 ---@param file string a file, a pipe, or "-" for standard input
 ---@return true?
 ---@return raft.backup.Info|string info on failure: the error message
----@return string? code "corrupt", "not_found", "unsupported", …
+---@return string? code such as "corrupt", "not_found" or "unsupported"
 function backup.verify(file)
   options.check("raft.backup.verify", { file = file },
     { file = { "path", required = true } })
@@ -158,15 +142,15 @@ end
 -- ---- saving ----------------------------------------------------------------
 
 ---@class raft.backup.SaveOptions
----@field to string|string[]? addresses of members; the first member that can
---- send a backup is used
+---@field to string|string[]? addresses of members. The first member that can
+--- send a backup is used.
 ---@field dir string? instead of 'to': the directory of a running member
----@field file string the file to write, a pipe, or "-" for standard output; an
---- earlier backup in the file is replaced
+---@field file string the file to write, a pipe, or "-" for standard output. An
+--- earlier backup in the file is replaced.
 ---@field stale boolean? saves a member's state even if no leader can confirm
---- that it is up to date
+--- that it is up to date; default false
 ---@field timeout string|number? how long to wait for each answer; default "60s"
----@field tls string? a folder of certificates
+---@field tls string? with 'to': a folder of certificates
 
 local SAVE = {
   file = { "path", required = true },
@@ -276,13 +260,14 @@ local function fetch_any(o, path)
 end
 
 --- Saves a backup that includes all commands that were acknowledged before the
--- call. With the option 'stale', the latest commands may be missing.
+--- call. With the option 'stale', the latest commands may be missing. See
+--- docs/backup.md#save.
 ---@param given raft.backup.SaveOptions
 ---@return true?
 ---@return raft.backup.Info|string info on failure: the error message
----@return string? code "exists": the file exists and is not a backup;
---- "no_method": the machine takes no snapshots; "denied", "not_leader",
---- "unreachable", …
+---@return string? code "exists": the file exists and is not a backup.
+--- "no_method": the machine takes no snapshots. Others include "denied",
+--- "not_leader" and "unreachable".
 ---@return table? detail 'missing_dir' is set if 'dir' does not exist
 function backup.save(given)
   local is_local = type(given) == "table" and given.dir and not given.to
@@ -316,13 +301,13 @@ end
 -- ---- restoring -------------------------------------------------------------
 
 ---@class raft.backup.RestoreOptions
----@field file string a file, a pipe, or "-" for standard input
+---@field file string the backup: a file, a pipe, or "-" for standard input
 ---@field dir string the directory to make, which must be missing or empty
----@field id integer one of 'members'
+---@field id integer the id of this member, which must be one of 'members'
 ---@field members string|table<integer, string> members of the new cluster
 ---@field name string? name of the new cluster; default: the old name followed
 --- by "-restored"
----@field limits table? as for raft.node
+---@field limits table? limits as for raft.node
 
 local RESTORE = {
   dir = { "path", required = true },
@@ -351,11 +336,11 @@ local function check_cluster(o, old_name)
 end
 
 --- Makes the directory of one member of a new cluster. Call it for each member,
---- with the same file, members and name.
+--- with the same file, members and name. See docs/backup.md#restore.
 ---@param given raft.backup.RestoreOptions
 ---@return true?
 ---@return raft.backup.Info|string info on failure: the error message
----@return string? code "exists", "invalid", and those of verify
+---@return string? code "exists", "invalid", or a code of raft.backup.verify
 function backup.restore(given)
   local o = options.check("raft.backup.restore", given, RESTORE)
   local limits = bounds.limits("raft.backup.restore", o.limits, 2)

@@ -25,7 +25,7 @@ local YEAR = { "string", default = "365d" }
 ---@class raft.cert.Made
 ---@field certificate string path of the certificate file
 ---@field key string path of the private key file
----@field expires integer seconds since 1970
+---@field expires integer when the certificate expires, in seconds since 1970
 ---@field warning string? why the certificate may not work as long as that, or
 --- not everywhere
 
@@ -125,16 +125,17 @@ local function issue(dir, stem, order, renew)
 end
 
 ---@class raft.cert.Authority
----@field tls string the folder for certificates; it is made if necessary
+---@field tls string the folder for certificates. It is made if necessary.
 ---@field name string? name of the cluster, as for raft.init; default "raft"
----@field valid string? validity period; default "3650d"
+---@field valid string? how long the authority is valid; default "3650d"
 ---@field from string? the folder of an existing authority, which is copied to
---- issue certificates for the cluster 'name', such as a restored one
+--- issue certificates for another cluster, such as a restored one. It needs
+--- 'name', and excludes 'valid'.
 
 local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
   valid = { "string", default = "3650d" }, from = { "path" } }
 
---- Makes ca.key and ca.crt.
+--- Makes the cluster's certificate authority: ca.key and ca.crt.
 ---@param given raft.cert.Authority
 ---@return true?
 ---@return raft.cert.Made|string made on failure: the error message
@@ -166,16 +167,17 @@ end
 
 ---@class raft.cert.Member
 ---@field tls string the folder of the authority
----@field id integer
+---@field id integer the member's id
 ---@field hosts string|string[]? the member's host names and IP addresses;
---- default: loopback
----@field valid string? default "365d"
----@field renew boolean? replaces the certificate but keeps the private key
+--- default "localhost,127.0.0.1,::1", or with 'renew' unchanged
+---@field valid string? how long the certificate is valid; default "365d"
+---@field renew boolean? replaces the certificate but keeps the private key;
+--- default false
 
 local MEMBER = { tls = TLS, id = { "id", required = true }, hosts = { "list" },
   valid = YEAR, renew = { "boolean" } }
 
---- Makes member-ID.key and member-ID.crt.
+--- Makes a member's key and certificate: member-ID.key and member-ID.crt.
 ---@param given raft.cert.Member
 ---@return true?
 ---@return raft.cert.Made|string made on failure: the error message
@@ -194,16 +196,17 @@ end
 ---@class raft.cert.Client
 ---@field tls string the folder of the authority
 ---@field name string the client's name, which machines see as entry.client
----@field role string? "read", "write", "backup" or "admin"; not with 'renew'
----@field valid string? default "365d"
+---@field role string? "read", "write", "backup" or "admin". Give either 'role'
+--- or 'renew'.
+---@field valid string? how long the certificate is valid; default "365d"
 ---@field renew boolean? replaces the certificate but keeps the private key and
---- the role
+--- the role; default false
 
 local CLIENT = { tls = TLS, name = { "string", required = true },
   role = { "one_of", words = names.ROLES }, valid = YEAR,
   renew = { "boolean" } }
 
---- Makes client-NAME.key and client-NAME.crt.
+--- Makes a client's key and certificate: client-NAME.key and client-NAME.crt.
 ---@param given raft.cert.Client
 ---@return true?
 ---@return raft.cert.Made|string made on failure: the error message
@@ -221,13 +224,20 @@ end
 
 local REVOKE = { tls = TLS, name = { "any", required = true } }
 
+---@class raft.cert.Revoke
+---@field tls string the folder of the authority
+---@field name string|integer a client's name, or a member's id
+
+---@class raft.cert.Revoked
+---@field list string the path of the revocation list
+---@field revoked integer how many certificates of this name are revoked
+---@field warning string? why no member would start with this file
+
 --- Revokes all certificates issued so far for a client or member, by adding
 -- them to the revocation list revoked.crl.
----@param given { tls: string, name: string|integer } 'name' is a client's name
---- or a member's id
+---@param given raft.cert.Revoke
 ---@return true?
----@return { list: string, revoked: integer, warning: string? }|string result on
---- failure: the error message
+---@return raft.cert.Revoked|string result on failure: the error message
 ---@return string? code
 function cert.revoke(given)
   local o = options.check("raft.cert.revoke", given, REVOKE)

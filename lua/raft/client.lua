@@ -81,8 +81,7 @@ end
 -- ---- the event loop -------------------------------------------------------
 
 --- Runs one iteration of the event loop: sends, receives and runs callbacks.
----@param wait string? how long to wait for the network, "10ms"; default: not
---- at all
+---@param wait string? how long to wait for the network; default "0s"
 function Client:step(wait)
   methods.check_self(self, Client, "step", "client")
   local wait_us = 0
@@ -119,8 +118,9 @@ function Client:run()
   end
 end
 
---- Waits for a time. In a coroutine of client:go this suspends only that
--- coroutine; elsewhere it blocks the thread, and runs the client meanwhile.
+--- Waits for a time, while calls and other coroutines continue. Outside of
+--- client:go it blocks the thread. See
+--- docs/embedding.md#waiting-inside-clientgo.
 ---@param duration string such as "100ms"
 ---@return true? ok nil: the client was closed meanwhile
 ---@return string? message
@@ -138,9 +138,9 @@ end
 
 --- Starts a coroutine, which runs until it first waits. Inside it, requests
 -- without a callback suspend only this coroutine.
----@param fn function
+---@param fn function the body of the coroutine
 ---@param ... any arguments for the function
----@return thread
+---@return thread coroutine
 function Client:go(fn, ...)
   methods.check_self(self, Client, "go", "client")
   if type(fn) ~= "function" then
@@ -154,7 +154,7 @@ end
 --- Returns a file descriptor for the host program's event loop. Call
 -- client:step when the descriptor is readable, or when the timeout from
 -- client:timeout expires.
----@return integer
+---@return integer fd
 function Client:fd()
   methods.check_self(self, Client, "fd", "client")
   check_open(self, "client:fd", 2)
@@ -180,7 +180,7 @@ function Client:timeout()
 end
 
 --- Returns the number of requests that have not ended.
----@return integer
+---@return integer count
 function Client:outstanding()
   methods.check_self(self, Client, "outstanding", "client")
   return self.count
@@ -214,14 +214,15 @@ local function read_arguments(self, method, given, callback)
     or methods.check_options(method, given), callback
 end
 
---- client:propose sends a command, which each member applies to its machine,
--- and waits for the result of machine:apply.
+--- Sends a command, which each member applies to its machine, and waits for the
+--- result. With the option 'wait' or 'index', success has a third result: a
+--- raft.client.More.
 ---@param command any
 ---@param given raft.client.ProposeOptions|function|nil
----@param callback function? receives the results; if it is given, the method
---- returns a raft.Call at once
+---@param callback function? receives the results. The method then returns a
+--- raft.Call at once.
 ---@return true|raft.Call|nil ok
----@return any result on failure: the error message
+---@return any result the machine's answer; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Client:propose(command, given, callback)
@@ -251,7 +252,7 @@ end
 ---@param given raft.client.QueryOptions|function|nil
 ---@param callback function? as for client:propose
 ---@return true|raft.Call|nil ok
----@return any result on failure: the error message
+---@return any result the machine's answer; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Client:query(question, given, callback)
@@ -264,13 +265,13 @@ function Client:query(question, given, callback)
   return await(self, number, message, code)
 end
 
---- Requests the status of one member; docs/reference/status.md lists its keys.
+--- Requests the status of one member. docs/reference/status.md lists its keys.
 ---@param at string|integer address of the member, or its position in the list
 --- that raft.client received
 ---@param given raft.client.StatusOptions|function|nil
 ---@param callback function? as for client:propose
 ---@return true|raft.Call|nil ok
----@return any status on failure: the error message
+---@return any status a table; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Client:status(at, given, callback)
@@ -282,20 +283,20 @@ function Client:status(at, given, callback)
   return call:wait()
 end
 
---- Like client:propose, but returns at once; call:wait() returns the results.
+--- Like client:propose, but returns at once. call:wait returns the results.
 ---@param command any
 ---@param given raft.client.ProposeOptions?
----@return raft.Call
+---@return raft.Call call
 function Client:send_propose(command, given)
   local o = read_arguments(self, METHODS.send_propose, given)
   return (o.wait or o.index or o.key) and propose.start(self, command, o)
     or track(self, nil, self.handle:propose(command, o.timeout))
 end
 
---- Like client:query, but returns at once; call:wait() returns the results.
+--- Like client:query, but returns at once. call:wait returns the results.
 ---@param question any
 ---@param given raft.client.QueryOptions?
----@return raft.Call
+---@return raft.Call call
 function Client:send_query(question, given)
   local o = read_arguments(self, METHODS.send_query, given)
   local call = track(self, nil,
@@ -303,10 +304,10 @@ function Client:send_query(question, given)
   return call
 end
 
---- Like client:status, but returns at once; call:wait() returns the results.
----@param at string|integer
+--- Like client:status, but returns at once. call:wait returns the results.
+---@param at string|integer as for client:status
 ---@param given raft.client.StatusOptions?
----@return raft.Call
+---@return raft.Call call
 function Client:send_status(at, given)
   local o = read_arguments(self, METHODS.send_status, given)
   local call = status.start(self, at, o, nil)
@@ -323,9 +324,10 @@ Client.drop_timers = require("raft.client.timers").drop
 
 -- ---- open and close -------------------------------------------------------
 
---- Closes the session and the connections. Pending commands fail with "closed"
--- if they were never sent, and else with "unknown". This waits only if calls
--- have to leave a line, and then for at most a second.
+--- Closes the session and the connections, and ends all calls. Pending commands
+--- fail with "closed" if they were never sent, and else with "unknown". Calls
+--- that wait in a line leave it, which blocks for at most a second. They also
+--- leave it when the garbage collector frees the client.
 function Client:close()
   methods.check_self(self, Client, "close", "client")
   if not self.handle:is_closed() then
@@ -350,11 +352,11 @@ Client.__close = Client.close
 ---@overload fun(to: raft.client.To): raft.Client, string?, string?
 local client = {}
 
---- Makes a client; raft.client { … } calls this. The client connects when it
--- sends its first request.
----@param given raft.client.Options|string
----@param level integer? stack level at which misuse is reported, as for error()
----@return raft.Client?
+--- Makes a client, which connects when it sends its first request. This fails
+--- if the certificates of 'tls' cannot be used.
+---@param given raft.client.Options|string options, or only the addresses
+---@param level integer? not public: the stack level of errors
+---@return raft.Client? client
 ---@return string? message
 ---@return string? code
 function client.new(given, level)

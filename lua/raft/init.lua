@@ -9,39 +9,47 @@
 local core = require "raft.core"
 
 ---@class raft
----@field _VERSION string "luaraft " and the version
----@field version string
+---@field _VERSION string the name and the version, such as "luaraft 1.2.3"
+---@field version string the version, such as "1.2.3"
 ---@field core table not public: the C module, which luaraft's modules call
 ---@field log_error function? not public: only in the sandbox, for raft.service
----@field size_of function? likewise
----@field atomic table? likewise, if the machine requires raft.atomic
----@field errors table<string, raft.ErrorCode> describes each error code, such
---- as errors.not_leader
+---@field size_of function? not public, likewise
+---@field atomic table? not public, likewise, with raft.atomic
+---@field errors table<string, raft.ErrorCode> describes each error code. For
+--- example, raft.errors.not_leader is a raft.ErrorCode.
 ---@field null userdata a nil that tables can hold: { 1, raft.null, 3 }
 ---@field map fun(t: table): table marks a table as a map, so that an empty one
 --- is not sent as an empty array: raft.map {}
----@field admin fun(given: string|raft.admin.Options): raft.Admin
+---@field admin fun(given: string|raft.admin.Options): raft.Admin # changes
+--- members and code
 ---@field backup raft.backup saves, verifies and restores a cluster's state
 ---@field cert raft.cert makes and revokes certificates for TLS
 ---@field check_report raft.check_report shows why a history is not
 --- linearizable
----@field client raft.client see raft/client.lua; raft.client { "host:port" }
+---@field client raft.client sends commands and queries to a cluster
 ---@field history raft.history records client operations for the
 --- linearizability checker
----@field init fun(given: raft.init.Options): true?, string?, string?
+---@field init fun(given: raft.init.Options): true?, string?, string? # makes
+--- the directory of a member of a new cluster
 ---@field inspect fun(dir: string, given: { blocks: boolean? }?): true?,
---- raft.inspect.Directory|string, string?
----@field join fun(given: raft.join.Options): true?, string?, string?
----@field kv raft.KV a ready-made machine: a key-value store
----@field move fun(given: raft.move.Options): true?, string?, string?
+--- raft.inspect.Directory|string, string? # reads and checks a member's
+--- directory
+---@field join fun(given: raft.join.Options): true?, string?, string? # makes
+--- the directory of a member that is to be added
+---@field kv raft.KV a key-value machine, see
+--- docs/reference/machines.md#ready-machines
+---@field move fun(given: raft.move.Options): true?, string?, string? # stores
+--- new addresses of members
 ---@field nemesis raft.nemesis faults for scenarios
----@field node fun(given: raft.node.Options): raft.Node?, string?, string?
----@field ordered raft.ordered pairs, next and sort with the same order on all
+---@field node fun(given: raft.node.Options): raft.Node?, string?, string? #
+--- runs a member in this process
+---@field ordered raft.ordered iterates and sorts in the same order on all
 --- members
----@field plain raft.plain a client in pure Lua; see raft/plain.lua
+---@field plain raft.plain a client in pure Lua
 ---@field program raft.program checks for a user's own Raft in the simulator
 ---@field recover fun(given: raft.recover.Options): true?,
---- raft.recover.Found|string, string?
+--- raft.recover.Found|string, string? # makes a new cluster after a majority is
+--- lost
 ---@field report raft.report HTML pages that show a run
 ---@field scenario raft.scenario tests of a whole cluster
 ---@field schedule raft.schedule recorded runs of the simulator, as Lua
@@ -50,7 +58,8 @@ local core = require "raft.core"
 ---@field state raft.state reads the state of a cluster, directory or backup
 ---@field textbook raft.textbook scenarios from the Raft paper
 ---@field trace raft.trace collects what happened in a run, for raft.report
----@field unit fun(machine: string, given: raft.unit.Options?): raft.Unit
+---@field unit fun(machine: string, given: raft.unit.Options?): raft.Unit #
+--- starts a machine for a unit test
 ---@field workload raft.workload clients that run operations and check results
 local raft = {
   _VERSION = "luaraft " .. core.version,
@@ -61,9 +70,9 @@ local raft = {
   map = core.map,
 }
 
---- Returns whether a table has no keys. The sandbox has a function of this
---- name, because its next(t) has to look at every key.
----@param t table
+--- Returns at once whether a table has no keys. A machine has this function
+--- too. There it is faster than next(t), which has to look at every key.
+---@param t table a table or a compact map
 ---@return boolean
 function raft.is_empty(t)
   if type(t) == "userdata" then -- a compact map
@@ -74,7 +83,8 @@ end
 
 ---@class raft.ErrorCode
 ---@field number integer the same code in C and in the wire protocol
----@field text string such as "this member is not the leader"
+---@field text string a short description, such as "this member is not the
+--- leader"
 ---@field is_refusal boolean a command whose call ended with this code was not
 --- applied and never will be
 

@@ -15,26 +15,20 @@ local options = require "raft.support.options"
 
 local inspect = {}
 
---- What a member's directory contains.
+--- What a member's directory contains. `luaraft wal --json` has the same keys,
+--- see docs/monitoring.md#a-members-directory.
 ---@class raft.inspect.Directory
----@field dir string
----@field held table? internal: a snapshot that upgrade/player.lua has read
+---@field dir string the directory
+---@field held table? not public: a snapshot that upgrade/player.lua has read
 ---@field holder integer? id of the process that has locked the directory
----@field log table the state stored in the readable part of the log, including
---- 'member' (the id), 'cluster_id', 'incarnation_id', 'term', 'vote' and
---- 'members'. The log holds the entries after index 'base', up to index 'last'.
----@field segments table[] the log files. Each has a 'name', a 'size', and
---- counts of its 'batches' and 'entries'. 'first', 'last', 'first_term' and
---- 'last_term' give the range of its entries. Its valid data stops at offset
---- 'end', followed by 'torn' bytes of an incomplete write. A damaged file has
---- an error 'message' and 'code'.
----@field snapshots table[] the snapshot files. Each has a 'name', and the
---- 'index', 'term' and 'time' of the last entry that it covers.
+---@field log table a raft.inspect.Log: what the readable part of the log says
+---@field segments table[] a raft.inspect.Segment for each log file
+---@field snapshots table[] a raft.inspect.Snapshot for each snapshot file
 ---@field leftovers string[] unfinished files: "log-new", "snapshot-new"
----@field problems { message: string, code: string }[]
----@field survey raft.core.Survey?
----@field readable integer? position in 'segments' of the first damaged segment,
---- where reading of entries stops
+---@field problems { message: string, code: string }[] all damage that was found
+---@field survey raft.core.Survey? not public
+---@field readable integer? not public: position in 'segments' of the first
+--- damaged segment, where reading of entries stops
 local Directory = {}
 Directory.__index = Directory
 
@@ -214,16 +208,19 @@ local function read(dir, given)
   return self, message, code
 end
 
+---@class raft.inspect.Options
+---@field blocks boolean? verifies the content of each snapshot too, not only
+--- its header; default false
+
 --- raft.inspect: reads the directory of a member, which may be running.
 --
 --   local ok, found = raft.inspect("data/1")
 --   print(found.log.term, #found.segments, #found.problems)
 --
 ---@param dir string the directory that raft.init made
----@param given { blocks: boolean? }? with blocks = true, the content of each
---- snapshot is verified too, not only its header
+---@param given raft.inspect.Options?
 ---@return true?
----@return raft.inspect.Directory|string found on failure: the error message
+---@return raft.inspect.Directory|string directory on failure: the error message
 ---@return string? code
 ---@return table? detail 'missing_dir' is set if the directory does not exist
 function inspect.open(dir, given)
@@ -238,23 +235,6 @@ function inspect.open(dir, given)
 end
 
 -- ---- entries ---------------------------------------------------------------
-
---- One entry of the log.
----@class raft.inspect.Entry
----@field index integer
----@field term integer
----@field time integer microseconds since 1970
----@field kind string "command", "configuration", …
----@field session integer? the client's session
----@field sequence integer? number of the command within the session
----@field client string? the client's name; only the first entry of a session
---- has it
----@field key string? idempotency key
----@field value any? what was proposed
----@field members table[]? the members, if the entry is a configuration
----@field bytes string? the encoded value, if this Lua version cannot represent
---- it
----@field stands boolean false: a leader replaced the entry by another one
 
 -- Converts a raw log record to an entry with a decoded value.
 local function entry_of(record)
@@ -325,12 +305,18 @@ local function up_to_date(self)
   return self, self.readable or #self.segments
 end
 
+---@class raft.inspect.EachOptions
+---@field from integer? the first index; default: the oldest
+---@field to integer? the last index; default: the latest
+---@field all boolean? includes entries that a leader has replaced later;
+--- default false
+---@field raw boolean? not public: passes records without decoding them
+
 --- Calls fn(entry) for each log entry, in the order of the log, and stops in
 -- the first damaged segment. Entries that a running member deletes meanwhile
 -- are skipped.
----@param given { from: integer?, to: integer?, all: boolean? }? the first and
---- the last index; all = true: also entries that a leader replaced later
----@param fn fun(entry: raft.inspect.Entry)
+---@param given raft.inspect.EachOptions?
+---@param fn fun(entry: raft.inspect.Entry) receives each entry
 ---@return true?
 ---@return string? message
 ---@return string? code

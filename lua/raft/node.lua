@@ -32,19 +32,6 @@ local node = {}
 local Node = {}
 Node.__index = Node
 
---- A log record, which describes one event in the member.
----@class raft.node.Record
----@field wall integer wall time, in microseconds since 1970
----@field time integer monotonic time, in microseconds
----@field level string "error", "warn", "info", "debug" or "wire"
----@field member integer
----@field group integer
----@field term integer
----@field kind string such as "raft.role"
----@field fields table such as { from = "follower", to = "candidate" }
----@field text string such as "raft.role from=follower to=candidate"
----@field json string the record as a JSON object
-
 -- Maps each log level to the bit mask of the levels that it includes.
 local LEVELS = {
   none = 0, error = 1, warn = 3, info = 7, debug = 15, wire = 31,
@@ -64,11 +51,11 @@ end
 
 --- raft.node: starts a member and waits until it has read its log and listens.
 --
---   local node = assert(raft.node { dir = "data/1", machine = "kv" })
+--   local node = assert(raft.node { dir = "data/1", machine = "raft.kv" })
 --   node:run()
 --
 ---@param given raft.node.Options
----@return raft.Node?
+---@return raft.Node? node
 ---@return string? message
 ---@return string? code
 ---@return table? detail 'missing_dir' is set if the directory does not exist
@@ -179,22 +166,22 @@ local function tell_leadership(self, status)
   end
 end
 
---- The address at which the member listens, "127.0.0.1:7101".
----@return string
+--- Returns the address at which the member listens, such as "127.0.0.1:7101".
+---@return string address
 function Node:address()
   return open_handle(self, "address"):address()
 end
 
---- A file descriptor for the event loop of the host program: it is readable
--- when node:step has work. The host may poll it, but not read or close it.
----@return integer
+--- Returns a file descriptor for your own event loop. It is readable when
+--- node:step has work. Do not read or close it. See
+--- docs/embedding.md#in-your-event-loop.
+---@return integer fd
 function Node:fd()
   return open_handle(self, "fd"):fd()
 end
 
 --- Passes the queued log records to on_log, and calls on_leadership.
----@param timeout string? how long to wait for a record, "100ms"; default: not
---- at all
+---@param timeout string? how long to wait for a record; default "0s"
 ---@return true? is_running nil: the member has stopped
 ---@return string? message why it stopped
 ---@return string? code
@@ -261,10 +248,12 @@ local function transfer_leadership(handle)
 end
 
 --- Runs until the process receives SIGINT, SIGTERM or SIGHUP, or until the
--- member stops because of an error; then closes the node. A second signal ends
--- the process at once. The signal handlers are installed only during this call.
--- SIGPIPE is ignored meanwhile, so that the member survives if its log output
--- goes to a closed pipe.
+--- member stops because of an error. Then it closes the node. After a signal, a
+--- leader first tries to transfer its leadership. A second signal ends the
+--- process at once.
+---
+--- The signal handlers are installed only during this call. SIGPIPE is ignored
+--- meanwhile, so that the member survives if its log goes to a closed pipe.
 ---@return true? ok true if a signal ended the run, or on_log closed the node
 ---@return string? message why the member stopped
 ---@return string? code
@@ -285,12 +274,14 @@ function Node:run()
   return stop(self, handle)
 end
 
---- The member's status: { id = 1, role = "leader", term = 7, leader = 1,
--- commit = 12, applied = 12, members = { … }, … }; all fields are listed in
--- docs/reference/status.md.
----@param given { state_hash: boolean? }? true: also hashes the machine's state
+---@class raft.node.StatusOptions
+---@field state_hash boolean? adds a hash of the machine's state; default false
+
+--- Returns the member's status, such as its role, term and leader.
+---@param given raft.node.StatusOptions?
 ---@return true?
----@return any status on failure: the error message
+---@return any status a table with the keys of docs/reference/status.md; on
+--- failure: the error message
 ---@return string? code
 function Node:status(given)
   local handle = open_handle(self, "status")
@@ -303,10 +294,11 @@ function Node:status(given)
   return true, status
 end
 
---- Makes a client of this member's cluster, which needs no addresses, and with
--- TLS uses the member's certificate. The caller closes it.
----@param given raft.client.Options? without addresses and 'tls'
----@return raft.Client?
+--- Makes a client of this member's cluster, which you must close. With TLS it
+--- uses the member's certificate. See docs/embedding.md#use-your-own-member.
+---@param given raft.client.Options? the options of raft.client, without
+--- addresses and 'tls'
+---@return raft.Client? client
 ---@return string? message
 ---@return string? code
 function Node:client(given)
@@ -331,11 +323,11 @@ end
 
 --- Takes a snapshot of the machine and waits until it is durable.
 ---@return true?
----@return any snapshot { index = 9 }, the last entry that it covers; or the
---- error message
----@return string? code "no_method": the machine has no method 'snapshot';
---- "busy": a snapshot is being taken; "exists": nothing was applied since the
---- last snapshot
+---@return any snapshot its 'index' is the last entry that it covers; on
+--- failure: the error message
+---@return string? code "no_method": the machine has no method 'snapshot'.
+--- "busy": a snapshot is being taken. "exists": nothing was applied since the
+--- last snapshot.
 function Node:snapshot()
   local handle = open_handle(self, "snapshot")
   local made, message, code = handle:order("snapshot", NO_ARGUMENTS,
@@ -346,10 +338,10 @@ function Node:snapshot()
   return true, made
 end
 
---- The member's status as metrics in the text format of Prometheus;
--- docs/monitoring.md lists the main ones.
+--- Returns the member's metrics, which docs/reference/metrics.md lists.
 ---@return true?
----@return string text on failure: the error message
+---@return string text in the format of Prometheus; on failure: the error
+--- message
 ---@return string? code
 function Node:metrics()
   local ok, status, code = Node.status(self)

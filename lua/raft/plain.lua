@@ -48,8 +48,10 @@ local Client = {}
 Client.__index = Client
 
 ---@class raft.plain.Options: raft.client.Options
----@field pid (fun(): any)? with LuaSocket: returns the id of this process
----@field pool integer? idle connections that are kept per member; default 64
+---@field pid (fun(): any)? with LuaSocket: returns the id of this process, so
+--- that the client notices a fork
+---@field pool integer? how many idle connections are kept for each member, up
+--- to 1024; default 64
 ---@field server_name string? in nginx: the host name that the certificates of
 --- all members have; default: the host of each address
 
@@ -88,7 +90,10 @@ end
 --- Sends a command, and returns the result of machine:apply.
 ---@param command any
 ---@param given raft.client.ProposeOptions?
----@return true? ok, any result, any code, table? detail
+---@return true? ok
+---@return any result
+---@return any code
+---@return table? detail
 function Client:propose(command, given, ...)
   local o = read_arguments(self, METHODS.propose, given, ...)
   return steps.propose(tasks.new(self, o.wait and "wait"), command, o)
@@ -97,7 +102,10 @@ end
 --- Sends a read-only query, and returns the result of machine:query.
 ---@param question any
 ---@param given raft.client.QueryOptions?
----@return true? ok, any result, string? code, table? detail
+---@return true? ok
+---@return any result
+---@return string? code
+---@return table? detail
 function Client:query(question, given, ...)
   local o = read_arguments(self, METHODS.query, given, ...)
   return tasks.new(self, o.wait and "wait"):send("query", question, o.read,
@@ -105,9 +113,13 @@ function Client:query(question, given, ...)
 end
 
 --- Returns the status of one member.
----@param at string|integer its address, or its position in the client's list
+---@param at string|integer the member's address, or its position in the
+--- client's list
 ---@param given raft.client.StatusOptions?
----@return true? ok, any status, string? code, table? detail
+---@return true? ok
+---@return any status a table with the keys of docs/reference/status.md
+---@return string? code
+---@return table? detail
 function Client:status(at, given, ...)
   local o = read_arguments(self, METHODS.status, given, ...)
   for i, member in ipairs(self.addresses) do
@@ -129,7 +141,10 @@ local Call = {}
 Call.__index = Call
 
 --- Runs the call in the calling coroutine, and returns its results.
----@return true? ok, any result, any code, table? detail
+---@return true? ok
+---@return any result
+---@return any code
+---@return table? detail
 function Call:wait()
   if not self.results then
     local run = self.steps or error("call:wait: the call already runs", 2)
@@ -140,7 +155,8 @@ function Call:wait()
 end
 
 --- Ends the call with the code "cancelled". A watch delivers no further event.
--- A command leaves its line; if an attempt is under way, it may still succeed.
+--- A command leaves its line, but an attempt that is under way may still
+--- succeed.
 ---@return boolean was_active
 function Call:cancel()
   local was_active = not (self.results or self.task.is_given_up)
@@ -148,15 +164,16 @@ function Call:cancel()
   return was_active
 end
 
+--- Returns whether the call has ended.
 ---@return boolean
 function Call:is_done()
   return self.results ~= nil
 end
 
---- Makes a call whose method wait does what client:propose does.
+--- Makes a call that can be cancelled. Its method 'wait' proposes the command.
 ---@param command any
 ---@param given raft.client.ProposeOptions?
----@return raft.plain.Call
+---@return raft.plain.Call call
 function Client:prepare(command, given, ...)
   local o = read_arguments(self, PREPARE, given, ...)
   local task = tasks.new(self, o.wait and "wait")
@@ -166,24 +183,24 @@ function Client:prepare(command, given, ...)
   end }, Call)
 end
 
---- Makes a watch, whose method wait calls fn(event) for each event of a topic,
--- once and in order.
----@param topic string
+--- Makes a watch, whose method 'wait' calls fn(event) for each event of a
+--- topic, once and in order.
+---@param topic string a topic of the service
 ---@param given raft.client.WatchOptions|function|nil
----@param fn raft.client.OnEvent?
----@return raft.plain.Call
+---@param fn raft.client.OnEvent? receives each event; default: required
+---@return raft.plain.Call call
 function Client:watch(topic, given, fn)
   check_client(self, "watch", 2)
   return setmetatable({ steps = steps.of_watch(topic, given, fn),
     task = tasks.new(self, "watch") }, Call)
 end
 
---- Makes a mirror of the store's keys with a prefix, whose method wait calls
--- fn(items, changes) when the copy is complete, and after each change.
----@param prefix string
+--- Makes a mirror of the store's keys with a prefix. Its method 'wait' calls
+--- fn(items, changes) when the copy is complete, and after each change.
+---@param prefix string the beginning of the keys
 ---@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
----@param fn raft.client.OnMirror?
----@return raft.plain.Call
+---@param fn raft.client.OnMirror? as for client:mirror; default: required
+---@return raft.plain.Call call
 function Client:mirror(prefix, given, fn)
   check_client(self, "mirror", 2)
   return setmetatable({ steps = mirror.steps(prefix, given, fn),
@@ -211,7 +228,7 @@ local LEASE_TASKS = {
 --- Gets a lease of the store. It is renewed while a coroutine is in lease:wait,
 -- or by each lease:renew.
 ---@param given raft.client.LeaseOptions?
----@return raft.Lease?
+---@return raft.Lease? lease
 ---@return string? message
 ---@return string? code
 function Client:lease(given)
@@ -246,10 +263,11 @@ Client.__close = Client.close
 ---@overload fun(to: raft.plain.To): raft.plain.Client, string?, string?
 local plain = { null = decode.null, map = decode.map }
 
---- Makes a client; raft.plain { … } calls this. It connects at its first call.
----@param given raft.plain.Options|string
----@param level integer? stack level at which misuse is reported, as for error()
----@return raft.plain.Client?
+--- Makes a client, which connects at its first call. This fails if the
+--- certificates of 'tls' cannot be used.
+---@param given raft.plain.Options|string options, or only the addresses
+---@param level integer? not public: the stack level of errors
+---@return raft.plain.Client? client
 ---@return string? message
 ---@return string? code
 function plain.new(given, level)

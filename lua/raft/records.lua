@@ -86,9 +86,9 @@ function hooks.upgraded(self)
   state.recount(self, store.ACCOUNT)
 end
 
---- Gives a service a collection, which its handlers find in self[name].
+--- Gives a service a collection, which its handlers find in `self[name]`.
 ---@param part raft.Service
----@param name string
+---@param name string the collection's name
 ---@param given raft.records.Definition?
 function records.define(part, name, given)
   if classes.is_closed or type(part) ~= "table" or not part._parts

@@ -24,16 +24,17 @@ local recover = {}
 ---@class raft.recover.Options
 ---@field dir string|string[] directories of remaining members, which must be
 --- stopped
----@field into string? the directory to make; default: only read and compare
+---@field into string? the directory to make. Without it, the call only reads
+--- and compares.
 ---@field lost integer[]? with 'into': the ids of all voters whose directories
 --- are not in 'dir'
----@field accept_loss boolean? with 'into': required, because acknowledged
---- writes may be lost
+---@field accept_loss boolean? must be true with 'into', because acknowledged
+--- writes may be lost; default false
 ---@field accept_second boolean? makes a new cluster even if a cluster recovered
---- from another member is already running
+--- from another member is already running; default false
 ---@field tls string? a folder of certificates, used to check that the lost
 --- members are really unreachable
----@field limits table? as for raft.node
+---@field limits table? limits as for raft.node
 
 local RECOVER = {
   accept_loss = { "boolean" },
@@ -47,19 +48,19 @@ local RECOVER = {
 
 --- What the directory of one remaining member contains.
 ---@class raft.recover.Survivor
----@field dir string
----@field member integer
----@field cluster string
+---@field dir string the directory
+---@field member integer the member's id
+---@field cluster string the cluster's id
 ---@field name string name of the cluster
----@field term integer
+---@field term integer the member's term
 ---@field last integer index of the last log entry
 ---@field last_term integer term of the last log entry
 ---@field last_time integer time of the last log entry, microseconds since 1970
 ---@field snapshot integer last entry that the newest snapshot covers
----@field configuration_index integer
----@field members table[] the configuration, as configuration.members lists
---- it. If raft.move gave a member an address that is not committed yet, that is
---- its 'address', and the one in the log is its 'old_address'.
+---@field configuration_index integer the log index of the latest configuration
+---@field members table[] a raft.admin.Member for each member of that
+--- configuration. If raft.move gave a member an address that is not committed
+--- yet, that is its 'address', and the one in the log is its 'old_address'.
 ---@field used integer the highest member id that was ever used
 ---@field damage string? set if the member's machine state is lost, and says
 --- why. Such a member cannot be the source of a new cluster, although it can
@@ -258,10 +259,10 @@ end
 ---@param given raft.recover.Options
 ---@return true?
 ---@return raft.recover.Found|string? found on failure: the error message
----@return string? code "exists": 'into' exists, or a lost member answers, or a
---- cluster that was recovered earlier answers; "locked": a member runs in a
---- given directory; "not_initialised": a directory has no log, or an unfinished
---- recovery; "cancelled": the user pressed Ctrl-C; also "invalid", "corrupt", …
+---@return string? code "exists" if 'into' exists, or if a lost member or a
+--- recovered cluster answers. "locked" if a member runs in a given directory,
+--- and "not_initialised" if one has no log or an unfinished recovery. Others
+--- include "cancelled" after Ctrl-C, "invalid" and "corrupt".
 ---@return table? detail 'missing_dir' names a directory that does not exist
 function recover.recover(given)
   local o = options.check("raft.recover", given, RECOVER)

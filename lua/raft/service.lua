@@ -226,9 +226,10 @@ local function merge(into, from, prefix, skipped)
   end
 end
 
---- Makes a service. It has the handlers, methods and state of all its parts.
----@param ... raft.Service parts
----@return raft.Service service to which the caller adds handlers
+--- Makes a service. It has the handlers, methods and state of all its parts,
+--- but not their 'commands', 'migrate' or 'version'. Equal names are an error.
+---@param ... raft.Service the parts, which are services too
+---@return raft.Service S the service, to which you add handlers
 function service.new(...)
   local class, parts, is_part = {}, {}, {}
   merge(class, Service, "", OWN)
@@ -273,8 +274,8 @@ function service.default(handlers, ...)
   end
 end
 
---- Returns a compact map, for a field with very many keys.
----@param contents table?
+--- Returns a compact map, for very many keys: docs/machines.md#compact-maps.
+---@param contents table? its first keys and values
 ---@return table
 function service.compact(contents)
   return ordered.compact(contents or {})
@@ -283,7 +284,7 @@ end
 --- Refuses the command with 'full' unless an account may grow by so many bytes.
 ---@param self raft.Service
 ---@param account string
----@param bytes integer
+---@param bytes integer how many the command will add
 function service.check_room(self, account, bytes)
   room.check(self._service, account, bytes)
 end
@@ -291,17 +292,17 @@ end
 --- Counts what a handler has stored or freed.
 ---@param self raft.Service
 ---@param account string
----@param bytes integer negative for what is freed
+---@param bytes integer how many it has stored. Negative: it has freed them
 function service.add_bytes(self, account, bytes)
   running.check_writing "add_bytes"
   room.add(self._service, account, bytes)
 end
 
---- Drops all events of a topic. A watcher that has not read them all gets
--- position_lost.
+--- Drops all events of a topic in this entry. A watcher that has not read them
+--- all gets position_lost.
 ---@param self raft.Service
 ---@param topic string
----@return integer count of these events
+---@return integer count how many were dropped
 function service.drop_topic(self, topic)
   running.check_writing "drop_topic"
   local own = self._service
@@ -319,7 +320,7 @@ end
 --- Returns whether a command of this name waits for a topic.
 ---@param self raft.Service
 ---@param topic string
----@param name string
+---@param name string the name of a command
 ---@return boolean
 function service.is_waiting(self, topic, name)
   return lines.has_verb(self._service.lines, values.text(topic, "topic"), name)
@@ -327,10 +328,10 @@ end
 
 --- Returns the next waiting command of the service, in order of arrival.
 ---@param self raft.Service
----@param after string? a ticket; nil: returns the first one
----@return string? ticket
----@return string? topic
----@return table? command
+---@param after string? the previous ticket, or nil to begin
+---@return string? ticket the waiter's ticket, or nil at the end
+---@return string? topic what it waits for
+---@return table? command its command
 function service.next_waiter(self, after)
   local all = self._service.lines
   local ticket, line = ordered.next(all.tickets, after)

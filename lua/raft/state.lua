@@ -24,35 +24,46 @@ local need = player.need
 local SHOWN_KEYS = 100 -- of a table that is cut
 local ATTEMPTS = 3 -- a member may remove files while they are read
 
+--- Give one of 'to', 'dir' and 'backup'.
 ---@class raft.state.Options
----@field to string|string[]? addresses of members; the leader's log is read
+---@field to string|string[]? addresses of members
 ---@field tls string? with 'to': a folder with a certificate of the role admin
----@field member integer? with 'to': reads this member's log
----@field dir string? instead of 'to': a member's directory
----@field backup string? instead of 'to': a backup; "-" is standard input
----@field path string|any[]? "orders.17", or a list of keys; default: everything
+---@field member integer? with 'to': the member whose log is read; default: the
+--- leader
+---@field dir string? a member's directory
+---@field backup string? only for raft.state.read: a backup, or "-" for standard
+--- input
+---@field path string|any[]? a part of the state: "orders.17", or a list of
+--- keys; default: everything
 ---@field at integer? the last entry to apply; default: the latest
----@field fields boolean? reads the machine's fields in place of its snapshot
----@field machine string? its file, if the log lacks the code
----@field machine_options any? for that file
----@field sandbox boolean? false lets that file run without the sandbox
+---@field fields boolean? reads the machine's fields in place of its snapshot;
+--- default false
+---@field machine string? the machine's file, if the log lacks the code
+---@field machine_options any? the options for that file
+---@field sandbox boolean? false lets that file run without the sandbox; default
+--- true
 ---@field memory string|integer? limit of the machine's memory; default "1GiB"
----@field from integer? for changes: the first entry; default: the oldest
----@field on_progress fun(index: integer, last: integer)? after each entry
----@field shown "cut"|"all"? only for luaraft state: see state/shown.lua
+---@field from integer? only for raft.state.changes: the first entry; default:
+--- the oldest
+---@field on_progress fun(index: integer, last: integer)? gets the current and
+--- the last index, after each entry
+---@field shown "cut"|"all"? not public: see state/shown.lua
 
 ---@class raft.state.Result
----@field value any at the path
+---@field value any from raft.state.read: the value at the path
 ---@field index integer the last entry that was applied
 ---@field time_us integer? the time of that entry
----@field member integer whose log was read
+---@field member integer the member whose log was read
 ---@field version integer? the number of the machine's version at that entry
 ---@field oldest integer the lowest value that 'at' can have
 ---@field committed integer entries after this one are not known to be committed
----@field remarks string[] what a reader should know besides
----@field from integer? for changes: the first entry that was looked at
----@field count integer? of the changes
----@field changes raft.state.Change[]? unless a function has received them
+---@field remarks string[] warnings for the reader, such as that the state may
+--- be stale
+---@field from integer? from raft.state.changes: the first entry that was looked
+--- at
+---@field count integer? from raft.state.changes: the number of changes
+---@field changes raft.state.Change[]? from raft.state.changes: the changes,
+--- unless 'fn' has received them
 
 local READ = {
   at = { "whole" },
@@ -230,7 +241,8 @@ end
 ---@return true?
 ---@return raft.state.Result|string result on failure: the error message
 ---@return string? code "not_found": the path or the entry does not exist
----@return raft.state.Result? detail if only the path does not exist
+---@return raft.state.Result? detail the result without a value, if only the
+--- path does not exist
 function state.read(given)
   local o = options.check("raft.state.read", given, READ)
   local steps = steps_of("raft.state.read", o)
@@ -248,12 +260,12 @@ end
 
 --- Lists the entries that have changed the value at a path, oldest first.
 ---@param given raft.state.Options
----@param fn fun(change: raft.state.Change)? receives each change; default: the
---- result has them as 'changes'
+---@param fn fun(change: raft.state.Change)? receives each change. Without it,
+--- the result has them as 'changes'.
 ---@return true?
 ---@return raft.state.Result|string result on failure: the error message
 ---@return string? code "not_found": the path exists at none of the entries
----@return raft.state.Result? detail if only the path does not exist
+---@return raft.state.Result? detail the result, if only the path does not exist
 function state.changes(given, fn)
   local o = options.check("raft.state.changes", given, CHANGES)
   local steps = steps_of("raft.state.changes", o)

@@ -77,11 +77,6 @@ end
 
 -- ---- calls ------------------------------------------------------------------
 
----@class raft.unit.CallOptions
----@field caller string? the client's name, for this call
----@field wait string? how long the call may wait
----@field key string? of a command: an idempotency key
-
 local SCHEMAS = {
   propose = { caller = { "string" }, key = { "string" },
               wait = { "duration" } },
@@ -132,7 +127,7 @@ end
 ---@param command any
 ---@param given raft.unit.CallOptions?
 ---@return true? ok
----@return any result on failure: the error message
+---@return any result the machine's answer; on failure: the error message
 ---@return any code
 ---@return table? detail
 function Unit:propose(command, given)
@@ -143,25 +138,25 @@ end
 ---@param question any
 ---@param given raft.unit.CallOptions?
 ---@return true? ok
----@return any result on failure: the error message
+---@return any result the machine's answer; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Unit:query(question, given)
   return request(self, "unit:query", "query", question, given)
 end
 
---- Like propose, but returns while the command waits.
+--- Like unit:propose, but returns a call at once, while the command waits.
 ---@param command any
 ---@param given raft.unit.CallOptions?
----@return raft.unit.Call
+---@return raft.unit.Call call
 function Unit:send_propose(command, given)
   return new_call(self, "unit:send_propose", "propose", command, given)
 end
 
---- Like query, but returns while the query waits.
+--- Like unit:query, but returns a call at once, while the query waits.
 ---@param question any
 ---@param given raft.unit.CallOptions?
----@return raft.unit.Call
+---@return raft.unit.Call call
 function Unit:send_query(question, given)
   return new_call(self, "unit:send_query", "query", question, given)
 end
@@ -174,7 +169,7 @@ end
 
 --- Lets time pass until the call has ended, and returns its results.
 ---@return true? ok
----@return any result on failure: the error message
+---@return any result the machine's answer; on failure: the error message
 ---@return any code
 ---@return table? detail
 function Call:wait()
@@ -195,10 +190,9 @@ local EVENTS = { after = { "string", default = "0-0" }, prefix = { "string" },
   caller = { "string" } }
 
 --- Returns the events of a service's topic, as client:watch delivers them.
----@param topic string
----@param given { after: string?, prefix: string?, caller: string? }? default:
---- all events that the unit's caller may read
----@return { position: string, index: integer, value: any }[]
+---@param topic string a topic of the service
+---@param given raft.unit.EventOptions?
+---@return raft.client.Event[] events
 function Unit:events(topic, given)
   local where, list = "unit:events", {}
   local o = arguments.options(where, given, EVENTS)
@@ -221,6 +215,7 @@ end
 -- ---- time, state ------------------------------------------------------------
 
 --- Lets time pass. Every timer that is due by its end has fired on return.
+--- Ticks come exactly when the machine wants them, and at the end of this call.
 ---@param duration string such as "10min"
 function Unit:advance(duration)
   local us, message = quantity.duration(duration)
@@ -233,8 +228,9 @@ function Unit:advance(duration)
   end)
 end
 
---- Returns the time of the machine's clock.
----@return integer microseconds since 1970
+--- Returns the machine's clock, in microseconds since 1970. Each log entry
+--- advances that clock by a microsecond, and an upgrade by a millisecond.
+---@return integer time
 function Unit:time()
   local wall, lead = member_of(self, "unit:time"):clock()
   return wall + lead
@@ -244,14 +240,14 @@ local SEED = { seed = { "whole", min = 1, max = 2 ^ 31 - 1, required = true } }
 
 --- Decides what entry.random returns from now on, whatever calls came before.
 --- This lasts until a restart.
----@param seed integer
+---@param seed integer from 1 to 2^31 - 1
 function Unit:seed(seed)
   local o = arguments.options("unit:seed", { seed = seed }, SEED)
   member_of(self, "unit:seed"):seed(o.seed)
 end
 
 --- Returns a copy of the state, as cluster:state does.
----@return any
+---@return any state
 function Unit:state()
   local ok, state = member_of(self, "unit:state"):state()
   if not ok then
@@ -283,10 +279,10 @@ end
 
 local UPGRADE = { machine_options = { "any" } }
 
---- Changes the machine's code, as admin:upgrade does. Raises an error if the
---- member refuses the new code; the old one then goes on.
+--- Changes the machine's code, as admin:upgrade does. If that fails, it raises
+--- an error, and the old code goes on.
 ---@param machine string a Lua file or a module
----@param given { machine_options: any }? default: the options in force
+---@param given raft.unit.UpgradeOptions?
 function Unit:upgrade(machine, given)
   local where = "unit:upgrade"
   local path = arguments.machine(where, machine, self.folder)
@@ -323,18 +319,6 @@ finish_class("unit", Unit)
 finish_class("call", Call)
 Unit.__close = Unit.close
 
----@class raft.unit.Options
----@field machine_options any what the machine's new() or init() receives
----@field caller string? the name of the client; default: none
----@field time string|integer|nil the clock at the start; default: "2026-01-01"
----@field allow string[]? kinds of warnings that raise no error
----@field strict boolean? the warning lost_write raises an error too
----@field quiet boolean? what the machine prints is dropped
----@field seed integer? for entry.random
----@field sandbox boolean?
----@field memory string?
----@field instructions integer? per call of the machine
-
 local OPEN = {
   allow = { "table" },
   caller = { "string", default = "" },
@@ -350,10 +334,11 @@ local OPEN = {
 
 local unit = {}
 
---- Starts a machine for a test; this is raft.unit.
----@param machine string a Lua file, relative to the test's file, or a module
+--- raft.unit: starts a machine for a test, on one simulated member.
+---@param machine string a module, or a Lua file beside the calling file or in
+--- the current directory
 ---@param given raft.unit.Options?
----@return raft.Unit
+---@return raft.Unit unit
 function unit.open(machine, given)
   local where = "raft.unit"
   local folder = (user_line.file() or ""):match "^.*/"

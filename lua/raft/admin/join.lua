@@ -14,13 +14,13 @@ local join = {}
 local ANSWER_TIMEOUT_US = 10 * 1000 * 1000
 
 ---@class raft.join.Options
----@field id integer id of the new member; ids of removed members cannot be
---- reused
+---@field id integer the id of the new member. It must be above all ids that the
+--- cluster has ever used.
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
 ---@field tls string? a folder with the certificate of the new member or of a
 --- client
----@field limits table<string, string|integer>? as for raft.node
+---@field limits table<string, string|integer>? limits as for raft.node
 
 local JOIN = {
   dir = { "path", required = true },
@@ -51,8 +51,8 @@ local function check_unused(at, certificate, id)
 end
 
 --- raft.join: makes the directory of a new member, with the first log entry of
--- the cluster. Afterwards start the member with raft.node, and add it to the
--- cluster with admin:set; the leader then sends it the rest of the log.
+--- the cluster. Afterwards start the member with raft.node, and add it to the
+--- cluster with admin:set. The leader then sends it the rest of the log.
 ---@param given raft.join.Options
 ---@return true?
 ---@return string? message

@@ -142,7 +142,8 @@ function Call:cancel()
     or self.on_cancel ~= nil and self.on_cancel()
 end
 
----@return boolean is_done whether the call has ended
+--- Returns whether the call has ended.
+---@return boolean is_done
 function Call:is_done()
   methods.check_self(self, Call, "is_done", "call")
   return self.result ~= PENDING
@@ -174,12 +175,11 @@ local function wait_for(client, call)
 end
 
 --- Waits until the call ends. In a coroutine of client:go the other coroutines
--- of the client continue meanwhile; elsewhere this blocks the thread.
+--- of the client continue meanwhile. Elsewhere this blocks the thread.
 ---@return true? ok nil: the call failed
----@return any result on failure: the error message
+---@return any result the answer; on failure: the error message
 ---@return string? code
----@return table? detail the current 'leader' and the time to wait before a
---- retry ('retry_ms'), if they are known
+---@return table? detail has 'leader' and 'retry_ms', if they are known
 function Call:wait()
   methods.check_self(self, Call, "wait", "call")
   if self.result == PENDING then

@@ -10,7 +10,7 @@ local options = require("raft.support.options")
 local renewal = require("raft.client.renewal")
 
 ---@class raft.Lease: raft.client.Held
----@field id string
+---@field id string the lease's id in the store
 ---@field timeout integer? of each request
 ---@field renewal raft.Call
 local Lease = {}
@@ -34,7 +34,7 @@ end
 
 ---@class raft.client.LeaseOptions
 ---@field ttl string? how long the keys outlast the last renewal; default "10s"
----@field timeout string? of each request
+---@field timeout string? the timeout of each request; default: the client's
 
 local LEASE = {
   timeout = { "duration", min = 1 },
@@ -47,7 +47,7 @@ local function lose(self)
 end
 
 --- Returns how long the lease surely still lives, in seconds.
----@return number
+---@return number seconds
 function Lease:left()
   return renewal.left(self)
 end
@@ -59,10 +59,10 @@ function Lease:held()
 end
 
 --- Sets a key that ends with the lease.
----@param key string
----@param value any
+---@param key string a key of the store
+---@param value any its new value, which cannot be nil
 ---@return true? ok
----@return any revision on failure: the error message
+---@return any revision the key's new revision; on failure: the error message
 ---@return string? code "lease_ended": the key was not set
 ---@return table? detail
 function Lease:set(key, value)
@@ -85,7 +85,7 @@ end
 
 --- Renews the lease once, for a program in which it cannot renew itself.
 ---@return true? ok
----@return any held on failure: the error message
+---@return any held whether the lease still lives; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Lease:renew()
@@ -112,7 +112,8 @@ end
 
 --- Stops renewing the lease, and ends it with all its keys.
 ---@return any ok nil: the cluster was not told, so the lease expires
----@return any has_lived on failure: the error message
+---@return any has_lived whether the lease still lived; on failure: the error
+--- message
 ---@return string? code
 function Lease:revoke()
   lose(self)

@@ -12,8 +12,9 @@ local renewal = require("raft.client.renewal")
 local steps = require("raft.client.steps")
 
 ---@class raft.Lock: raft.client.Held
----@field name string
----@field token integer the fencing token
+---@field name string the lock's name
+---@field token integer the fencing token, which is above those of all earlier
+--- holders
 ---@field verbs table<string, string> the names of the service's handlers
 ---@field renewal raft.Call
 local Lock = {}
@@ -44,11 +45,13 @@ end
 
 ---@class raft.client.LockOptions
 ---@field ttl string? how long the lock outlasts its holder; default "10s"
----@field wait string? how long to wait for the lock; default: without end
----@field owner string? what others see as the holder
----@field count integer? how many may hold the lock at once; default 1
----@field election boolean? true: campaigns in raft.services.election
----@field timeout string? of each request
+---@field wait string? how long to wait for the lock; default "3650d"
+---@field owner string? what others see as the holder; default ""
+---@field count integer? how many may hold the lock at once, as a semaphore;
+--- default 1
+---@field election boolean? campaigns in raft.services.election instead. An
+--- election has no 'count'; default false
+---@field timeout string? the timeout of each request; default: the client's
 
 local LOCK = {
   count = { "whole", min = 1, default = 1 },
@@ -60,7 +63,7 @@ local LOCK = {
 }
 
 --- Returns how long the lock is still surely held, in seconds.
----@return number
+---@return number seconds
 function Lock:left()
   return renewal.left(self)
 end
@@ -73,7 +76,7 @@ end
 
 --- Stops renewing the lock, and gives it back.
 ---@return any ok nil: the cluster was not told, so the lock expires
----@return any was_held on failure: the error message
+---@return any was_held whether it was still held; on failure: the error message
 ---@return string? code
 function Lock:release()
   self.ends = 0
@@ -176,11 +179,12 @@ function lock.start(client, name, given, on_held, tasks)
   end)
 end
 
---- Waits for a lock, which then renews itself while the client's loop runs.
+--- Waits for a lock of raft.services.lock. The lock then renews itself, but
+--- only while the client's loop runs. See docs/services/lock.md#hold-a-lock.
 ---@param client raft.Client
----@param name string
+---@param name string the lock's name
 ---@param given raft.client.LockOptions?
----@return raft.Lock?
+---@return raft.Lock? lock
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
 function lock.acquire(client, name, given)

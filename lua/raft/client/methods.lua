@@ -10,15 +10,20 @@ local options = require("raft.support.options")
 local methods = {}
 
 ---@class raft.client.Options
----@field [integer] string addresses of members: "host:port", or several in
---- one text, as for --to
----@field timeout string? how long a request may take; default "5s"
----@field poll raft.client.Poll? lets calls suspend the coroutines of another
---- scheduler
----@field retry string? pause between two attempts; default "10ms"
----@field session boolean? default true; false: a command that is sent again
---- may be applied twice
----@field tls string? a folder of certificates, or one certificate in it
+---@field [integer] string addresses of members: "host:port", or several with
+--- commas. One host name may have the addresses of all members. The client then
+--- tries the next if a member is silent or knows no leader; default: required
+---@field timeout string? how long a call without its own timeout may take;
+--- default "5s"
+---@field poll raft.client.Poll? a function that waits for a descriptor, so that
+--- calls suspend the coroutines of cqueues or luv. See
+--- docs/embedding.md#straight-line-calls.
+---@field retry string? the pause before the first retry. Later pauses are
+--- longer; default "10ms"
+---@field session boolean? commands are applied exactly once. With false, a
+--- command that is sent again may be applied twice; default true
+---@field tls string? a folder of certificates, or one certificate in it. See
+--- docs/secure.md#the-folder.
 
 methods.CLIENT = {
   deadline = { alias = "timeout" },
@@ -30,12 +35,17 @@ methods.CLIENT = {
   tls = { "path" },
 }
 
+--- If you repeat a call with the same 'key', give it 'wait' both times or
+--- neither. A mixture fails with 'conflict'.
 ---@class raft.client.ProposeOptions
----@field timeout string? how long the command may take: "5s"
+---@field timeout string? how long the command may take; default: the client's
 ---@field wait string? how long a command of a service may wait until it is
---- ready (docs/services.md); the timeout counts on top
----@field key string? an idempotency key, which replaces the session
----@field index boolean? also returns a log index at or after the command
+--- ready, see docs/services.md#commands-that-wait. The timeout counts on top.
+---@field key string? an idempotency key in place of the session, so that
+--- another process can repeat the call. With 'wait' it has at most 240 bytes.
+--- See docs/protocol.md#idempotency-keys.
+---@field index boolean? the third result gets a log index at or after the
+--- command, for later stale reads. This costs two more requests; default false
 
 local PROPOSE = {
   index = { "boolean" },
@@ -46,14 +56,14 @@ local PROPOSE = {
 }
 
 ---@class raft.client.QueryOptions
----@field timeout string?
----@field read string? "linear" (default), "lease", "follower" or "stale": see
---- docs/reads.md
+---@field timeout string? how long the query may take; default: the client's
+---@field read string? the kind of read: "linear", "lease", "follower" or
+--- "stale". See docs/reads.md; default "linear"
 ---@field max_age string? with "stale": the state must not be older than this
 ---@field index integer? with "stale": the member must have applied the log up
 --- to this index
----@field wait string? how long the query may wait (docs/machines.md); the
---- timeout counts on top
+---@field wait string? how long the query may wait, see
+--- docs/machines.md#waiting-queries. The timeout counts on top.
 
 local QUERY = {
   deadline = { alias = "timeout" },
@@ -66,8 +76,8 @@ local QUERY = {
 }
 
 ---@class raft.client.StatusOptions
----@field timeout string?
----@field state_hash boolean? adds a hash of the machine's state
+---@field timeout string? how long to wait; default: the client's
+---@field state_hash boolean? adds a hash of the machine's state; default false
 
 local STATUS = {
   deadline = { alias = "timeout" },

@@ -13,13 +13,15 @@ local steps = require("raft.client.steps")
 local mirror = {}
 
 ---@class raft.client.MirrorOptions
----@field timeout string? of each request, on top of its wait
+---@field timeout string? the timeout of each request, on top of its wait;
+--- default: the client's
 ---@field on_contact fun(has_contact: boolean, message: string?, code: string?)?
+--- is called when the mirror loses the cluster, and when it finds it again
 
 ---@class raft.client.MirrorItem
----@field value any
----@field revision integer
----@field lease string?
+---@field value any the key's value
+---@field revision integer the revision of its last change
+---@field lease string? the id of the lease with which the key ends
 
 --- Gets all items by key, and the changed ones; false stands for a deletion.
 ---@alias raft.client.OnMirror fun(items: table<string, raft.client.MirrorItem>,

@@ -136,9 +136,12 @@ end
 local WAIT_US, WAIT_MIN_US = 30 * 1000 * 1000, 1000 * 1000
 
 ---@class raft.client.WatchOptions
----@field after string? a position; default: that of the topic's last event
----@field prefix string? only events whose value has a 'key' that begins so
----@field timeout string? of each request, on top of its wait
+---@field after string? the watch begins after this position. "0-0" is before
+--- the first event; default: the topic's last event
+---@field prefix string? delivers only events whose value has a 'key' with this
+--- prefix
+---@field timeout string? the timeout of each request, on top of its wait;
+--- default: the client's
 ---@field on_contact fun(has_contact: boolean, message: string?, code: string?)?
 --- is called when the watch loses the cluster, and when it finds it again
 

@@ -9,10 +9,10 @@ local tasks = require("raft.client.task")
 local store = {}
 
 --- Gets a lease of raft.services.store, which then renews itself while the
--- client's loop runs.
+--- client's loop runs. See docs/services/store.md#leases.
 ---@param client raft.Client
 ---@param given raft.client.LeaseOptions?
----@return raft.Lease?
+---@return raft.Lease? lease
 ---@return string? message
 ---@return string? code
 function store.lease(client, given)
@@ -21,13 +21,15 @@ function store.lease(client, given)
   return made, message, code
 end
 
---- Keeps a copy of the keys with a prefix while the client's loop runs. Calls
--- fn(items, changes) when it is complete, and after each change.
+--- Keeps a copy of the store's keys with a prefix while the client's loop runs.
+--- Calls fn(items, changes) when the copy is complete, and after each change.
+--- See docs/services/store.md#mirror-a-prefix.
 ---@param client raft.Client
----@param prefix string
+---@param prefix string the beginning of the keys
 ---@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
----@param fn raft.client.OnMirror?
----@return raft.Call
+---@param fn raft.client.OnMirror? gets all items by key, and the changed ones.
+--- In 'changes', a deleted key is false; default: required
+---@return raft.Call call
 function store.mirror(client, prefix, given, fn)
   tasks.check_client(client, "mirror")
   return tasks.start(client, nil, mirror.steps(prefix, given, fn))

@@ -8,17 +8,20 @@ local options = require "raft.support.options"
 local timers = {}
 
 ---@class raft.client.Timers
----@field kind string? default: all kinds
----@field key string|number|nil default: all keys
----@field limit integer? for client:failed_timers; default 1000
----@field timeout string? for each request
+---@field kind string? selects the timers of this kind. client:drop_timers
+--- requires it; default: all kinds
+---@field key string|number|nil selects the timers with this key; default: all
+--- keys
+---@field limit integer? only for client:failed_timers: the most timers to list;
+--- default 1000
+---@field timeout string? the timeout of each request; default: the client's
 
 ---@class raft.client.FailedTimer
----@field kind string
----@field key string|number|nil
----@field error string
+---@field kind string the timer's kind
+---@field key string|number|nil the timer's key
+---@field error string what its handler has raised or refused with
 ---@field index integer the entry in which it has failed last
----@field time integer of that entry
+---@field time integer the time of that entry, in microseconds since 1970
 
 local KIND, KEY, TIMEOUT = { "string" }, { "any" }, { "duration", min = 1 }
 local LIST = { kind = KIND, key = KEY, timeout = TIMEOUT,
@@ -67,6 +70,7 @@ local function change(client, verb, o, sums)
 end
 
 --- client:failed_timers: lists the failed timers of a service, oldest first.
+--- See docs/services.md#a-timer-that-fails.
 ---@param client raft.Client
 ---@param given raft.client.Timers?
 ---@return true?
@@ -93,8 +97,8 @@ end
 ---@param client raft.Client
 ---@param given raft.client.Timers?
 ---@return true?
----@return any result how many ran ('count'), and how many of them have 'failed'
---- again; on failure: the error message
+---@return any result its 'count' says how many ran, and its 'failed' how many
+--- of them have failed again; on failure: the error message
 ---@return string? code
 ---@return table? detail
 function timers.retry(client, given)
@@ -106,7 +110,8 @@ end
 ---@param client raft.Client
 ---@param given raft.client.Timers
 ---@return true?
----@return any result their 'count'; on failure: the error message
+---@return any result its 'count' says how many were removed; on failure: the
+--- error message
 ---@return string? code
 ---@return table? detail
 function timers.drop(client, given)

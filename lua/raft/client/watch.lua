@@ -8,20 +8,22 @@ local tasks = require("raft.client.task")
 local watch = {}
 
 ---@class raft.client.Event
----@field position string
----@field index integer
----@field value any
+---@field position string the value of the option 'after' that continues a watch
+--- behind this event
+---@field index integer the log entry that has published the event
+---@field value any what the service has published
 
 ---@alias raft.client.OnEvent fun(event: raft.client.Event): any
 
 --- Calls fn(event) for each event of a topic, once and in order, while the
--- client's loop runs. The call ends only when it is cancelled, or with an error
--- that no retry cures, such as position_lost.
+--- client's loop runs. The call ends only when it is cancelled, or with an
+--- error that no retry cures, such as position_lost. See
+--- docs/services.md#events.
 ---@param client raft.Client
----@param topic string
+---@param topic string a topic of the service
 ---@param given raft.client.WatchOptions|function|nil
----@param fn raft.client.OnEvent?
----@return raft.Call
+---@param fn raft.client.OnEvent? receives each event; default: required
+---@return raft.Call call
 function watch.start(client, topic, given, fn)
   tasks.check_client(client, "watch")
   return tasks.start(client, nil, steps.of_watch(topic, given, fn))

@@ -4,7 +4,21 @@
 -- atomic.lua - tells a user's editor what require "raft.atomic" returns. That
 -- module has no file: raft/machine/atomic.lua makes it for each machine.
 
----@type raft.atomic
+-- luacheck: no unused
+
+---@class raft.atomic
 local atomic = {}
+
+--- At the top of a file, sets how many steps each call of this version may
+--- take. Without that, the limit is 10,000,000.
+---
+--- In a handler, allows this call at most so many more steps. That never raises
+--- the limit.
+---@param steps integer from 1 to 1,000,000,000
+function atomic.limit(steps) end
+
+--- Returns how many steps the running handler has taken so far.
+---@return integer steps
+function atomic.steps() end
 
 return atomic

@@ -43,14 +43,3 @@
 
 ---@class raft.service.NoMethods
 ---@field [string] any|fun(self: "no such method"|raft.service.Self, ...): ...
-
--- raft/ordered.lua is frozen, so it cannot name its own type.
----@class raft.ordered
----@field compact fun(t: table?): table a compact map, for very many keys
----@field count fun(t: table|userdata, kind: type?): integer counts the keys
----@field keys fun(t: table): any[] the keys in order
----@field less fun(a: any, b: any): boolean whether key a sorts before key b
----@field next fun(t: table, key: any?): any, any like next, in key order
----@field pairs fun(t: table): function, any, any like pairs, in key order
----@field previous fun(map: table, key: any?): any, any of a compact map
----@field sort fun(list: any[], less: (fun(a: any, b: any): boolean)?) is stable

@@ -156,17 +156,14 @@ end
 
 ---@param loader raft.machine.Loader
 ---@param in_c table
----@return raft.atomic
+---@return table module which editor/atomic.lua describes
 local function new_module(loader, in_c)
-  ---@class raft.atomic
   local module = { _call = in_c.call } -- for raft/service/attempts.lua
 
   function module._describe(raised)
     return error_text.text(raised, loader.tostring)
   end
 
-  --- While the file loads: sets how many steps each call may take. In a
-  --- handler: lets this call take at most so many more.
   ---@param steps integer
   function module.limit(steps)
     if type(steps) ~= "number" or steps % 1 ~= 0 or steps < 1
@@ -182,7 +179,6 @@ local function new_module(loader, in_c)
     end
   end
 
-  --- Returns how many steps the running handler has taken so far.
   ---@return integer
   function module.steps()
     return in_c.used() or 0

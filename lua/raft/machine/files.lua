@@ -100,7 +100,7 @@ end
 ---@param name string a module name ("raft.kv", "shop.orders") or a path
 --- ("machines/kv.lua")
 ---@param templates string where to search modules, as in package.path
----@return string? path
+---@return string? path the path of the file
 ---@return string? message
 function files.find(name, templates)
   if files.is_path(name) then

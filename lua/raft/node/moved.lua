@@ -25,7 +25,8 @@ local PAUSE_US, ANSWER_US = 100 * 1000, 1000 * 1000
 
 ---@class raft.move.Options
 ---@field dir string the directory of a stopped member
----@field addresses string|table<integer, string> "1=host:port,2=host:port"
+---@field addresses string|table<integer, string> the new addresses:
+--- "1=host:port,2=host:port"
 
 local MOVE = {
   addresses = { "members", required = true },
@@ -82,11 +83,11 @@ end
 
 --- raft.move: stores new member addresses in the directory of a stopped member.
 --- They replace the addresses of any earlier call that the cluster has not
---- committed yet.
+--- committed yet. See docs/membership.md#addresses-change.
 ---@param given raft.move.Options
 ---@return true?
 ---@return string? message
----@return string? code "locked": the member runs; also "invalid", "io", …
+---@return string? code such as "locked" if the member runs, "invalid" or "io"
 ---@return table? detail 'missing_dir' is set if the directory does not exist
 function moved.move(given)
   local o = options.check("raft.move", given, MOVE)

@@ -8,54 +8,68 @@ local schemas = {}
 
 ---@class raft.node.Options
 ---@field dir string the directory that raft.init made
----@field machine string? module name or Lua file of the state machine's first
---- version; optional once the log contains the machine's code
----@field upgrade boolean? for development: upgrades the cluster to the code in
---- 'machine' if that differs from the active version
----@field repair integer? number of a machine version that cannot start; the
---- file in 'machine' runs in its place
----@field machine_options any? passed to the machine's new()
----@field listen string? "host:port"; default: the member's own address
----@field http string? "host:port" of an additional port, for HTTP only
----@field http_hosts string? extra allowed Host headers: "a.example,b"
----@field http_token_file string? a file with a token for /metrics and the live
---- page
----@field tls string? a folder of certificates, see docs/secure.md
----@field tls_allow_plain boolean? also accepts members and clients without TLS
+---@field machine string? the machine's first version: a module name or a Lua
+--- file. It is not needed once the log has a version, see docs/upgrade.md.
+---@field upgrade boolean? for development: proposes an upgrade to 'machine' if
+--- that code is new, see docs/upgrade.md#starting-a-member. Unlike with `serve
+--- --upgrade`, the member serves clients meanwhile; default false
+---@field repair integer? the number of a version whose code stops the member.
+--- The file in 'machine' runs in its place.
+---@field machine_options any? the argument of the machine's 'new'
+---@field listen string? the address to listen at: "host:port"; default: the
+--- member's own address
+---@field http string? a further address to listen at, for HTTP only
+---@field http_hosts string? further names that HTTP clients use for this
+--- member: "a.example,b.example"
+---@field http_token_file string? with 'tls': a file with a token that opens
+--- /metrics and the live page
+---@field tls string? a folder of certificates, or one certificate in it. See
+--- docs/secure.md.
+---@field tls_allow_plain boolean? with 'tls': also accepts members and clients
+--- without TLS; default false
 ---@field insecure boolean? allows an address that other computers can reach,
---- although connections are not authenticated
----@field sandbox boolean? default true; false: the machine gets the plain
---- libraries of Lua
----@field memory string|integer? limit for the machine: "1GiB"
----@field instructions integer? limit for one call of the machine
----@field limits table<string, string|integer>? overrides limits by name, such
---- as { entry_bytes = "64KiB" }; see docs/limits.md
----@field heartbeat string? default "50ms"
----@field election_timeout string? default: at least "250ms", adapted to
---- measured round trips
+--- although connections are not authenticated; default false
+---@field sandbox boolean? whether the machine runs in the sandbox, see
+--- docs/reference/machines.md#what-the-sandbox-changes; default true
+---@field memory string|integer? the limit of the machine's memory; default
+--- "1GiB"
+---@field instructions integer? the limit of Lua instructions for one call of
+--- the machine. Handlers under raft.atomic count steps instead.
+---@field limits table<string, string|integer>? limits by name, such as {
+--- entry_bytes = "64KiB" }. See docs/reference/limits.md.
+---@field heartbeat string? the time between two heartbeats of the leader;
+--- default "50ms"
+---@field election_timeout string? how long the leader may be silent before an
+--- election. If you set it, no timeout adapts to round trips, see
+--- docs/timing.md#timeouts; default "250ms", or more on slow links
 ---@field election_spread string? the longest random time that is added to the
 --- election timeout; default "250ms"
 ---@field check_quorum string? a leader steps down if no majority has answered
 --- for this long; default "500ms"
 ---@field idle_after string? a leader that has no work for this long slows its
---- heartbeats; "0s": never; for the default see docs/timing.md
----@field on_log fun(record: raft.node.Record)?
----@field on_leadership fun(is_leader: boolean, term: integer)? is called by
---- node:step when this member has gained or lost the leadership of 'term'
+--- heartbeats, and "0s" turns that off. See docs/timing.md#idle-clusters;
+--- default "5s", or "0s" if you set another timing
+---@field on_log fun(record: raft.node.Record)? receives the member's log
+--- records, inside node:step and node:run
+---@field on_leadership fun(is_leader: boolean, term: integer)? hears when this
+--- member has gained or lost the leadership. See
+--- docs/embedding.md#use-your-own-member.
 ---@field level string? which records on_log gets: "none", "error", "warn",
---- "info" (default), "debug" or "wire"
----@field format integer? the stored format; 1 stays readable by older builds; 2
---- lets a new cluster use format 2 before all members have connected
+--- "info", "debug" or "wire"; default "info"
+---@field format integer? the stored format. With 1, a cluster in format 1 stays
+--- in it. With 2, a new cluster uses format 2 even if members are absent;
+--- default: 2, once all members have connected
 ---@field hold_features boolean? the cluster begins to use no new feature, so
---- that its members can return to their previous luaraft
+--- that its members can return to their previous luaraft; default false
 ---@field replace_state boolean? discards the machine's state, and gets the
---- leader's state
----@field mixed_vm boolean? for tests: accepts members on other Lua versions
----@field hold_unsynced boolean? for tests: a kill loses unsynced writes
----@field bug string? a deliberate bug to switch on, see support/bug.lua
----@field awaits_upgrade boolean? with 'upgrade': clients are refused until
---- node:step has done that upgrade
----@field is_controlled boolean? raft.chaos controls the member through stdin
+--- leader's state; default false
+---@field mixed_vm boolean? not public: accepts members on other Lua versions
+---@field hold_unsynced boolean? not public: a kill loses unsynced writes
+---@field bug string? not public: a deliberate bug, see support/bug.lua
+---@field awaits_upgrade boolean? not public: with 'upgrade', clients are
+--- refused until node:step has done that upgrade
+---@field is_controlled boolean? not public: raft.chaos controls the member
+--- through stdin
 ---@field addresses string|table? where members are now, if the addresses in
 --- the log are outdated: "2=host:port"
 
@@ -96,13 +110,15 @@ for name, rule in pairs(bounds.TIMINGS) do
 end
 
 ---@class raft.init.Options
----@field id integer from 1
+---@field id integer the id of this member, from 1
 ---@field dir string a directory that is empty or does not exist
----@field members string|table<integer, string> "1=host:port,2=host:port" or
---- { [1] = "host:port", [2] = "host:port" }; the same for every member
+---@field members string|table<integer, string> all members:
+--- "1=host:port,2=host:port" or { [1] = "host:port", [2] = "host:port" }. Give
+--- every member the same list.
 ---@field name string? name of the cluster, the same for every member; default
 --- "raft"
----@field limits table<string, string|integer>? as for raft.node
+---@field limits table<string, string|integer>? limits as for raft.node. They
+--- apply to the first log files.
 
 schemas.INIT = {
   dir = { "path", required = true },

@@ -48,7 +48,7 @@ local function assign(record, fields)
   return record
 end
 
---- Returns a copy of a record.
+--- Returns a copy of a record, or nil.
 ---@param ... any the key
 ---@return table?
 function Collection:get(...)
@@ -56,8 +56,8 @@ function Collection:get(...)
 end
 
 --- Adds or replaces a record.
----@param record table
----@return table stored with its id, and without null
+---@param record table replaces the one with the same key
+---@return table stored the record with its id, and without null fields
 function Collection:put(record)
   running.check_writing "put"
   local new = assign({}, record)
@@ -70,8 +70,8 @@ function Collection:put(record)
 end
 
 --- Sets some fields of a record.
----@param ... any the key, then a table of fields; raft.null removes a field
----@return table? stored nil: there is no such record
+---@param ... any the key, then a table of fields. raft.null removes a field
+---@return table? stored the record, or nil if there is none
 function Collection:update(...)
   running.check_writing "update"
   local row = row_of(self, select("#", ...) - 1, ...)
@@ -99,9 +99,9 @@ function Collection:delete(...)
 end
 
 --- Selects the records with these values in the first fields of an index.
----@param name string of the index, or "key"
----@param ... any
----@return raft.records.Selection
+---@param name string the index's name, or "key"
+---@param ... any the values
+---@return raft.records.Selection selection
 function Collection:by(name, ...)
   local index, map, count = self.indexes[name], self.entries, select("#", ...)
   if name == "key" then
@@ -117,18 +117,21 @@ function Collection:by(name, ...)
     Selection)
 end
 
+--- Like selection:range, for all records in the order of their keys.
 ---@param options raft.records.Options?
 ---@return fun(): table?
 function Collection:range(options)
   return self:by("key"):range(options)
 end
 
+--- Like selection:first, for all records.
 ---@param options raft.records.Options?
 ---@return table?
 function Collection:first(options)
   return self:by("key"):first(options)
 end
 
+--- Like selection:count. Without options it takes constant time.
 ---@param options raft.records.Options?
 ---@return integer
 function Collection:count(options)
@@ -138,6 +141,7 @@ function Collection:count(options)
   return self:by("key"):count(options)
 end
 
+--- Like selection:page, for all records.
 ---@param options raft.records.Options?
 ---@return { records: table[], cursor: string? }
 function Collection:page(options)

@@ -9,8 +9,11 @@ local definition = {}
 local FIELDS_MAX = 8 -- so that a full page and its cursor fit into an answer
 
 ---@class raft.records.Definition
----@field key string[]? default: a running number in the field 'id'
----@field indexes table<string, table>? lists of fields, with 'unique', 'where'
+---@field key string[]? the fields that identify a record; default: a running
+--- number in the field 'id'
+---@field indexes table<string, table>? by name, the fields to sort by, as in {
+--- "item", "-price" }. For 'unique' and 'where', see
+--- docs/records.md#define-a-collection.
 
 ---@class raft.records.Index the key of a collection is one too
 ---@field fields string[]

@@ -21,13 +21,13 @@ local Selection = {}
 Selection.__index = Selection
 
 ---@class raft.records.Options
----@field min any?
----@field max any?
----@field above any?
----@field below any?
----@field reverse boolean?
----@field cursor string?
----@field limit integer? only for a page
+---@field min any? an inclusive lower bound on the index's next field
+---@field max any? an inclusive upper bound on that field
+---@field above any? an exclusive lower bound on that field
+---@field below any? an exclusive upper bound on that field
+---@field reverse boolean? begins at the end; default false
+---@field cursor string? continues after the page that has returned it
+---@field limit integer? only for a page: from 1 to 1000 records; default 50
 
 local LIMIT, LIMIT_MAX = 50, 1000
 local OPTIONS = { min = true, max = true, above = true, below = true,
@@ -131,12 +131,14 @@ function Selection:range(options)
   end
 end
 
+--- Returns a copy of the first record, or nil.
 ---@param options raft.records.Options?
 ---@return table?
 function Selection:first(options)
   return self:range(options)()
 end
 
+--- Counts the records, one by one.
 ---@param options raft.records.Options?
 ---@return integer
 function Selection:count(options)

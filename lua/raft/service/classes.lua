@@ -16,11 +16,11 @@ local classes = {
 }
 
 --- Names a class, so that the objects which have it as their metatable keep it
--- in snapshots and upgrades.
+--- in snapshots and upgrades. Call it at the top of a file.
 ---@generic T: table
----@param name string
----@param class T
----@return T class
+---@param name string snapshots store this name, so keep it
+---@param class T the metatable
+---@return T class the same table
 function classes.add(name, class)
   if type(name) ~= "string" or type(class) ~= "table" then
     error("service.class: expected a name and a table, got " .. type(name)

@@ -32,8 +32,9 @@ local retry_of = {} -- by guard
 
 --- Lets the refusal 'not_ready' of a guard say when to try again.
 ---@param guard function such as Part.ready.NAME
----@param estimate fun(self: raft.Service, ...): number? gets the arguments of
---- the command, only reads, and returns microseconds
+---@param estimate fun(self: raft.Service, ...): number? # gets the guard's
+--- arguments, and only reads. It returns the microseconds until a retry, or
+--- nil. See docs/services/queue.md#rates.
 function dispatch.add_retry(guard, estimate)
   if type(guard) ~= "function" or type(estimate) ~= "function" then
     error("service.retry_after: expected a guard and a function", 2)

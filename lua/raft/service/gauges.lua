@@ -19,7 +19,7 @@ local of_part = {} -- lists of { name, count }
 --- Reports a number as the status key service_NAME and the metric
 -- raft_service_NAME. The numbers of parts that use one name are added up.
 ---@param part raft.Service
----@param name "dead_jobs"|"jobs"|"keys"|"leases"|"locks"
+---@param name "dead_jobs"|"jobs"|"keys"|"leases"|"locks" the gauge
 ---@param count fun(self: raft.Service): integer each member calls it once a
 --- second, so it must be quick, and must only read
 function gauges.add(part, name, count)

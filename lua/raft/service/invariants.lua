@@ -11,9 +11,10 @@ local invariants = {}
 
 local of_part = {} -- lists of { name, check }
 
---- States something that is true of the state after every entry.
+--- States something that is true of the state after every entry. Call it at the
+--- top of a file. See docs/debugging.md#invariants.
 ---@param part raft.Service
----@param name string
+---@param name string names the invariant in reports
 ---@param check fun(self: raft.Service): boolean?, string? returns false or
 --- raises an error if the state is wrong
 function invariants.add(part, name, check)

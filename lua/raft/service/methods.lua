@@ -21,8 +21,8 @@ local IS_KEY = { ["nil"] = true, number = true, string = true } -- of a timer
 
 --- Refuses the command unless 'count' further timers fit within the limit. A
 -- command that sets several timers calls this before it changes anything.
----@param count integer
----@param kind string? of those timers, which may then use its reserve
+---@param count integer how many timers it will set
+---@param kind string? their kind, which may then use its reserve
 function Service:check_timers(count, kind)
   local own = self._service
   local used = timers.count_used(own.timers)
@@ -54,8 +54,9 @@ local function key_of(self, method, kind, key)
   return key
 end
 
---- Calls timer[kind](self, key) after a duration of steady time. Replaces the
--- timer with the same kind and key.
+--- Sets a timer, which calls `S.timer:KIND(key)` after a duration of steady
+--- time. It replaces the timer with the same kind and key. A timer is late by
+--- about 20 ms and two commits, plus any time without a leader.
 ---@param duration string|number such as "30s", or microseconds
 ---@param kind string
 ---@param key string|number|nil
@@ -64,7 +65,9 @@ function Service:after(duration, kind, key)
     key_of(self, "after", kind, key))
 end
 
---- Like after, but at a time of the leader's wall clock: not for leases.
+--- Like self:after, but at a time of the leader's wall clock: not for leases.
+--- The timer may notice a jump of that clock only after a minute, and may run
+--- after the first reads. So let questions compare with self:time.
 ---@param time number microseconds since 1970
 ---@param kind string
 ---@param key string|number|nil
@@ -85,7 +88,7 @@ end
 --- Returns the time of the entry, or in a question that of the last entry.
 ---@param _ raft.service.Methods
 ---@param later string|number|nil a duration to add
----@return integer microseconds since 1970
+---@return integer time microseconds since 1970
 function Service.time(_, later)
   local time = running.time or error(running.NO_TIME, 0)
   if later then
@@ -96,14 +99,16 @@ end
 
 --- Returns the name in the certificate of the client that has sent the call.
 ---@param _ raft.service.Methods
----@return string?
+---@return string? name nil without a certificate, so always nil without TLS
 function Service.caller(_)
   return running.caller
 end
 
---- Returns a number above all that this counter has returned. It is at least
--- the time in milliseconds, so that it normally still grows after a restore.
----@param counter string? keeps busy users from pushing others ahead of the time
+--- Returns a fencing token: a number above all that this counter has returned.
+--- It is at least the time in milliseconds, so that it normally still grows
+--- after a restore. See docs/services/lock.md#hold-a-lock.
+---@param counter string? names a separate counter. A busy counter runs ahead of
+--- the time, but does not push the others.
 ---@return integer
 function Service:token(counter)
   local tokens, time = self._service.tokens, running.entry_for("token").time
@@ -116,7 +121,7 @@ function Service:token(counter)
   return token
 end
 
---- Wakes the questions and commands that wait for a topic.
+--- Runs the questions and guards that wait for a topic again.
 ---@param _ raft.service.Methods
 ---@param topic string
 function Service.wake(_, topic)
@@ -135,7 +140,7 @@ end
 
 --- Stores a copy of a value as the next event of a topic, and wakes the topic.
 ---@param topic string
----@param value any
+---@param value any the event, of at most 256 KiB
 function Service:publish(topic, value)
   local own = self._service
   topics.publish(own.topics, values.text(topic, "topic"), value,
@@ -150,11 +155,11 @@ function Service:position(topic)
   return topics.position(self._service.topics, values.text(topic, "topic"))
 end
 
---- Ends the call; the client gets the code and the message. Changes that the
--- command has already made stay, unless the machine requires raft.atomic.
+--- Ends the call. The client gets the code and the message. Changes that the
+--- command has already made stay, unless the machine requires raft.atomic.
 ---@param _ raft.service.Methods
----@param code string lower-case letters, digits and underscores
----@param message string?
+---@param code string a lower-case letter, then such letters, digits and "_"
+---@param message string? says why; default: the code
 function Service.refuse(_, code, message)
   if type(code) ~= "string" or not code:find "^[a-z][a-z0-9_]*$" then
     error('refuse: expected a code such as "sold_out", got '

@@ -39,9 +39,9 @@ function option.keep(class, given)
   end
 end
 
---- Returns a copy of one machine option, or of all.
+--- Returns a copy of one machine option that is in force, or of all.
 ---@param self raft.Service
----@param name string? nil: all options
+---@param name string? the option's name; default: all options
 ---@return any value nil if it is not given, or null
 function option.get(self, name)
   local known = type(self) == "table" and kept[self._parts]

@@ -49,9 +49,9 @@ local LAYOUT = 3
 local accounts_of = {} -- by part: { name, count }
 
 --- Gives a part an account, in which its handlers count the bytes that they
--- store.
+--- store. See docs/reference/services.md#limits.
 ---@param part raft.Service
----@param name string
+---@param name string the account's name
 ---@param count fun(self: raft.Service): integer counts all its bytes anew
 function state.add_account(part, name, count)
   accounts_of[part] = accounts_of[part] or {}
@@ -71,7 +71,7 @@ end
 --- Returns a compact map of a part, which takes no name among the fields. The
 -- part's init should ask for it too: a question or a guard cannot add it.
 ---@param self raft.Service
----@param name string
+---@param name string the map's name
 ---@return table
 function state.map(self, name)
   local maps = self._service.maps
@@ -152,7 +152,7 @@ end
 
 --- Counts the bytes of one account anew.
 ---@param self raft.Service
----@param name string
+---@param name string the account's name
 function state.recount(self, name)
   running.check_writing "recount"
   local own = self._service

@@ -119,7 +119,7 @@ function topics.position(self, topic)
   return position_of(counters.last, counters.time)
 end
 
---- Returns the bytes that an event counts, or refuses it as too large.
+--- Returns the bytes that an event counts. Refuses over 256 KiB as too_large.
 ---@param value any
 ---@return integer
 function topics.check(value)

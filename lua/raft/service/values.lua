@@ -38,7 +38,7 @@ values.invalid = invalid
 local may_cache = not require("raft").atomic
 local last_text, last_us = "0s", 0
 
---- Converts a duration to microseconds, or refuses the call.
+--- Converts a duration to microseconds, or refuses the call as 'invalid'.
 ---@param duration string|number such as "30s", or microseconds
 ---@return integer
 function values.duration(duration)
@@ -67,9 +67,9 @@ function values.bytes(size, noun)
   return values.whole(units.read(size, units.SIZES) or size, noun)
 end
 
---- Returns a string, and refuses the call for any other value.
+--- Returns a string, and refuses any other value as 'invalid'.
 ---@param value any
----@param noun string for the message: "name"
+---@param noun string
 ---@return string
 function values.text(value, noun)
   if type(value) ~= "string" then
@@ -78,9 +78,10 @@ function values.text(value, noun)
   return value
 end
 
---- Returns a whole number from 0, and refuses the call for any other value.
+--- Returns a whole number from 0 to 2^52 - 1. Refuses any other value as
+--- 'invalid', also a negative number.
 ---@param value any
----@param noun string for the message: "count"
+---@param noun string
 ---@return integer
 function values.whole(value, noun)
   if type(value) ~= "number" or value % 1 ~= 0 or value < 0
@@ -113,10 +114,10 @@ function values.has_any(...)
   return false
 end
 
---- Returns a table of options, and refuses the call if it has an unknown one.
----@param given any nil stands for no options
----@param known table<string, true>
----@return table options without those that are null
+--- Returns a table of options. Refuses an unknown option as 'invalid'.
+---@param given any the client's table, or nil for no options
+---@param known table<string, true> a set, not a list: { ttl = true }
+---@return table options a copy, without the options that are null
 function values.options(given, known)
   local options = {}
   if given ~= nil and type(given) ~= "table" then
@@ -196,8 +197,8 @@ local function size_of(value, depth)
   return size
 end
 
---- Returns the bytes of an encoded value; never too few. Refuses the call if
--- the value is nested too deeply to be stored and returned.
+--- Returns the bytes of an encoded value, and never too few. Refuses more than
+--- 32 nested tables as too_large.
 ---@param value any
 ---@return integer
 function values.size(value)

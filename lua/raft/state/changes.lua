@@ -18,17 +18,17 @@ local changes = {}
 local SHOWN_KEYS = 20 -- a larger table shows only the keys that differ
 
 ---@class raft.state.Change
----@field index integer
----@field time string
----@field time_us integer microseconds since 1970
----@field kind "command"|"tick"|"upgrade"
----@field command any
+---@field index integer the index of the entry
+---@field time string its time, as text
+---@field time_us integer its time, in microseconds since 1970
+---@field kind "command"|"tick"|"upgrade" the kind of entry
+---@field command any the command, if the entry is one
 ---@field client string? the name in the client's certificate
----@field session integer?
+---@field session integer? the client's session
 ---@field error any? what the machine has raised or refused with
 ---@field version integer? the number of the version that an upgrade has begun
----@field before any nil: the path did not exist
----@field after any nil: the path exists no more
+---@field before any the old value, or nil if the path did not exist
+---@field after any the new value, or nil if the path exists no more
 ---@field committed boolean false: the entry is not known to be committed
 
 ---@return raft.state.Change

@@ -41,8 +41,9 @@ rehearsal.COMMANDS = 500 -- how many commands are compared by default
 local SHOWN = 10 -- maximum number of differences in a report
 
 ---@class raft.upgrade.Report
----@field machine string
----@field version integer number of the active version; 0: the log has none
+---@field machine string the new code's module or file
+---@field version integer the number of the active version, or 0 if the log has
+--- none
 ---@field first integer? the first entry whose answers were compared
 ---@field last integer the last entry
 ---@field commands integer how many commands were compared
@@ -56,17 +57,21 @@ local SHOWN = 10 -- maximum number of differences in a report
 --- the new code. The first of them is always among 'differences'.
 ---@field emptied string[]? the machine's fields that the conversion empties
 ---@field warnings raft.upgrade.Warning[]? Lua errors on the converted state
----@field losses { text: string, count: integer, is_doubt: true? }[]?
---- shared tables that the conversion splits, and metatables and constants that
---- it drops
----@field dropped_options string[]? see settings.lua
----@field kept_fields string[]? likewise
----@field left_fields string[]? likewise
+---@field losses { text: string, count: integer, is_doubt: true? }[]? shared
+--- tables that the conversion splits, and metatables and constants that it
+--- drops
+---@field dropped_options string[]? the options that the new version lacks
+---@field kept_fields string[]? fields that 'init' takes from the options, and
+--- that keep their old values. See docs/upgrade.md#options.
+---@field left_fields string[]? fields that seem renamed, but whose data
+--- 'migrate' has not moved
 ---@field reruns raft.upgrade.Reruns? failed timers that run again
----@field undone raft.upgrade.Undone[]? see undone.lua
----@field shared_differences string[]? see unshared.lua
----@field shared_unchecked string? likewise
----@field migrate_repeats boolean? only with the option repeats_migrate
+---@field undone raft.upgrade.Undone[]? failed calls whose changes raft.atomic
+--- would undo, see docs/atomic.md#add-it-to-a-running-cluster
+---@field shared_differences string[]? values that 'migrate' may have converted
+--- twice, see docs/upgrade.md#shared-tables
+---@field shared_unchecked string? why shared tables could not be checked
+---@field migrate_repeats boolean? not public: with the option repeats_migrate
 ---@field pause_us integer? how long the conversion of the final state took
 ---@field bytes integer? memory of the converted state
 ---@field takes_snapshots boolean? whether the new code has snapshot and restore

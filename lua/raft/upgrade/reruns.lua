@@ -13,7 +13,7 @@ local reruns = {}
 local NAMED_MAX = 10
 
 ---@class raft.upgrade.Reruns
----@field count integer
+---@field count integer how many failed timers would run again
 ---@field timers raft.client.FailedTimer[] the oldest of them
 
 -- Returns a field of raft.service.Timers, or nil.

@@ -26,11 +26,11 @@ local TICKS = 30
 ---@field client string?
 
 ---@class raft.upgrade.Warning
----@field text string
----@field file string?
----@field line integer?
----@field traceback string?
----@field count integer
+---@field text string the error
+---@field file string? the file that has raised it
+---@field line integer? the line in that file
+---@field traceback string? the calls that have led there
+---@field count integer how often it was raised
 ---@field index integer? the latest entry whose command raises this error
 ---@field command any that command
 

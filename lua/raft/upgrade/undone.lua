@@ -10,12 +10,12 @@ local version = require "raft.upgrade.version"
 local undone = {}
 
 ---@class raft.upgrade.Undone one way in which a handler fails
----@field text string
----@field file string?
----@field line integer?
----@field count integer
----@field indexes integer[] of the entries
----@field command any that of the first entry, unless it is a tick
+---@field text string what the handler has done
+---@field file string? the file in which it has failed
+---@field line integer? the line in that file
+---@field count integer how often it has failed in this way
+---@field indexes integer[] the indexes of those entries
+---@field command any the command of the first entry, unless that is a tick
 
 --- Watches a replay with the new code, if that adds raft.atomic or lowers its
 --- limit, and fills report.undone.

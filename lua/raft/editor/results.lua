@@ -1,0 +1,143 @@
+---@meta _
+-- SPDX-License-Identifier: MIT
+--
+-- results.lua - the fields of results, for editors and for the manual.
+
+--- A log record, which describes one event in the member.
+---@class raft.node.Record
+---@field wall integer wall time, in microseconds since 1970
+---@field time integer monotonic time, in microseconds
+---@field level string "error", "warn", "info", "debug" or "wire"
+---@field member integer the id of the member
+---@field group integer the number of the Raft group, which is 0
+---@field term integer the member's term
+---@field kind string the kind of event, such as "raft.role"
+---@field fields table its details, such as { from = "follower", to =
+--- "candidate" }
+---@field text string kind and fields in one line: "raft.role from=follower
+--- to=candidate"
+---@field json string the record as a JSON object
+
+---@class raft.admin.Members
+---@field index integer index of the log entry with this configuration
+---@field committed boolean whether that entry is committed
+---@field joint boolean joint consensus: old and new voters both vote
+---@field used integer the highest member id that was ever used
+---@field leader integer the id of the leader, or 0 if none is known
+---@field role string the role of the member that has answered
+---@field members table[] a raft.admin.Member for each member
+---@field changing boolean? leader only: a change is in progress
+---@field catching_up table[]? leader only: a raft.admin.CatchUp for each new
+--- member that is still receiving the log
+---@field id integer the id of the member that has answered
+---@field leader_address string? the address of the leader
+---@field lease_us integer the length of a lease in microseconds, or 0 if leases
+--- are off
+---@field drift_ppm integer the clock drift that leases allow for, in parts per
+--- million
+
+---@class raft.backup.Info
+---@field file string the backup's file
+---@field name string name of the cluster
+---@field cluster string id of the cluster
+---@field member integer id of the member that has written the state
+---@field index integer index of the last entry that the state contains
+---@field time_us integer time of the entry at 'index', in microseconds since
+--- 1970
+---@field machine_version integer? the number of the machine's version, unless
+--- the log had none yet
+---@field machine_hash string? the hash of that version
+---@field bytes integer the size of the backup
+---@field checksum string the checksum of the backup
+---@field dir string? only after a restore: the new directory. Then 'name',
+--- 'cluster' and 'member' describe the new cluster.
+
+--- One entry of the log.
+---@class raft.inspect.Entry
+---@field index integer its index
+---@field term integer its term
+---@field time integer its time, in microseconds since 1970
+---@field kind string such as "command" or "configuration"
+---@field session integer? the client's session
+---@field sequence integer? number of the command within the session
+---@field client string? the client's name. Only the first entry of a session
+--- has it.
+---@field key string? idempotency key
+---@field value any? what was proposed
+---@field members table[]? the members, if the entry is a configuration
+---@field bytes string? the encoded value, if this Lua version cannot represent
+--- it
+---@field stands boolean false: a leader replaced the entry by another one
+
+--- A leader adds what it knows of each other member, as in its status. See
+--- docs/reference/status.md.
+---@class raft.admin.Member
+---@field id integer the member's id
+---@field address string its address
+---@field voter boolean whether it votes
+---@field learner boolean whether it gets the log without a vote
+---@field outgoing boolean whether it is an old voter in joint consensus
+---@field match integer? leader only: the last index that it has replicated
+---@field lag integer? leader only: how many entries it is behind
+---@field silent boolean? leader only: the member does not answer
+---@field priority integer leadership moves to the voter with the highest
+--- priority
+
+---@class raft.admin.CatchUp
+---@field id integer the member's id
+---@field round integer the number of its round of catching up
+---@field match integer the index that it has reached
+---@field target integer the index that ends the round
+
+---@class raft.admin.Upgraded
+---@field number integer the number of the version in force
+---@field hash string the hash of that version
+---@field index integer the log index of that version
+---@field changed boolean false: this code was in force already
+---@field backup string? the file with the state before the upgrade
+---@field backup_index integer? the last entry that the backup covers
+---@field backup_error string? why the upgrade went on without a backup
+---@field emptied string[]? the machine's fields that have lost their contents
+---@field losses table[]? as in a raft.upgrade.Report
+---@field dropped_options string[]? as in a raft.upgrade.Report
+---@field kept_fields string[]? as in a raft.upgrade.Report
+---@field left_fields string[]? as in a raft.upgrade.Report
+---@field shared_differences string[]? as in a raft.upgrade.Report
+---@field shared_unchecked string? as in a raft.upgrade.Report
+
+---@class raft.inspect.Log
+---@field member integer the member's id
+---@field cluster_id string the cluster's id
+---@field incarnation_id string the random id of this directory
+---@field term integer the member's term
+---@field vote integer the member for which it has voted in that term, or 0
+---@field members table[] the members of the latest configuration
+---@field base integer the log holds the entries after this index
+---@field last integer the index of the last entry
+
+---@class raft.inspect.Segment
+---@field name string the file's name
+---@field size integer its size in bytes
+---@field batches integer how many batches it has. A batch is one write.
+---@field entries integer how many entries it has
+---@field first integer? the index of its first entry
+---@field last integer? the index of its last entry
+---@field first_term integer? the term of its first entry
+---@field last_term integer? the term of its last entry
+---@field end integer the offset at which its valid data stops
+---@field torn integer how many bytes of an incomplete write follow
+---@field message string? what is wrong with a damaged file
+---@field code string? the error code of that damage
+
+---@class raft.inspect.Snapshot
+---@field name string the file's name
+---@field index integer the last entry that it covers
+---@field term integer the term of that entry
+---@field time integer the time of that entry, in microseconds since 1970
+
+---@class raft.client.More
+---@field index integer? with the option 'index': a log index at or after the
+--- command. It is missing if no member tells it within 'timeout'.
+---@field age_us number? with the option 'wait': the microseconds since the
+--- successful attempt was sent. A lease counts from then, unless the call
+--- repeats an earlier one with the same 'key'.
