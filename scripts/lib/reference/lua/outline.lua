@@ -12,6 +12,10 @@
 -- The last form is a section with the class's comment and fields, if it names a
 -- class; 'is_options' adds a column of defaults. 'only' and 'without' select
 -- functions or fields. Any other class gets a section after its first use.
+-- 'level' is that of the heading. With 'is_index', the fields are modules and
+-- functions, and link to their pages. 'params' says how many of a function's
+-- parameters are public.
+--
 -- A function or a row whose text begins with "not public" is left out.
 
 local outline = {}
@@ -60,9 +64,10 @@ end
 local function functions_of(index, item)
   local file, wanted = item[1], item[2]
   local found = {}
-  for _, fn in ipairs(assert(index.functions[file], "no such file: " .. file)) do
+  for _, fn in ipairs(assert(index.functions[file], "no file " .. file)) do
     local prefix = fn.name:match "^(.*[.:])%a[%w_]*$"
-    if fn.name == wanted or prefix == wanted and is_public(fn.lines[1] or "") then
+    if fn.name == wanted
+       or prefix == wanted and is_public(fn.lines[1] or "") then
       found[#found + 1] = fn
     end
   end
@@ -109,7 +114,7 @@ local add_classes
 
 local function add_section(plan, page, item, level)
   local section = { heading = item.heading, level = level, text = item.text,
-    is_options = item.is_options, fields = {} }
+    is_options = item.is_options, is_index = item.is_index, fields = {} }
   local link = add(plan, page, section)
   if item.class then
     plan.classes[item.class] = link
@@ -117,6 +122,8 @@ local function add_section(plan, page, item, level)
       "")
     section.text = item.text
       or table.concat(plan.index.classes[item.class].lines, "\n")
+  end
+  if not item.is_index then
     add_classes(plan, page, section.fields, item.is_options)
   end
 end
@@ -142,27 +149,35 @@ function add_classes(plan, page, rows, is_input, owner)
   end
 end
 
-local function add_function(plan, page, fn, name)
-  local params = {}
-  for _, param in ipairs(fn.params) do
-    local is_receiver = param.name == "self" and name:find ":"
-    if is_public(param.text) and not is_receiver then
+local function add_function(plan, page, fn, item)
+  local name = (item.as or item[2]) .. fn.name:sub(#item[2] + 1)
+  local params, object = {}, name:match "^(.*):"
+  for i, param in ipairs(fn.params) do
+    local is_receiver = object and i == 1
+      and (param.name == "self" or param.name == "_" or param.name == object)
+    if is_public(param.text) and not is_receiver and i <= (item.params or i)
+    then
       params[#params + 1] = setmetatable(
         { name = param.name:gsub("^given$", "options") }, { __index = param })
     end
   end
   plan.functions[name] = add(plan, page,
     { heading = name, level = 2, fn = fn, params = params })
+  local module = name:match "([%w_]+)%.[%w_]+$"
+  if module and not plan.modules[module] then
+    plan.modules[module] = page.name .. ".md"
+  end
   add_classes(plan, page, params, true, name)
   add_classes(plan, page, fn.results, false, name)
 end
 
 ---@param index table from annotations.read
 ---@param pages table[]
----@return table plan 'sections' by page; links to 'functions' and 'classes'
+---@return table plan 'sections' by page; links to 'functions', 'classes' and
+--- 'modules'
 function outline.plan(index, pages)
   local plan = { index = index, sections = {}, functions = {}, classes = {},
-    is_taken = {} }
+    modules = {}, is_taken = {} }
   for _, page in ipairs(pages) do
     for _, item in ipairs(page) do
       if item.class then
@@ -174,11 +189,10 @@ function outline.plan(index, pages)
     plan.sections[page] = {}
     for _, item in ipairs(page) do
       if item.heading then
-        add_section(plan, page, item, 2)
+        add_section(plan, page, item, item.level or 2)
       else
         for _, fn in ipairs(functions_of(index, item)) do
-          add_function(plan, page, fn,
-            (item.as or item[2]) .. fn.name:sub(#item[2] + 1))
+          add_function(plan, page, fn, item)
         end
       end
     end

@@ -85,8 +85,10 @@ end
 -- Breaks lines only before a letter, where no list or heading can begin.
 local function wrap(text)
   local lines, line = {}, nil
-  local kept = text:gsub("%b``", function (span) return span:gsub(" ", "\1") end)
-    :gsub("%b[]", function (span) return span:gsub(" ", "\1") end)
+  local function unbreakable(span)
+    return (span:gsub(" ", "\1"))
+  end
+  local kept = text:gsub("%b``", unbreakable):gsub("%b[]", unbreakable)
   for one in kept:gmatch "[^ ]+" do
     if line and #line + #one >= WIDTH and one:find "^[%a`[]" then
       lines[#lines + 1], line = line, nil

@@ -50,9 +50,10 @@ function Writer:meaning(row, text)
   if text == "" then
     text = (self.page.common or {})[row.name] or ""
   end
-  local link = self:type(row):match "`%](%b())"
-  if text == "" and link and self.section.fn then
-    return ("See [the %s]%s."):format(row.name:gsub("^$", "result"), link)
+  local link = self.section.fn and self:type(row):match "`%](%b())"
+  if text == "" and link then
+    return ("See [the %s]%s."):format(
+      row.name == "options" and "options" or "description", link)
   elseif text == "" then
     self:complain(("'%s' has no meaning"):format(row.name))
   end
@@ -60,7 +61,8 @@ function Writer:meaning(row, text)
 end
 
 function Writer:default(row)
-  local text, default = ("; " .. row.text):match "^(.-)[;.] [Dd]efault:? (.-)%.?$"
+  local text, default =
+    ("; " .. row.text):match "^(.-)[;.] [Dd]efault:? (.-)%.?$"
   if not text then
     local is_required = not row.is_optional and row.name:find "^%a"
     return is_required and "required" or "none", row.text
@@ -89,6 +91,33 @@ function Writer:table(noun, rows, has_defaults)
   elseif #rows > 0 then
     self:add(markdown.table({ noun, "type", "meaning" }, cells))
   end
+end
+
+function Writer:index(rows)
+  local cells = {}
+  for i, row in ipairs(rows) do
+    local name = "`raft." .. row.name .. "`"
+    local link = self.plan.functions["raft." .. row.name]
+      or self.plan.modules[row.name]
+    cells[i] = { link and ("[%s](%s)"):format(name, link) or name,
+      self:meaning(row, row.text) }
+  end
+  self:add(markdown.table({ "field", "meaning" }, cells))
+end
+
+-- The sentence on failures says that the second result is then a message.
+local function without_message(row)
+  local text = ("; " .. row.text):match "^(.-); on failure: the error message$"
+  local types = {}
+  for _, type in ipairs(row.types) do
+    if type ~= "string" or #row.types == 1 then
+      types[#types + 1] = type
+    end
+  end
+  if not text or text == "" and not types[1]:find "%u" then
+    return row
+  end
+  return { name = row.name, types = types, text = text:sub(3) }
 end
 
 local function names_of(rows)
@@ -138,12 +167,12 @@ function Writer:fn(section)
   local annotated = names_of(fn.params):gsub("^self,? ?", "")
   local real = fn.arguments and fn.arguments:sub(2, -2):gsub("%s+", " ")
     :gsub("^self,? ?", "")
-  if real and real ~= annotated then
+  if real and real ~= annotated and real ~= annotated .. ", ..." then
     self:complain(("has (%s), but annotates (%s)"):format(real, annotated))
   end
   local results = {}
   for i, row in ipairs(fn.results) do
-    results[i] = setmetatable({}, { __index = row })
+    results[i] = setmetatable({}, { __index = without_message(row) })
     if row.name == "" then
       results[i].name = row.types[1] == "true" and "ok" or "result"
     end
@@ -159,8 +188,9 @@ local function page_text(plan, page, problems)
   local writer = setmetatable({ plan = plan, page = page, problems = problems,
     blocks = { "# " .. page.title }, section = {} }, Writer)
   function writer.link_of(name)
-    if plan.functions[name] and name ~= writer.section.heading then
-      return writer:near(plan.functions[name])
+    local link = plan.functions[name] or plan.classes[name]
+    if link and name ~= writer.section.heading then
+      return writer:near(link)
     end
   end
   writer:add(prose.paragraphs(page.text or "", writer.link_of))
@@ -169,6 +199,9 @@ local function page_text(plan, page, problems)
     writer:add(("#"):rep(section.level) .. " " .. section.heading)
     if section.fn then
       writer:fn(section)
+    elseif section.is_index then
+      writer:add(prose.paragraphs(section.text, writer.link_of))
+      writer:index(section.fields)
     else
       writer:add(prose.paragraphs(section.text or "", writer.link_of))
       writer:table(section.is_options and "option" or "field", section.fields,

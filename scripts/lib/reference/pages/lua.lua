@@ -56,7 +56,8 @@ function lua.pages()
       local rows = {}
       for i, page in ipairs(group) do
         pages[#pages + 1] = page
-        rows[i] = { ("[%s](%s.md)"):format(page.title, page.name), page.summary }
+        rows[i] = { ("[%s](%s.md)"):format(page.title, page.name),
+          page.summary }
       end
       blocks[#blocks + 1] = "## " .. group.title
       blocks[#blocks + 1] = markdown.table({ "page", "subject" }, rows)

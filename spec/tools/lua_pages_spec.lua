@@ -1,0 +1,77 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The generator of docs/reference/lua, on a small module.
+
+local annotations = require "scripts.lib.reference.lua.annotations"
+local render = require "scripts.lib.reference.lua.render"
+
+local SOURCE = [[
+---@class Options
+---@field dir string where it's kept, see docs/backup.md#save
+---@field size string|integer? a limit for 'dir';
+--- default "1GiB"
+---@field on_end (fun(a: string|false): true?, string?)? hears of shop.close
+---@field bug string? not public: for tests
+
+--- Opens a shop.
+---@param given Options
+---@return true?
+---@return table|string shelf its goods; on failure: the error message
+---@return string? code
+function shop.open(given)
+end
+
+--- Closes it.
+function shop.close()
+end
+]]
+
+local function page_of(source, item)
+  local index = annotations.read({ "shop" }, function () return source end)
+  return render.pages(index,
+    { { name = "shop", title = "Shop", item or { "shop", "shop." } } }).shop
+end
+
+describe("the generator of Lua pages #once", function ()
+  it("gives each public name a heading or a row", function ()
+    local page = page_of(SOURCE)
+    for _, line in ipairs {
+      "## shop.open",
+      "ok, shelf, code = shop.open(options)",
+      "| `shelf` | `table` | Its goods. |",
+      "A failure returns [`nil, message, code`](../errors.md).",
+      "### Options of shop.open",
+      "| `dir` | `string` | required | Where it's kept, see"
+        .. " [backup.md](../../backup.md#save). |",
+      '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
+      "| `on_end` | `fun(a: string or false): true?, string?` | none |"
+        .. " Hears of [`shop.close`](#shopclose). |",
+    } do
+      assert.truthy(page:find("\n" .. line .. "\n", 1, true), line)
+    end
+    assert.is_nil(page:find "bug")
+  end)
+
+  for _, case in ipairs {
+    { "a function without a meaning", "%-%-%- Closes it.\n", "",
+      "shop.close: the function has no meaning" },
+    { "an option that has only a default", " a limit for 'dir';", "",
+      "'size' has no meaning" },
+    { "a parameter without an annotation", "close%(%)", "close(now)",
+      "has (now), but annotates ()" },
+    { "an annotation without a parameter", "open%(given%)", "open()",
+      "has (), but annotates (given)" },
+  } do
+    it("fails for " .. case[1], function ()
+      assert.error_matches(function ()
+        page_of((SOURCE:gsub(case[2], case[3])))
+      end, case[4], 1, true)
+    end)
+  end
+
+  it("fails for a listed function that does not exist", function ()
+    assert.error_matches(function ()
+      page_of(SOURCE, { "shop", "shop.", only = "open sell" })
+    end, "not found: shop.sell", 1, true)
+  end)
+end)
