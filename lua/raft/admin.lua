@@ -36,7 +36,7 @@ local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 --- their address: "1,2,4=host:port" or { 1, 2, { 4, "host:port" } }; default:
 --- the membership does not change
 ---@field learners string|table? with 'voters': all members without a vote, in
---- the same form, or "none"
+--- the same form, or "none". A member that neither list names is removed.
 ---@field expected integer? the change is refused unless the current
 --- configuration has this log index
 ---@field remove_several boolean? false refuses the removal of more than one

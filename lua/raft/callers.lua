@@ -91,7 +91,7 @@ end
 
 --- Lists the names under which lint and the simulator call a service.
 ---@param part raft.Service
----@param names string[] of up to 63 bytes each. "" is a client without a name
+---@param names string[] each has up to 63 bytes. "" stands for no name
 function callers.test_as(part, names)
   if type(names) ~= "table" or names[1] == nil then
     error("callers.test_as: expected a service and a list of names", 2)

@@ -118,8 +118,8 @@ function Client:run()
   end
 end
 
---- Waits for a time, while calls and other coroutines continue. Outside of
---- client:go it blocks the thread. See
+--- Waits for a time, while calls and other coroutines continue. Without
+--- client:go or 'poll' it blocks the thread. See
 --- docs/embedding.md#waiting-inside-clientgo.
 ---@param duration string such as "100ms"
 ---@return true? ok nil: the client was closed meanwhile

@@ -19,7 +19,7 @@ local core = require "raft.core"
 --- example, raft.errors.not_leader is a raft.ErrorCode.
 ---@field null userdata a nil that tables can hold: { 1, raft.null, 3 }
 ---@field map fun(t: table): table marks a table as a map, so that an empty one
---- is not sent as an empty array: raft.map {}
+--- is not sent as an empty array: `raft.map {}`
 ---@field admin fun(given: string|raft.admin.Options): raft.Admin # changes
 --- members and code
 ---@field backup raft.backup saves, verifies and restores a cluster's state

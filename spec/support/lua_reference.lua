@@ -109,6 +109,8 @@ function reference.check_options(heading, schema)
         real[name] = "required"
       elseif row.default ~= nil and type(row.default) ~= "table" then
         real[name] = tostring(row.default)
+      elseif listed[name] == "required" then
+        real[name] = "optional"
       else
         real[name] = listed[name] or "a row"
       end

@@ -11,6 +11,7 @@ local SOURCE = [[
 ---@field size string|integer? a limit for 'dir';
 --- default "1GiB"
 ---@field on_end (fun(a: string|false): true?, string?)? hears of shop.close
+---@field on_log fun(text: string)? gets a line
 ---@field bug string? not public: for tests
 
 --- Opens a shop.
@@ -44,6 +45,7 @@ describe("the generator of Lua pages #once", function ()
       "| `dir` | `string` | required | Where it's kept, see"
         .. " [backup.md](../../backup.md#save). |",
       '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
+      "| `on_log` | `fun(text: string)` | none | Gets a line. |",
       "| `on_end` | `fun(a: string or false): true?, string?` | none |"
         .. " Hears of [`shop.close`](#shopclose). |",
     } do

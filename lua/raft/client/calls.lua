@@ -174,8 +174,8 @@ local function wait_for(client, call)
   end
 end
 
---- Waits until the call ends. In a coroutine of client:go the other coroutines
---- of the client continue meanwhile. Elsewhere this blocks the thread.
+--- Waits until the call ends. Within client:go, or with the option 'poll',
+--- other coroutines continue meanwhile. Otherwise this blocks the thread.
 ---@return true? ok nil: the call failed
 ---@return any result the answer; on failure: the error message
 ---@return string? code

@@ -22,7 +22,7 @@ local IS_KEY = { ["nil"] = true, number = true, string = true } -- of a timer
 --- Refuses the command unless 'count' further timers fit within the limit. A
 -- command that sets several timers calls this before it changes anything.
 ---@param count integer how many timers it will set
----@param kind string? their kind, which may then use its reserve
+---@param kind string? their kind. A kind with few timers may pass the limit.
 function Service:check_timers(count, kind)
   local own = self._service
   local used = timers.count_used(own.timers)

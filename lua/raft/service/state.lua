@@ -68,8 +68,9 @@ local function accounts_in(class)
   return accounts
 end
 
---- Returns a compact map of a part, which takes no name among the fields. The
--- part's init should ask for it too: a question or a guard cannot add it.
+--- Returns a compact map that is part of the state, but is no field of 'self'.
+--- The first call with a name makes the map. Make it in 'init', since a
+--- question or a guard cannot.
 ---@param self raft.Service
 ---@param name string the map's name
 ---@return table

@@ -115,7 +115,7 @@ function values.has_any(...)
 end
 
 --- Returns a table of options. Refuses an unknown option as 'invalid'.
----@param given any the client's table, or nil for no options
+---@param given any? the client's table, or nil for no options
 ---@param known table<string, true> a set, not a list: { ttl = true }
 ---@return table options a copy, without the options that are null
 function values.options(given, known)

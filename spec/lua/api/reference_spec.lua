@@ -14,7 +14,7 @@ local function local_of(fn, name)
   return (assert(reference.local_of(fn, name), name))
 end
 
--- Joins schemas that share one table of options. None is always required.
+-- Joins schemas that share one table of options.
 local function either(one, other)
   local joined = {}
   for _, schema in ipairs { one, other } do

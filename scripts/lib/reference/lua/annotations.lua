@@ -18,7 +18,6 @@ local function end_of_term(text, at)
       after = end_of_type(text, result)
       result = text:match("^,%s*()", after)
     end
-    return after
   end
   for _, shape in ipairs { "%b()", "%b{}", "%b[]", '%b""', "[%w_.]+%b<>",
                            "[%w_.-]*" } do

@@ -36,6 +36,9 @@ end
 function Writer:type(row)
   local shown = {}
   for i, type in ipairs(outline.types(self.plan.index, row)) do
+    if i > 1 and row.name == "options" and type:find "^fun" then
+      break -- the next parameter, if the options are left out
+    end
     local class = outline.classes(self.plan.index, type)[1]
     shown[i] = "`" .. type:gsub("%s*|%s*", " or ") .. "`"
     if class then

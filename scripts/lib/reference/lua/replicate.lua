@@ -49,7 +49,7 @@ These names are for the option 'machine', and not for 'require'.
   [earlier texts](docs/formats.md#machines-keep-their-behaviour) of raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
-raft.cli and raft.machine are no fields of 'raft'. Load them by name, as in
+raft.cli and raft.machine are not fields of 'raft'. Load them by name, as in
 `require "raft.cli"`. Each has one public function, which follows below. Several
 [modules for tests](README.md) are loaded in the same way.]] },
   { "cli", "cli.run", as = "raft.cli.run", params = 1 },

@@ -3,6 +3,7 @@
 -- lua.lua - the pages of Lua functions, from the annotations in lua/raft.
 
 local annotations = require "scripts.lib.reference.lua.annotations"
+local input = require "raft.support.input"
 local markdown = require "scripts.lib.reference.markdown"
 local render = require "scripts.lib.reference.lua.render"
 local shell = require "raft.support.shell"
@@ -29,8 +30,8 @@ local CONVENTIONS = [[
 ## Results and errors
 
 Most functions return `true, result`, or
-[`nil, message, code, detail`](../errors.md). A function that makes an object
-returns the object in place of `true`. Wrong arguments raise an error.
+[`nil, message, code, detail`](../errors.md). Some return an object in place of
+`true`, such as `raft.node` and `client:lock`. Wrong arguments raise an error.
 
 A name with a colon, such as `node:run`, is a method of an object.]]
 
@@ -42,10 +43,7 @@ local function read_sources()
   end
   pipe:close()
   return annotations.read(names, function (name)
-    local file = assert(io.open("lua/raft/" .. name .. ".lua", "rb"))
-    local source = file:read "*a"
-    file:close()
-    return source
+    return (assert(input.read("lua/raft/" .. name .. ".lua")))
   end)
 end
 
