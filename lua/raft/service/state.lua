@@ -49,9 +49,9 @@ local LAYOUT = 3
 local accounts_of = {} -- by part: { name, count }
 
 --- Gives a part an account, in which its handlers count the bytes that they
--- store.
+--- store. See docs/reference/services.md#limits.
 ---@param part raft.Service
----@param name string
+---@param name string the account's name
 ---@param count fun(self: raft.Service): integer counts all its bytes anew
 function state.add_account(part, name, count)
   accounts_of[part] = accounts_of[part] or {}
@@ -68,10 +68,11 @@ local function accounts_in(class)
   return accounts
 end
 
---- Returns a compact map of a part, which takes no name among the fields. The
--- part's init should ask for it too: a question or a guard cannot add it.
+--- Returns a compact map that is part of the state, but is no field of 'self'.
+--- The first call with a name makes the map. Make it in 'init', since a
+--- question or a guard cannot.
 ---@param self raft.Service
----@param name string
+---@param name string the map's name
 ---@return table
 function state.map(self, name)
   local maps = self._service.maps
@@ -152,7 +153,7 @@ end
 
 --- Counts the bytes of one account anew.
 ---@param self raft.Service
----@param name string
+---@param name string the account's name
 function state.recount(self, name)
   running.check_writing "recount"
   local own = self._service
