@@ -16,8 +16,10 @@
 #include "base/types.h"
 #include "sim/counters.h"
 
-/*  X(name, default, unit, meaning) */
+/* X(name, default, unit, meaning). The manual lists these rows, with the
+** comments between them as headings. */
 #define SIM_OPTIONS(X)                                                         \
+  /* the run */                                                                \
   X(seed, 1, "number",                                                         \
     "the seed from which all random outcomes are derived")                     \
   X(members, 3, "members", "voters of the first configuration, 1 to 15")       \
@@ -35,7 +37,7 @@
     "whether the quiet phase ends with a leadership transfer")                 \
   X(events_max, 20000000, "events",                                            \
     "the run fails if it handles more events than this")                       \
-  /* replica */                                                                \
+  /* members */                                                                \
   X(heartbeat_us, 0, "us", "time between heartbeats; 0: default")              \
   X(election_us, 0, "us", "fixed election timeout; 0: it adapts")              \
   X(election_spread_us, 0, "us",                                               \
@@ -54,7 +56,7 @@
     "compare states after every command from this index on; 0: at random")     \
   X(memory_bytes, 64 * RAFT_MIB, "bytes",                                      \
     "the run fails if one member uses more memory than this")                  \
-  /* network */                                                                \
+  /* the network */                                                            \
   X(delay_min_us, 200, "us", "shortest delay of a message")                    \
   X(delay_max_us, 3000, "us", "longest ordinary delay of a message")           \
   X(tail, 0, "permille", "messages with a far longer delay, still in order")   \
@@ -77,7 +79,7 @@
     "limit on messages in flight on one link; further ones are lost")          \
   X(backlog_messages, 1024, "messages",                                        \
     "limit on messages queued for a paused member; further ones are lost")     \
-  /* disk */                                                                   \
+  /* disks */                                                                  \
   X(write_us, 50, "us", "longest duration of a write, a read and so on")       \
   X(sync_min_us, 100, "us", "shortest duration of a sync")                     \
   X(sync_max_us, 3000, "us", "longest ordinary duration of a sync")            \
@@ -89,7 +91,7 @@
   X(disk_bytes, 0, "bytes", "capacity of each disk; 0: unlimited")             \
   X(read_ahead_bytes, 0, "bytes",                                              \
     "how much of the log is read with one request; 0: one batch")              \
-  /* machine */                                                                \
+  /* state machines */                                                         \
   X(apply_us, 300, "us",                                                       \
     "longest ordinary duration of a request to a state machine")               \
   X(apply_byte_us, 0, "us", "additional duration of each byte of a command")   \
@@ -169,7 +171,7 @@
     "whether members have different priorities as leader")                     \
   X(losses_max, 1, "members",                                                  \
     "members that may be wiped or damaged; always a minority")                 \
-  /* workload */                                                               \
+  /* the workload */                                                           \
   X(operation_us, 20000, "us",                                                 \
     "mean pause between operations of a client; 0: no workload")               \
   X(burst, 1, "operations", "outstanding operations of one client")            \
@@ -189,7 +191,7 @@
   X(deadline_us, 3 * RAFT_SECOND, "us",                                        \
     "time after which a client gives an operation up")                         \
   X(retry_us, 0, "us", "first pause before a client retries; 0: the default")  \
-  /* checks */                                                                 \
+  /* checks and recording */                                                   \
   X(checks, 1, "how many",                                                     \
     "1: all checks; 0: none, and no quiet phase (for benchmarks); 2: all "     \
     "except 'own_term' and 'changes' (check/check.h)")                         \
@@ -206,6 +208,7 @@
   X(starts, 1, "yes or no", "whether all members start at the beginning")      \
   X(keep_traces, 0, "records",                                                 \
     "number of trace records to keep; 0: only their hash")                     \
+  /* features and versions */                                                  \
   X(settings, 1, "1 or 2",                                                     \
     "2: the features and defaults of a new real cluster; 1: earlier ones")     \
   X(format, 1, "1 or 2", "the newest stored format that members announce")     \

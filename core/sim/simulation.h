@@ -12,7 +12,27 @@
 **            hash, which is a hash of everything that happened.
 ** Rule:      every random outcome is drawn by the functions of
 **            schedule/decision.h, so that it can be recorded, replayed and
-**            left out when a failed run is reduced to a minimal one. */
+**            left out when a failed run is reduced to a minimal one.
+**
+** Besides the checks of check/check.h, these end a run through sim_violate:
+**
+**   assert         no assertion in luaraft's C code fails
+**   corruption     no member accepts a message with flipped bits
+**   events         the run handles at most 'events_max' events
+**   greeting       a member refuses a peer's greeting only if a fault explains
+**                  it
+**   machine        no request to a Lua machine fails in a way that would stop a
+**                  real member
+**   options        the options of the run are valid together
+**   schedule       a schedule names only options, clients and faults that the
+**                  run has
+**   sent           a member sends only valid messages, of kinds that it and the
+**                  receiver know
+**   set_back       a member with an older copy of its disk takes no part, and
+**                  no member accepts a message of a peer's earlier process
+**   stopped        no member stops without a fault
+**   wiped_leader   the run does not end with a leader whose disk was wiped. A
+**                  schedule that wipes a majority can cause that */
 
 #ifndef RAFT_SIM_SIMULATION_H
 #define RAFT_SIM_SIMULATION_H

@@ -15,8 +15,8 @@
 **   vote_once            a member votes once in a term, also after a restart
 **   monotone             term, durable vote, commit, applied and match index
 **                        never decrease
-**   order                applied <= commit <= last, match < next
-**   invariant            the invariants of core/raft
+**   order                `applied <= commit <= last`, and `match < next`
+**   invariant            the engine's and your machine's invariants hold
 **   match_is_true        a follower has the entries up to its match index
 **   probing              a leader soon finds where a follower's log matches
 **   late_message         a response from an earlier term is ignored
@@ -56,7 +56,7 @@
 **   growth               only requests, elections and ticks make a log grow
 **   memory               a member stays within its memory limit
 **   leak                 a process that ended has freed its memory
-**   must_start           a member that has lost no data can start
+**   must_start           a member that has lost no necessary data can start
 **   must_halt            a member that has lost necessary data refuses to start
 **                        and names the damaged file
 **   liveness             after the faults the cluster converges and answers

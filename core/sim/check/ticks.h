@@ -4,6 +4,7 @@
 **
 **   tick_not_early   a tick reports no more than the time since the tick before
 **   tick_comes       after the faults, a tick that is wanted soon is applied
+**   endless_ticks    a machine does not ask for ticks for ever without a pause
 **   no_lost_wake     a parked query would still wait if it ran again
 **   parked_has_leader  no query is parked at a member that knows no leader */
 

@@ -20,9 +20,21 @@ local user_line = require "raft.support.user_line"
 
 local sim_options = {}
 
-local ROWS, SCHEMA = {}, { bug = { "string" }, limits = { "table" },
-                           schedule = { "table" }, swarm = { "number" },
-                           uses = { "number" } }
+-- The options that are not in the list of core.sim_options.
+local FURTHER = {
+  bug = { "string", meaning = "a known bug to switch on" },
+  limits = { "table", meaning = "limits of the members, as for 'raft.node'" },
+  schedule = { "table", meaning = "actions and random decisions to replay" },
+  swarm = { "number", meaning = "1: the seed chooses faults, limits, timings"
+    .. " and features; options that you give keep their values" },
+  uses = { "number", meaning = "1: the seed chooses only features, such as"
+    .. " leases and priorities" },
+}
+
+local ROWS, SCHEMA = {}, {}
+for name, row in pairs(FURTHER) do
+  SCHEMA[name] = row
+end
 for _, row in ipairs(core.sim_options()) do
   ROWS[row.name] = row
   SCHEMA[row.name] = SCHEMA[row.name] or { "any" }
@@ -42,6 +54,9 @@ local ALIASES = {
 
 local GROUPS = { "network", "disk", "machine", "faults", "workload",
                  "checks" }
+
+--- For the generator of the manual.
+sim_options.DECLARED = { further = FURTHER, aliases = ALIASES, groups = GROUPS }
 
 local READERS = { us = quantity.duration, bytes = quantity.size }
 

@@ -78,12 +78,12 @@ profiles.slow = {
   set_back = 1, crash = 1, kill = 1, isolate = 1, transfer = 1,
 }
 
---- Tests extreme values. The log retains no entries that a snapshot covers, and
---- the state spans several snapshot blocks. To extend its lease, a leader needs
---- the send time of the heartbeat that was answered. It keeps only the last 16
---- such times, and this profile can delay an answer by more than 16 heartbeats.
---- Some messages also arrive on the connection of a member that did not send
---- them.
+-- To extend its lease, a leader needs the send time of the heartbeat that was
+-- answered. It keeps only the last 16 such times.
+
+--- The log retains no entries that a snapshot covers, and the state spans
+--- several snapshot blocks. Answers can be more than 16 heartbeats late. Some
+--- messages arrive on the connection of a member that did not send them.
 profiles.extremes = {
   clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
   lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
@@ -175,18 +175,20 @@ profiles.leases = leased {
   slow_link = 6, slow_link_us = 100 * MS,
 }
 
---- Leaders transfer their leadership while links to them fail.
+--- Leaders transfer their leadership while links to them fail. The earlier name
+--- of this profile is "handovers".
 profiles.transfers = leased {
   operation_us = 2 * MS, delay_max_us = 6 * MS, fault_us = 25 * MS,
   fault_length_us = 60 * MS, transfer = 20, isolate = 10, one_way = 8,
   slow_link = 10, slow_link_us = 60 * MS,
 }
-profiles.handovers = profiles.transfers -- the earlier name
+profiles.handovers = profiles.transfers
 
---- Clocks that pass 2^31 or 2^32 milliseconds, or 2^52 microseconds, three
---- seconds after the run begins.
+--- Clocks pass 2^31 milliseconds, three seconds after the run begins.
 profiles.clock_31 = { start_us = 2 ^ 31 * MS - 3000 * MS }
+--- Clocks pass 2^32 milliseconds, three seconds after the run begins.
 profiles.clock_32 = { start_us = 2 ^ 32 * MS - 3000 * MS }
+--- Clocks pass 2^52 microseconds, three seconds after the run begins.
 profiles.clock_52 = { start_us = 2 ^ 52 - 3000 * MS }
 
 --- Five members with small limits and a high load.
@@ -222,7 +224,7 @@ profiles.bulk = {
 
 --- The limits are too low for the load. Sessions are evicted, clock skew makes
 --- them expire early, requests are refused, and slow disks and machines count
---- as stalled. The final fault-free phase is skipped (calm_us = 0), because
+--- as stalled. The final fault-free phase is skipped (`calm_us = 0`), because
 --- with these limits requests may fail even without faults.
 profiles.tight = {
   members = 3, clients = 6, burst = 4, operation_us = 5 * MS, calm_us = 0,
@@ -277,7 +279,7 @@ local function changing(more)
   return profile
 end
 
---- Changes the membership. With obey = 1, the leader must also complete a
+--- Changes the membership. With `obey = 1`, the leader must also complete a
 --- leadership transfer at the end of the run.
 profiles.members = changing { obey = 1, heal = "some", wrong_expected = 1 }
 
@@ -315,7 +317,7 @@ profiles.idle = changing {
   crash = 10, pause = 4, read_ahead_bytes = 1024,
 }
 
---- Taking a snapshot pauses a member's machine (copy_us). Faults of all kinds
+--- Taking a snapshot pauses a member's machine ('copy_us'). Faults of all kinds
 --- and upgrades occur meanwhile.
 profiles.copies = changing(profiles.upgrades)
 for name, value in pairs {
@@ -341,10 +343,11 @@ for name, value in pairs {
   profiles.interims[name] = value
 end
 
---- Each seed selects its own faults, limits and timings (sim/swarm.lua).
+--- Each seed selects about half of the faults, and its own limits and timings
+--- (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
---- The first two seconds of a cluster, with dense faults, few commands and
+--- The first 0.4 to 2 s of a cluster, with dense faults, few commands and
 --- early snapshots. Each seed selects its own options (sim/drawn.lua).
 profiles.birth = { swarm = "birth" }
 
@@ -352,11 +355,12 @@ profiles.birth = { swarm = "birth" }
 --- sessions expire.
 profiles.tiny = { swarm = "tiny" }
 
---- Like the profile "swarm", with further faults and much lower limits.
+--- Like the profile "swarm", with older copies of disks, slow networks,
+--- forwarded upgrades, and limits down to 16 bytes.
 profiles.wide = { swarm = "wide" }
 
 --- Every fault, in a cluster that stays in stored format 1, as with
---- luaraft serve --format 1.
+--- `luaraft serve --format 1`.
 profiles.format_1 = {}
 for name, value in pairs(profiles.everything) do
   profiles.format_1[name] = value

@@ -12,7 +12,8 @@ local settings = {}
 
 --- Stored format 1, and no pauses between the heartbeats of an idle leader.
 settings.FIRST = 1
---- What a new real cluster has.
+--- What a new real cluster has: the machine's code in the log, random session
+--- numbers, and fewer heartbeats when idle unless you set a timing.
 settings.REAL = 2
 
 local IDLE_AFTER_US = quantity.duration "5s"

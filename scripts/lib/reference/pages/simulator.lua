@@ -1,0 +1,188 @@
+-- SPDX-License-Identifier: MIT
+--
+-- simulator.lua - generates docs/reference/simulator.md. It fills in each $name
+-- of simulator.md.in, from the declarations of the simulator.
+
+local declared = require("raft.sim.options").DECLARED
+local core = require "raft.core"
+local input = require "raft.support.input"
+local markdown = require "scripts.lib.reference.markdown"
+local ordered = require "raft.ordered"
+local schedule = require "raft.schedule"
+local sentences = require "scripts.lib.reference.sentences"
+local settings = require "raft.sim.settings"
+local shell = require "raft.support.shell"
+local sim = require "raft.sim"
+
+local simulator = {}
+
+-- The headers whose first comments list invariants.
+local CHECKS = {
+  { "Invariants of Raft, storage and clients", "core/sim/check/check.h" },
+  { "Invariants of machine versions", "core/sim/check/versions.h" },
+  { "Invariants of ticks and waiting queries", "core/sim/check/ticks.h" },
+  { "Other checks of a run", "core/sim/simulation.h" },
+}
+
+local UNITS = { us = "duration",
+  ["enum sim_heal"] = "[a word](#values-of-the-option-heal)" }
+
+local function code(text)
+  return "`" .. text .. "`"
+end
+
+local function meaning(name, phrase)
+  assert(phrase and phrase:find "%S", name .. " has no meaning")
+  return sentences.of(phrase)
+end
+
+-- Returns the "---" comments of a Lua source, by the name that each precedes.
+local function comments_of(source)
+  local comments, text = {}, ""
+  for line in source:gmatch "(.-)\n" do
+    local name = line:match "^%l+%.([%w_]+) = "
+    if name then
+      comments[name] = text
+    end
+    text = line:find "^%-%-%- " and text .. line:sub(4) or ""
+  end
+  return comments
+end
+
+local function value_text(name, value)
+  if name == "heal" then
+    return '"' .. core.sim_heals[value + 1] .. '"'
+  elseif value > 0 and name:find "_us$" then
+    return '"' .. schedule.time_text(value) .. '"'
+  elseif value > 0 and name:find "_bytes$" and value % 2 ^ 20 == 0 then
+    return ('"%.0fMiB"'):format(value / 2 ^ 20)
+  end
+  return ("%.0f"):format(value)
+end
+
+-- Each function returns the text for its name. read(path) returns a source.
+local parts = {}
+
+function parts.groups()
+  return code(table.concat(declared.groups, "`, `"))
+end
+
+function parts.options(read)
+  local titles = {} -- by the first option of each section
+  for title, name in read "core/sim/options.h"
+      :gmatch "/%* ([%l ]+) %*/[%s\\]+X%(([%w_]+)" do
+    titles[name] = title
+  end
+  local sections = {}
+  for _, option in ipairs(sim.options()) do
+    if titles[option.name] then
+      sections[#sections + 1] = { title = titles[option.name] }
+    end
+    local text = meaning(option.name, (option.meaning:gsub("^fault: ", "")))
+    for alias, row in ordered.pairs(declared.aliases) do
+      if row.alias == option.name then
+        text = text .. " Also named " .. code(alias) .. "."
+      end
+    end
+    table.insert(sections[#sections], { code(option.name),
+      code(value_text(option.name, option.value)),
+      UNITS[option.unit] or option.unit, text })
+  end
+  for i, rows in ipairs(sections) do
+    sections[i] = "### Simulator options for " .. rows.title .. "\n\n"
+      .. markdown.table({ "option", "default", "unit", "meaning" }, rows)
+  end
+  return table.concat(sections, "\n\n")
+end
+
+function parts.further()
+  local rows = {}
+  for name, row in ordered.pairs(declared.further) do
+    rows[#rows + 1] = { code(name), meaning(name, row.meaning) }
+  end
+  return markdown.table({ "option", "meaning" }, rows)
+end
+
+function parts.heals(read)
+  local source, rows = read "core/sim/faults/partial_heal.h", {}
+  for i, name in ipairs(core.sim_heals) do
+    local word = '"' .. name .. '"'
+    rows[i] = { code(word), meaning(name, source:match(word .. ',.-"(.-)"')) }
+  end
+  return markdown.table({ "value", "meaning" }, rows)
+end
+
+function parts.settings(read)
+  local rows = {}
+  for name, text in pairs(comments_of(read "lua/raft/sim/settings.lua")) do
+    local number, values = settings[name], {}
+    for option, value in ordered.pairs(settings.fill { settings = number }) do
+      if option ~= "settings" then
+        values[#values + 1] = code(option .. " = " .. value_text(option, value))
+      end
+    end
+    rows[number] = { code(number), meaning(name, text),
+      table.concat(values, ", ") }
+  end
+  return markdown.table({ "settings", "meaning", "changed defaults" }, rows)
+end
+
+function parts.profiles(read)
+  local comments, rows = comments_of(read "lua/raft/sim/profiles.lua"), {}
+  for i, name in ipairs(sim.profiles.names) do
+    rows[i] = { code(name),
+      (meaning(name, comments[name]):gsub('"([%l_]+)"', code)) }
+  end
+  return markdown.table({ "profile", "what happens" }, rows)
+end
+
+function parts.invariants(read)
+  local unlisted, sections = simulator.violations(), {}
+  for i, header in ipairs(CHECKS) do
+    -- Joins the lines of each item.
+    local list = read(header[2]):match "^(.-)%*/":gsub("\n%*%*    +", " ")
+    local rows = {}
+    for name, text in list:gmatch "\n%*%*   ([%l_]+)([^\n]*)" do
+      assert(unlisted[name], "nothing checks " .. name)
+      unlisted[name] = nil
+      rows[#rows + 1] = { code(name), meaning(name, text) }
+    end
+    sections[i] = "### " .. header[1] .. "\n\n"
+      .. markdown.table({ "invariant", "what must hold" }, rows)
+  end
+  assert(not next(unlisted), tostring(next(unlisted)) .. " has no meaning")
+  return table.concat(sections, "\n\n")
+end
+
+function parts.counters(read)
+  local rows = {}
+  for name, text in read "core/sim/counters.h"
+      :gmatch '\n  X%(([%w_]+),[%s\\]+"(.-)"' do
+    rows[#rows + 1] = { code(name), meaning(name, text) }
+  end
+  return markdown.table({ "counter", "what it counts" }, rows)
+end
+
+---@return table<string, true> names that the C sources pass to sim_violate
+function simulator.violations()
+  local pipe = shell.open "grep -rh -A2 'sim_violate (' core/sim bindings/sim"
+  local names = {}
+  for argument in pipe:read "*a":gmatch "sim_violate %(.-,(.-)," do
+    for name in argument:gmatch '"([%l_]+)"' do
+      names[name] = true
+    end
+  end
+  pipe:close()
+  return names
+end
+
+---@param read (fun(path: string): string)? default: reads the file
+---@return table<string, string> texts by path
+function simulator.pages(read)
+  read = read or function (path) return assert(input.read(path)) end
+  local text = read "scripts/lib/reference/simulator.md.in"
+    :gsub("%$(%l+)", function (name) return parts[name](read) end)
+  return { ["docs/reference/simulator.md"] = text }
+end
+
+return simulator
