@@ -10,31 +10,25 @@
 -- all functions, the parameter 'given' holds the command-line options.
 
 local core = require "raft.core"
+local impossible = require "spec.bugs.impossible"
 local keep = require "scripts.lib.mutants_keep"
-local page = require "scripts.lib.mutants_page"
+local patches = require "scripts.lib.patches.patches"
 local shrink = require "raft.shrink"
 local sim = require "raft.sim"
 
 -- ---- the known bugs -------------------------------------------------------
 
-local RESET = "impossible by design: one record both installs a snapshot "
-    .. "and empties the log"
-
 -- Known bugs of other implementations. The keys are the numbers that the first
--- column of the output shows. Each value is either the names of the bug's
--- patches in spec/bugs, or a text that says why the bug is impossible here.
+-- column of the output shows. Each value has the names of the bug's patches in
+-- spec/bugs. The missing numbers are in spec/bugs/impossible.lua.
 local ENTRIES = {
   [1] = { "stale_vote" },
   [2] = { "step_down_forgets_vote" },
   [3] = { "pre_step_down_forgets_vote" },
   [4] = { "vote_error_ignored" },
   [5] = { "campaign_before_sync", "vote_before_sync" },
-  [6] = "impossible by design: the current term and the vote are "
-    .. "written in one record",
   [7] = { "vote_for_zero" },
   [8] = { "last_term_is_current" },
-  [9] = "impossible by design: a candidate sends vote requests only after "
-    .. "all earlier writes are durable",
   [10] = { "leader_votes" },
   [11] = { "change_too_wide" },
   [12] = { "pre_vote_stale_term" },
@@ -47,8 +41,6 @@ local ENTRIES = {
   [19] = { "commit_stops_at_old_term" },
   [20] = { "match_assigned" },
   [21] = { "quorum_unsorted" },
-  [22] = "impossible by design: acknowledged entries are durable, and a "
-    .. "member whose directory lost them is refused (see wiped_accepted)",
   [23] = { "truncate_always" },
   [24] = { "ack_own_last", "commit_past_match" },
   [25] = { "reject_truncates" },
@@ -59,20 +51,13 @@ local ENTRIES = {
   [30] = { "next_not_moved" },
   [31] = { "commit_capped_by_page" },
   [32] = { "stable_by_index" },
-  [33] = "impossible by design: writes are performed in order and have "
-    .. "increasing numbers",
   [34] = { "apply_before_truncate" },
   [35] = { "commit_unsynced" },
   [36] = { "install_takes_term" },
-  [37] = RESET,
   [38] = { "compact_before_snapshot" },
-  [39] = RESET,
   [40] = { "install_keeps_members" },
-  [41] = RESET,
   [42] = { "install_stale" },
   [43] = { "ack_before_sync" },
-  [44] = "impossible by design: a second snapshot at the same time is "
-    .. "refused",
   [45] = { "change_before_noop" },
   [46] = { "changes_overlap" },
   [47] = { "wiped_accepted" },
@@ -92,24 +77,12 @@ local ENTRIES = {
 }
 local ENTRY_COUNT = 56
 
--- Bugs that no general simulation finds within a minute, each with the spec
--- that finds it. This script only lists them; it does not run those specs.
-local BY_SPEC = {
-  file_before_first_version = "spec/sim/upgrade_bugs_spec only",
-  first_append_unchecked = "spec/paper/section_7_compaction only",
-  lease_gone_with_link = "spec/paper/diss_6_4_1 only",
-  position_not_awaited = "spec/sim/set_back_spec only",
-  position_not_stored = "spec/unit/replica/bugs_spec only",
-  tick_from_wall_clock = "spec/ticks/ticks_bugs_spec only",
-  count_across_terms = "spec/ticks/ticks_bugs_spec only",
-  pause_counted = "spec/ticks/ticks_bugs_spec only",
-  stall_counted = "spec/ticks/ticks_bugs_spec only",
-  no_saving_ticks = "spec/ticks/ticks_bugs_spec only",
-  no_tick_after_restore = "spec/ticks/ticks_bugs_spec only",
-  no_wake_after_restore = "spec/ticks/waits_bugs_spec only",
-  parked_without_leader = "spec/ticks/waits_bugs_spec only",
-  stuck_follower = "spec/services/progress_bugs_spec only",
-}
+-- The check that must catch each bug. For a bug that no general simulation
+-- finds within a minute, this is the path of a spec, which is not run here.
+local CAUGHT = {}
+for _, patch in ipairs(patches.list ".") do
+  CAUGHT[patch.name] = patch.caught
+end
 
 -- ---- the search -----------------------------------------------------------
 
@@ -178,28 +151,32 @@ local function add_cost(found, runs, started)
   return found
 end
 
--- Runs simulations until a check fails. Gives up after given.seconds if that is
--- set, and otherwise after given.runs runs. If 'hint' names a simulator
--- profile, only that profile runs. Returns a table like that of attempt(),
--- whose field 'seeds' is the number of runs. Its field 'check' is nil if no
--- check failed.
+-- Runs simulations until the bug's check fails, or any check if its patch names
+-- none yet. Gives up after given.seconds if that is set, and otherwise after
+-- given.runs runs. If 'hint' names a simulator profile, only that profile runs.
+-- Returns a table like that of attempt(), whose field 'seeds' is the number of
+-- runs. If the check never failed, the field 'check' is nil, and 'other' may
+-- name another check that did.
 local function search(bug, given, hint)
   local started, runs = os.clock(), 0
   local seed = (hint and FIRST_SEEDS[bug] or 1) - 1
   local list = hint and { hint } or ORDER
+  local other
   repeat
     seed = seed + 1
     for _, name in ipairs(list) do
       runs = runs + 1
       local found = attempt(bug, name, seed)
-      if found then
+      if found and found.check == (CAUGHT[bug] or found.check) then
         found.is_hinted = hint ~= nil
         return add_cost(found, runs, started)
+      elseif found then
+        other = found.check
       end
     end
   until given.seconds and os.clock() - started >= given.seconds
     or not given.seconds and runs >= given.runs
-  return add_cost({}, runs, started)
+  return add_cost({ other = other }, runs, started)
 end
 
 -- ---- shorter schedules ----------------------------------------------------
@@ -225,9 +202,7 @@ local function reduce(bug, found, seconds)
   return best
 end
 
-local lines = {}
-
--- Prints the result for one bug as a line, and adds that line to 'lines'.
+-- Prints the result for one bug as a line.
 local function show(number, bug, what, found)
   local line
   if found then
@@ -238,7 +213,6 @@ local function show(number, bug, what, found)
   else
     line = ("%3s  %-26s  %s\n"):format(number, bug, what)
   end
-  lines[#lines + 1] = line
   io.write(line)
   io.flush()
 end
@@ -248,8 +222,9 @@ local lengths = {}
 -- Searches for one bug and prints the result.
 ---@return boolean is_found
 local function try(number, row, given)
-  if BY_SPEC[row.name] then
-    show(number, row.name, "caught by " .. BY_SPEC[row.name])
+  local caught = CAUGHT[row.name]
+  if caught and caught:find "^spec/" then
+    show(number, row.name, "caught by " .. caught .. " only")
     return true
   end
   local hint = not given.seconds and HINTS[row.name]
@@ -265,6 +240,10 @@ local function try(number, row, given)
     end
   end
   show(number, row.name, found.check or "NOT CAUGHT", found)
+  if found.other then
+    show("", "", ("its patch says Caught: %s, but %s failed"):format(caught,
+      found.other))
+  end
   return found.check ~= nil
 end
 
@@ -291,7 +270,7 @@ end
 local function usage(message)
   io.stderr:write("scripts/mutants: ", message, "\nusage: scripts/mutants ",
     "[--seconds N | --runs N] [--shrink N] [--clean N] [--keep]\n",
-    "       [--page FILE] [bug ...]\n")
+    "       [bug ...]\n")
   os.exit(2)
 end
 
@@ -305,9 +284,6 @@ local function read_arguments(list)
     local name = list[at]:match("^%-%-(%a+)$")
     if name == "keep" then
       given.keep = true
-    elseif name == "page" then
-      given.page = list[at + 1] or usage "--page: expected a file"
-      at = at + 1
     elseif name and NUMBERS[name] then
       given[name] = tonumber(list[at + 1])
         or usage(("--%s: expected a number"):format(name))
@@ -353,12 +329,12 @@ local function main(list)
     " seconds  rows  in\n")
   for number = 1, ENTRY_COUNT do
     local entry = ENTRIES[number]
-    if type(entry) == "table" then
+    if entry then
       for _, name in ipairs(entry) do
         visit(number, name)
       end
     elseif not given.some then
-      show(number, "-", entry)
+      show(number, "-", "impossible by design: " .. impossible[number].reason)
     end
   end
   for _, row in ipairs(core.bugs) do
@@ -370,9 +346,6 @@ local function main(list)
   if #lengths > 0 then
     io.write(("rows of shrunk schedules: median %d, longest %d\n"):format(
       lengths[math.ceil(#lengths / 2)], lengths[#lengths]))
-  end
-  if given.page then
-    page.write(given.page, lines)
   end
   local is_sound = given.some or clean(given.clean)
   io.write(("mutants: %s\n"):format(missed > 0 and missed .. " not caught"

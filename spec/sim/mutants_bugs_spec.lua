@@ -38,16 +38,6 @@ describe("sim: the kept schedule of a known bug", function ()
     end
   end
 
-  it("is listed in the manual with the check that caught it", function ()
-    local file = assert(io.open "docs/bugs.md")
-    local page = file:read "*a"
-    file:close()
-    for _, row in ipairs(core.bugs) do
-      assert.truthy(page:find("\n| `[^`]+` | [^|]*`" .. row.name .. "`"),
-        row.name)
-    end
-  end)
-
   if core.bugs[1] then -- only the build of scripts/bugs has bugs
     it("exists for more than half of the bugs, and is short", function ()
       assert.is_true(count * 2 >= #core.bugs)

@@ -48,7 +48,8 @@ local function paths(root, format, ...)
 end
 
 --- Returns the patches of all bugs, as diff.read parses them. Each also has the
--- fields 'name', 'seen' and 'does', from its lines "Bug:", "Seen:" and "Does:".
+-- fields 'name', 'seen', 'does' and 'caught', from its lines "Bug:", "Seen:",
+-- "Does:" and "Caught:".
 function patches.list(root)
   local list = {}
   for i, path in ipairs(paths(root, "find spec/bugs -name '*.patch'"
@@ -57,6 +58,7 @@ function patches.list(root)
     patch.name = patch.head:match("^Bug: ([%w_]+)\n")
     patch.seen = patch.head:match("\nSeen: ([^\n]+)")
     patch.does = patch.head:match("\nDoes: ([^\n]+)")
+    patch.caught = patch.head:match("\nCaught: ([^\n]+)")
     list[i] = patch
   end
   return list

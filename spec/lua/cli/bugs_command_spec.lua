@@ -25,8 +25,8 @@ describe("luaraft bugs", function ()
   it("shows one as a patch", function ()
     local code, out = run { verb = "show", name = "stale_vote" }
     assert.equal(0, code)
-    assert.matches("^Bug: stale_vote\nSeen: Xraft#33\nDoes: [^\n]+\n\n"
-      .. "%-%-%- a/", out)
+    assert.matches("^Bug: stale_vote\nSeen: Xraft#33\nDoes: [^\n]+\n"
+      .. "Caught: elected\n\n%-%-%- a/", out)
     assert.matches("\n@@ [^\n]+ @@ static bool vote_is_mine ", out)
   end)
 

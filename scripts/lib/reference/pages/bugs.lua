@@ -1,0 +1,85 @@
+-- SPDX-License-Identifier: MIT
+--
+-- bugs.lua - generates docs/bugs.md from the headers of spec/bugs.
+--
+-- scripts/mutants verifies that each check in a line "Caught:" really fails.
+
+local impossible = require "spec.bugs.impossible"
+local input = require "raft.support.input"
+local markdown = require "scripts.lib.reference.markdown"
+local ordered = require "raft.ordered"
+local patches = require "scripts.lib.patches.patches"
+local sentences = require "scripts.lib.reference.sentences"
+local simulator = require "scripts.lib.reference.pages.simulator"
+
+local bugs = {}
+
+local HEAD = [[
+# Known bugs of Raft implementations
+
+luaraft tests its checks with bugs that implementations of Raft have had, and
+with *deliberate* mistakes in the parts that only luaraft has. Each is a patch
+in `spec/bugs`:
+
+    luaraft bugs                        # lists them
+    luaraft bugs show commit_old_term   # prints one patch
+
+[A special build](contributing.md#a-build-with-known-bugs) has all of them, and
+`--bug NAME` switches one on ([an example](learning.md#break-it)).
+
+In the column "seen in", `#` precedes the number of a project's issue or pull
+request, and `@` precedes a commit. "Paper" is the Raft paper, and "Diss." is
+Ongaro's dissertation.
+
+## What catches them
+
+The column "caught by" names an [invariant](reference/simulator.md#invariants).
+`scripts/mutants` runs random simulations with each bug, and fails unless one of
+them violates that invariant. Other seeds may violate another invariant first.
+No [profile](reference/simulator.md#profiles) of these runs was written for a
+particular bug.
+
+If the random runs do not reach a bug, the column names the spec that does.]]
+
+local IMPOSSIBLE = [[
+## Bugs that are impossible here
+
+These known bugs have no patch, because luaraft's design rules them out.]]
+
+local function row_of(patch, invariants)
+  local caught = assert(patch.caught, patch.path .. ": expected a line Caught:")
+  if not invariants[caught] then
+    local spec = input.read(caught) or ""
+    assert(spec:find("%f[%w_]" .. patch.name .. "%f[^%w_]"), patch.path
+      .. ": expected an invariant or a spec with this bug, got " .. caught)
+  end
+  return { "`" .. patch.name .. "`", sentences.of(patch.does), patch.seen,
+    "`" .. caught .. "`" }
+end
+
+---@param list table[]? of patches; default: those in spec/bugs
+---@return table<string, string> texts by path
+function bugs.pages(list)
+  local groups, invariants = {}, simulator.violations()
+  for _, patch in ipairs(list or patches.list ".") do
+    local group = patch.path:match "^spec/bugs/([^/]+)"
+    groups[group] = groups[group] or {}
+    table.insert(groups[group], row_of(patch, invariants))
+  end
+  local parts = { HEAD }
+  for group, rows in ordered.pairs(groups) do
+    parts[#parts + 1] = "## Known bugs: " .. group
+    parts[#parts + 1] = markdown.table(
+      { "bug", "what it does", "seen in", "caught by" }, rows)
+  end
+  local rows = {}
+  for _, bug in ordered.pairs(impossible) do
+    rows[#rows + 1] = { sentences.of(bug.does), bug.seen,
+      sentences.of(bug.reason) }
+  end
+  parts[#parts + 1] = IMPOSSIBLE
+  parts[#parts + 1] = markdown.table({ "bug", "seen in", "why not here" }, rows)
+  return { ["docs/bugs.md"] = table.concat(parts, "\n\n") }
+end
+
+return bugs
