@@ -25,32 +25,7 @@ local FIRST_PORT = 7100
 -- Log segments are small so that even a one-minute run fills more than one.
 local SEGMENT_BYTES = 512 * 1024
 
----@class ChaosOptions
----@field dir string an empty directory for the members
----@field seed integer?
----@field members integer? overrides the scenario's number of members
----@field duration string? duration of the workload, instead of the scenario's
----@field bug string? a known bug to switch on, such as "skip_sync"
----@field level string? log level of the members: "info" (the default), "debug"
---- or "wire"
----@field port integer? member N listens on this port plus N; default: 7100
----@field keep_traces integer? how many trace records are kept; default: 200000
----@field namespaces boolean? true: each member has a network namespace; false:
---- none has; default: those of another service have, if its faults need them
----@field owns_process boolean? true: a run may create namespaces unasked, even
---- if this process cannot return from them (chaos/hosts.lua)
----@field strict boolean? a warning about the machine fails the run
----@field plain boolean? the clients are those of raft.plain
----@field tls boolean? members and clients use TLS, and their certificates are
---- renewed during the run
----@field modules string? the package.cpath for members, to run another build
----@field watch function? called at the end of the run to inspect the cluster,
---- see RunOptions in lua/raft/scenario.lua
----@field progress fun(result: SimResult)? called five times a second with what
---- has happened so far
----@field warn fun(text: string)? called before the members start, with each
---- part of the scenario that is left out, and if the run starts again
-
+-- ChaosOptions in editor/tests.lua describes these options.
 local RUN = {
   bug = { "string" },
   dir = { "path", required = true },
@@ -365,10 +340,12 @@ end
 local REPEATS = "a fault of %s, so the run starts again; faults = { %s = true }"
   .. " in the driver avoids that"
 
---- Runs a scenario. A supervisor and namespaces change what a service may do,
---- so there are none unless they are needed: a scenario whose own code turns
---- out to need them starts again.
----@param scenario Scenario
+--- Runs a scenario once on real processes.
+---
+--- A supervisor and namespaces change what a service may do, so there are none
+--- unless they are needed. If a scenario's own code turns out to need them, the
+--- run starts again.
+---@param scenario Scenario the scenario to run
 ---@param given ChaosOptions
 ---@return SimResult
 function chaos.run(scenario, given)

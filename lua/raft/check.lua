@@ -21,7 +21,8 @@ local messages = require "raft.support.messages"
 local check = {}
 
 ---@class CheckOptions
----@field model string|table|nil default: the history's model
+---@field model string|table|nil the [model](docs/histories.md#models) to check
+--- against; default: the history's
 ---@field partition boolean? whether each key is searched separately; default:
 --- true
 ---@field counterexample boolean? whether to find a counterexample if the
@@ -42,15 +43,16 @@ local SCHEMA = {
 }
 
 ---@class CheckResult
----@field linearizable boolean? nil: unknown
----@field verdict "linearizable"|"not"|"unknown" the result as a word; "not"
---- means not linearizable
+---@field linearizable boolean? the verdict, or nil if it is unknown
+---@field verdict "linearizable"|"not"|"unknown" the verdict as a word. "not"
+--- means not linearizable.
 ---@field reason "states"|"memory"|"time"|nil the limit that was reached, if the
 --- verdict is "unknown"
 ---@field states integer states visited by all searches
----@field peak_bytes integer
+---@field peak_bytes integer the most memory that the check has used
 ---@field key any the key whose operations caused the verdict "not" or "unknown"
----@field counterexample table? see check/counterexample.lua
+---@field counterexample table? the operations that no order explains.
+--- raft.check_report.text shows them.
 
 -- ---- models ---------------------------------------------------------------
 
@@ -238,10 +240,10 @@ local function decide_sets(parts, setting, wants_counterexample)
   return total
 end
 
---- Checks a history; the same as history:check().
----@param history History
+--- Checks a history. It is the same as history:check.
+---@param history History the history to check
 ---@param given CheckOptions?
----@param level integer? stack level at which to report an error, as in error()
+---@param level integer? not public: the stack level of errors, as in error()
 ---@return CheckResult
 function check.run(history, given, level)
   level = level or 1
@@ -324,9 +326,11 @@ function check.try(history, o)
 end
 
 --- Checks whether transactions on lists have kept an isolation level.
----@param history History
----@param given { isolation: string? }? without a level, the verdict is
---- "unknown", and the result has the strongest level that held
+---@param history History the history to check
+---@param given { isolation: string? }? 'isolation' is the
+--- [level](docs/histories.md#transactions), such as "serializable". Without a
+--- level, the verdict is "unknown", and the result has the strongest level that
+--- held.
 ---@return TransactionsResult
 function check.transactions(history, given)
   local o = options.check("check.transactions", given,

@@ -29,11 +29,12 @@ local SHOWN_RANGES = 6
 ---@field rows { line: integer, count: integer }[] the lines that count
 
 ---@class raft.coverage.Summary
----@field lines integer how many count
----@field ran integer
----@field percent number rounded down to a tenth
+---@field lines integer how many lines count
+---@field ran integer how many of them ran
+---@field percent number their share, rounded down to a tenth
 ---@field files { path: string, lines: integer, ran: integer, changed: true?,
---- missed: integer[][] }[] 'missed' has the first and last line of each range
+--- missed: integer[][] }[] the same for each file. 'missed' has the first and
+--- last line of each range that never ran.
 
 local function entry_of(all, file)
   for _, known in ipairs(all) do
@@ -47,8 +48,8 @@ local function entry_of(all, file)
 end
 
 --- Adds hits to a sum, which begins as an empty table.
----@param all raft.coverage.File[]
----@param more raft.coverage.File[]?
+---@param all raft.coverage.File[] the sum
+---@param more raft.coverage.File[]? line_hits of a result
 function coverage.add(all, more)
   for _, file in ipairs(more or {}) do
     local sum = entry_of(all, file)
@@ -126,7 +127,8 @@ local function summary_of(file)
     changed = file.is_changed or nil }
 end
 
----@param all raft.coverage.File[]
+--- Counts the lines that ran, and lists those that never did.
+---@param all raft.coverage.File[] the sum
 ---@return raft.coverage.Summary? summary nil: no file is the user's
 function coverage.summary(all)
   local files, lines, ran = {}, 0, 0
@@ -141,8 +143,8 @@ function coverage.summary(all)
     percent = math.floor(1000 * ran / lines) / 10 }
 end
 
---- Returns the line that sim and lint print.
----@param summary raft.coverage.Summary?
+--- Returns the line that `luaraft sim` and `luaraft lint` print.
+---@param summary raft.coverage.Summary? from raft.coverage.summary
 ---@return string line "" without a summary
 function coverage.text(summary)
   if not summary then
@@ -170,7 +172,7 @@ end
 
 --- Returns a tracefile of LCOV. Its readers take the source from the disk, so
 --- it leaves out the texts that are no longer there.
----@param all raft.coverage.File[]
+---@param all raft.coverage.File[] the sum
 ---@return string
 function coverage.lcov(all)
   local parts = {}

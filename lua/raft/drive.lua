@@ -26,18 +26,21 @@ drive.REAL_US = 30 * 1000 * 1000
 
 ---@class DriveOptions
 ---@field machine string a module name or a Lua file
----@field machine_options any what the machine's new() receives
----@field sandbox boolean? false: the machine runs without the sandbox
----@field members integer? default: 3
----@field clients integer? default: 4
----@field seed integer? the seed, unless the caller names one
----@field steps DriveStep[]? default: random ones
+---@field machine_options any? what the machine's new() receives
+---@field sandbox boolean? whether the machine runs in the sandbox; default:
+--- true
+---@field members integer? the number of members; default: 3
+---@field clients integer? the number of clients; default: 4
+---@field seed integer? the seed, unless the caller names one; default: 1
+---@field steps DriveStep[]? the steps of the run, such as { "call", 1837 } or {
+--- "sleep", "2s" }. The number is the seed of that step; default: random steps
 ---@field expect Expectations? as for a scenario
----@field name string?
----@field bug string? a known bug to switch on
----@field settings integer? see sim/settings.lua; default: those of real members
----@field same_faults boolean? the faults of 'steps' last as long as in the run
---- that has drawn these steps
+---@field name string? the name in reports
+---@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field settings integer? [the simulator's
+--- settings](docs/simulator.md#settings); default: 2
+---@field same_faults boolean? whether the faults of 'steps' last as long as in
+--- the random run of that seed; default: false
 
 local SCHEMA = {
   machine = { "string", required = true },
@@ -57,8 +60,9 @@ local SCHEMA = {
 
 local TIMEOUT = "10000h" -- the steps bound a run
 
---- Makes a scenario that drives a machine with its generator, under faults. The
---- result of a run has the field 'driven', a DriveReport.
+--- Makes a scenario that [drives a
+--- machine](docs/debugging.md#run-it-under-faults) with its generator, under
+--- faults. The result of a run has the field 'driven'.
 ---@param given DriveOptions
 ---@return Scenario
 function drive.scenario(given)

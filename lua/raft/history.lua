@@ -47,8 +47,9 @@ History.__index = History
 local history = { History = History }
 
 ---@class HistoryOptions
----@field model string|table|nil for check(); see check.model
----@field initial any the initial state; default: the model's initial state
+---@field model string|table|nil the [model](docs/histories.md#models) that
+--- history:check uses
+---@field initial any? the initial state; default: the model's initial state
 
 local SCHEMA = {
   model = { "any" },
@@ -119,11 +120,11 @@ history.begin, history.conclude = begin, conclude
 --- Records the invocation of an operation.
 ---@param process integer|string the client, which runs one operation at a time
 ---@param f string the name of the operation in the model, such as "put"
----@param key any the key that the operation accesses; nil if the model has no
---- keys
----@param value any its argument
----@param time_us integer? microseconds
----@return integer number of the operation, from 1
+---@param key any the key that the operation accesses, or nil if the model has
+--- no keys
+---@param value any the argument of the operation
+---@param time_us integer? the time of the event, in microseconds
+---@return integer number identifies the operation, from 1
 function History:invoke(process, f, key, value, time_us)
   if type(process) ~= "number" and type(process) ~= "string" then
     error("history:invoke: expected a process, a number or a string, got "
@@ -165,7 +166,7 @@ end
 --- current at some point within 'age_us' before the call. If you call this
 --- method, all events in the history need timestamps.
 ---@param number integer number of the operation
----@param age_us integer microseconds
+---@param age_us integer the greatest age, in microseconds
 function History:allow_age(number, age_us)
   local operation = self.operations[number]
   if not operation then
@@ -185,7 +186,7 @@ end
 --- Ends an operation that took effect.
 ---@param number integer number of the operation
 ---@param value any the result of the operation, which may be nil
----@param time_us integer?
+---@param time_us integer? the time of the event, in microseconds
 ---@param member integer? the member that has answered
 function History:ok(number, value, time_us, member)
   finish(self, number, time_us, { type = "ok", value = value, member = member })
@@ -193,8 +194,8 @@ end
 
 --- Ends an operation that had no effect.
 ---@param number integer number of the operation
----@param time_us integer?
----@param reason string?
+---@param time_us integer? the time of the event, in microseconds
+---@param reason string? the error that the client saw
 function History:fail(number, time_us, reason)
   finish(self, number, time_us, { type = "fail", reason = reason })
 end
@@ -202,14 +203,15 @@ end
 --- Ends an operation whose outcome is unknown. The same process id may be used
 --- for further operations, but Jepsen's convention is to switch to a new id.
 ---@param number integer number of the operation
----@param time_us integer?
----@param reason string?
+---@param time_us integer? the time of the event, in microseconds
+---@param reason string? the error that the client saw
 function History:info(number, time_us, reason)
   finish(self, number, time_us, { type = "info", reason = reason })
 end
 
---- Returns all events in order, in the format shown at the top of this file. An
---- event's field 'operation' is the number of the operation that it belongs to.
+--- Returns all events in order. An event looks like { process = 1, type =
+--- "invoke", f = "put", key = "x", value = "a" }. It may have a 'time', and its
+--- 'operation' is the number of its operation.
 ---@return table[]
 function History:events()
   return self.list
@@ -222,7 +224,8 @@ function History:count()
 end
 
 --- Returns how many bytes the history occupies outside the Lua heap. This is 0
---- except for a history read from a file (history/recorded.lua).
+--- except for a history read from a file.
+---@param _ History not public
 ---@return integer
 function History.bytes(_)
   return 0
@@ -248,7 +251,7 @@ end
 --- not ended. 'call' and 'finish' are the indexes of its invocation and
 --- completion in history:events(). If the operation was read from a file,
 --- 'line' is its line number in that file. 'member' has answered it, if known.
----@param number integer from 1
+---@param number integer the number of the operation, from 1
 ---@return table
 function History:operation(number)
   return self.operations[number]
@@ -264,11 +267,14 @@ function History:check(given)
   return result -- a tail call would make errors point to the wrong caller
 end
 
+---@class HistoryReadOptions
+---@field bytes integer? the most memory that the history may use
+---@field progress fun(bytes_read: integer)? called while the file is read
+
 --- Reads a history from a file: JSON, EDN, or a Jepsen log.
----@param path string "-": the standard input
----@param given { bytes: integer?, progress: fun(bytes_read: integer)? }?
----  'bytes' limits the memory that the history may use
----@return History?
+---@param path string the file, or "-" for the standard input
+---@param given HistoryReadOptions?
+---@return History? history
 ---@return string? message "FILE:LINE: expected …, got …"
 ---@return string? code "malformed", "io" or "too_large"
 function history.read(path, given)
@@ -276,10 +282,10 @@ function history.read(path, given)
 end
 
 --- Writes the history to a file.
----@param path string
----@param form string? "jsonl" (the default) or "edn"
----@param bands table[]? the faults of the run, from nemesis.bands; as in
---- Jepsen, they are written as events of a process named "nemesis"
+---@param path string the file
+---@param form string? "jsonl" or "edn"; default: "jsonl"
+---@param bands table[]? the faults of the run, from raft.nemesis.bands. As in
+--- Jepsen, they are written as events of a process named "nemesis".
 ---@return true? ok
 ---@return string? message
 ---@return string? code "io"

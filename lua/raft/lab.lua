@@ -80,8 +80,10 @@ local function settled_of(stage)
   end
 end
 
+--- These are the options of raft.scenario, and one more.
 ---@class LabOptions: ScenarioOptions
----@field script fun(script: LabScript, cluster: Cluster)? in place of 'run'
+---@field script fun(script: LabScript, cluster: Cluster)? a
+--- [script](docs/course.md#scripts), in place of 'run'
 
 --- Makes a scenario with the checks of a stage: the documented names, the
 --- rules, the properties of Figure 3, and recovery within 10 s of the faults.
@@ -126,10 +128,14 @@ end
 
 -- ---- clients and faults -----------------------------------------------------
 
+---@class LabCommandsOptions
+---@field pause string|string[]|nil the time between two commands of a client;
+--- default: { "1ms", "100ms" }
+---@field start string? the time before its first command; default: "0ms"
+
 --- Makes a workload whose clients send { "set", "x", n }, each n only once.
 --- After the faults, one more command must be answered and reach all members.
----@param given { pause: string|string[]|nil, start: string? } the time between
---- two commands of a client, and before its first
+---@param given LabCommandsOptions
 ---@return Workload
 function lab.commands(given)
   return {
@@ -157,7 +163,7 @@ end
 --- member receives them from a client.
 ---@param cluster Cluster
 ---@param id integer
----@param count integer
+---@param count integer how many commands
 function lab.offer(cluster, id, count)
   for i = 1, count do
     cluster:client(id, { only = true, timeout = "200ms" }):start("propose",
@@ -168,7 +174,7 @@ end
 
 --- Waits up to 5 s for a leader for which is_wanted(id) is true.
 ---@param cluster Cluster
----@param is_wanted fun(id: integer): boolean
+---@param is_wanted fun(id: integer): boolean says whether this leader will do
 ---@return integer? id nil: none was elected
 function lab.await_leader(cluster, is_wanted)
   for _ = 1, 250 do
@@ -180,9 +186,15 @@ function lab.await_leader(cluster, is_wanted)
   end
 end
 
+---@class LabIsolateOptions
+---@field within string? the longest time until a new leader is cut off;
+--- default: "60ms"
+---@field lasts string[]? the shortest and longest isolation; default: {
+--- "200ms", "900ms" }
+
 --- Makes a nemesis that cuts each new leader off from all other members, soon
 --- after its election. It leaves entries behind that few others have.
----@param given { within: string?, lasts: string[]? }
+---@param given LabIsolateOptions
 ---@return ScenarioNemesis
 function lab.isolate_new_leaders(given)
   local function isolate(cluster, id)

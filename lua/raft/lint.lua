@@ -29,13 +29,14 @@ local lint = {}
 
 ---@class raft.lint.Options
 ---@field machine string a module name or the path of a Lua file
----@field machine_options any what the machine's new() receives
----@field commands integer? default 500
----@field seed integer? default 1
+---@field machine_options any? what the machine's new() receives
+---@field commands integer? how many commands are generated; default 500
+---@field seed integer? the seed of the commands; default 1
 ---@field time string? processor time for all tests; default "10s"
----@field sandbox boolean? default true
----@field strict boolean? a warning is a problem
----@field search string? processor time for a search after those tests
+---@field sandbox boolean? whether the machine runs in the sandbox; default true
+---@field strict boolean? whether a warning counts as a problem; default false
+---@field search string? processor time for a search for failing calls, after
+--- the tests
 ---@field search_calls integer? the most calls of that search
 ---@field progress fun(text: string)? called during that search
 
@@ -199,27 +200,31 @@ local function remarks_of(path, given, drive, commands)
   return remarks
 end
 
+--- A 'finding' may have the 'command' that revealed it, that command's log
+--- 'index', its 'caller', and the command as JSON in 'shown'. A finding of the
+--- search has the text of a 'spec' with so many 'calls', and 'is_confirmed' if
+--- that spec fails.
 ---@class raft.lint.Report
 ---@field ok boolean no problem was found
----@field finding table? the problem, with its 'kind' (such as "diverges") and a
---- 'text'. 'command' is the command that revealed it, 'index' is that command's
---- log index, 'caller' is its caller, and 'shown' is the command as JSON.
---- A finding of the search has the text of a 'spec' with so many 'calls', and
---- 'is_confirmed' if that spec fails.
----@field search { calls: integer, seconds: number, interrupted: true? }?
+---@field finding table? the first problem, with its 'kind' (such as "diverges")
+--- and a 'text'
+---@field search { calls: integer, seconds: number, interrupted: true? }? how
+--- far the search has come
 ---@field machine string path of the machine's file
----@field seed integer
+---@field seed integer the seed of the commands
 ---@field commands integer number of commands applied to the three machine
 --- instances that are compared
 ---@field errors integer how many of these commands raised an error
 ---@field raised integer how many of those errors were no refusals
----@field warnings raft.Warning[]
+---@field warnings raft.Warning[] likely mistakes in the machine
 ---@field cluster_commands integer number of commands applied in the simulated
 --- cluster
 ---@field instructions integer the highest instruction count of any command
----@field coverage raft.coverage.Summary?
----@field line_hits raft.coverage.File[]?
----@field remarks { place: string, text: string }[]
+---@field coverage raft.coverage.Summary? which lines ran
+---@field line_hits raft.coverage.File[]? how often each line ran, for
+--- raft.coverage.add
+---@field remarks { place: string, text: string }[] further hints, each with its
+--- place in the source
 
 --- Tests a machine with generated commands, and reports the first problem
 --- found.

@@ -143,9 +143,7 @@ end
 
 --- Makes a nemesis that picks one of the given nemeses at random for each
 --- fault.
----@param given table a list of nemeses. Its option 'weights' lists how often
---- each is chosen relative to the others, and 'every' is the time between two
---- faults.
+---@param given MixOptions
 ---@return Nemesis
 function nemesis.mix(given)
   local list, o = split("nemesis.mix", given, {
@@ -170,8 +168,7 @@ end
 
 --- Runs several nemeses in turn, and then repeats the list. In its turn, each
 --- nemesis waits for its usual pause and then injects one fault.
----@param given table a list of nemeses. Its option 'every' is the pause between
---- two passes through the list.
+---@param given SequenceOptions
 ---@return Nemesis
 function nemesis.sequence(given)
   local list, o = split("nemesis.sequence", given, {
@@ -195,10 +192,7 @@ local function in_parallel(list, cluster, method, ...)
 end
 
 --- Runs several nemeses concurrently, each with its own pauses.
----@param given table a list of nemeses. Its option 'every' matters only if the
---- result is passed to a function such as nemesis.limit. The nemeses then act
---- together, each injecting one fault, and 'every' is the pause between two
---- such groups of faults.
+---@param given AllOptions
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {
@@ -216,7 +210,7 @@ end
 --- Runs a nemesis with random pauses between its faults, in place of its usual
 --- pauses.
 ---@param mean string the average pause
----@param one Nemesis
+---@param one Nemesis the nemesis to run
 ---@return Nemesis
 function nemesis.stagger(mean, one)
   local time = read_time("nemesis.stagger", "the mean pause", mean, 1)
@@ -228,7 +222,7 @@ end
 --- Divides the run into time spans of equal length, and runs a nemesis once in
 --- each span, at a random moment.
 ---@param span string the length of a time span
----@param one Nemesis
+---@param one Nemesis the nemesis to run
 ---@return Nemesis
 function nemesis.at_random(span, one)
   local length = read_time("nemesis.at_random", "the span", span, 1)[1]
@@ -250,9 +244,10 @@ end
 
 --- Runs a nemesis only during a part of the run. A fault that is active at the
 --- time 'to' is not cut short.
----@param from string time since the beginning of the run
----@param to string
----@param one Nemesis
+---@param from string when faults may begin, as a time since the start of the
+--- run
+---@param to string when they may no longer begin
+---@param one Nemesis the nemesis to run
 ---@return Nemesis
 function nemesis.during(from, to, one)
   local time = read_time("nemesis.during", "from and to", { from, to }, 1)
@@ -274,8 +269,8 @@ function nemesis.during(from, to, one)
 end
 
 --- Lets the nemesis 'one' act at most 'count' times in a run.
----@param count integer
----@param one Nemesis
+---@param count integer a whole number from 1
+---@param one Nemesis the nemesis to run
 ---@return Nemesis
 function nemesis.limit(count, one)
   if type(count) ~= "number" or count < 1 or count % 1 ~= 0 then
@@ -349,11 +344,9 @@ local function set_of(names)
   return set
 end
 
---- Makes a nemesis that injects random faults from the list EVERYTHING, up to
---- three at a time.
----@param given { every: string|string[]?, lasts: string|string[]?,
----  without: string[]? }? 'every' is the pause between faults, 'lasts' is their
----  duration, and 'without' lists names of faults to leave out
+--- Makes a nemesis that injects random faults, up to three at a time. It has
+--- all faults but 'set_back', and the kinds "latency" and "bandwidth".
+---@param given EverythingOptions?
 ---@return Nemesis
 function nemesis.everything(given)
   local where = "nemesis.everything"

@@ -35,9 +35,9 @@ end
 
 --- For the option 'settled': whether there is one leader, and all its voters
 --- have its term, its log and its commit index.
----@param states table<integer, RaftState> by member
----@return boolean is_converged
----@return string? reason
+---@param states table<integer, RaftState> the state of each member
+---@return boolean is_converged whether they agree
+---@return string? reason why they do not
 function program.converged(states)
   local leader
   for id, state in ipairs(states) do

@@ -156,7 +156,7 @@ end
 
 --- Shows a run as text, with one line per event: the time, the member or
 --- client (c1), the term, and what happened.
----@param run Run see lua/raft/trace.lua
+---@param run Run from raft.trace.of
 ---@return string
 function report.text(run)
   local lines = {}
@@ -241,11 +241,11 @@ end
 --- Writes a run as JSON lines: a header, then trace records, client operations,
 --- faults, notes and the failed check, if any. The field 'type' says which of
 --- these a line holds. See docs/reference/traces.md.
----@param run Run see lua/raft/trace.lua
----@param path string? the file; nil: the text is returned
+---@param run Run from raft.trace.of
+---@param path string? the file to write
 ---@return boolean ok
----@return string result 'path', or the text if 'path' is nil; on failure, the
---- error message
+---@return string result 'path', or the whole text if there is no path. On
+--- failure, it is the error message.
 function report.jsonl(run, path)
   local lines = { line_of("run", { title = run.title, nodes = run.nodes,
     members = run.nodes, seed = run.seed, now = run.now }) }
@@ -267,11 +267,11 @@ end
 
 --- Writes a run as one HTML file with a diagram of the messages. The page can
 --- be viewed offline.
----@param run Run see lua/raft/trace.lua
----@param path string? the file; nil: the page is returned
+---@param run Run from raft.trace.of
+---@param path string? the file to write
 ---@return boolean ok
----@return string result 'path', or the HTML if 'path' is nil; on failure, the
---- error message
+---@return string result 'path', or the whole text if there is no path. On
+--- failure, it is the error message.
 function report.html(run, path)
   local page = report_html.page(run)
   if path == nil then

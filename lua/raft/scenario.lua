@@ -31,30 +31,6 @@ local settings = require "raft.sim.settings"
 local user_line = require "raft.support.user_line"
 local watched = require "raft.scenario.result.watched"
 
----@class Workload an object whose methods act as the clients of a cluster
----@field client fun(self, cluster: Cluster, process: integer) runs once per
---- client, as a coroutine; 'process' is the client's number. It should perform
---- operations while cluster:is_running() is true, and record them in
---- cluster:history().
----@field setup fun(self, cluster: Cluster)? runs before the clients
----@field finish fun(self, cluster: Cluster)? performs the final reads, after
---- all faults have ended and the cluster has recovered
----@field judge (fun(self, history: History): true?, string?, table?)? returns
---- true if the history is correct, or else nil and a message. A third result
---- with verdict = "unknown" means that the check was inconclusive.
----@field observe (fun(self, f: string, result: any): any)? extracts the value
---- to record in the history from a result, see scenario/recorder.lua
----@field model string|table|nil the sequential model against which the history
---- is checked for linearizability, see check.lua
----@field initial any the initial state of the model
----@field independent boolean? true: no call depends on an earlier answer, and
---- any subset of the calls can be judged. So shrinking may remove single calls.
-
----@class ScenarioNemesis an object that causes faults
----@field run fun(self, cluster: Cluster) runs as a coroutine until the
---- scenario's duration is over; luaraft then ends all faults with
---- cluster:heal_all()
-
 ---@class Scenario
 ---@field options table the validated options
 ---@field given ScenarioOptions
@@ -68,25 +44,7 @@ local watched = require "raft.scenario.result.watched"
 local Scenario = {}
 Scenario.__index = Scenario
 
----@class RunOptions
----@field seed integer? default: the scenario's seed, or 1
----@field members integer? overrides the scenario's number of members
----@field duration string? duration of a workload, instead of the scenario's
----@field record boolean? true: the result has the schedule of the run
----@field keep_traces integer? how many trace records are kept; default: 20000
----@field keep_steps integer? how many steps are kept for a film; default: none
----@field bug string? a known bug to switch on
----@field settings integer? overrides sim_options.settings, unless the scenario
---- has a schedule
----@field strict boolean? a warning about the machine fails the run
----@field lines boolean? the result has line_hits, for raft.coverage
----@field watch function? lets the caller inspect the finished run, for example
---- to read its trace. It is called as watch(handle, result, cluster) before the
---- runtime's handle is closed.
----@field new_runtime function? used by raft.chaos to create real members
---- instead of simulated ones
----@field world function? the earlier name of new_runtime
-
+-- RunOptions in editor/tests.lua describes these options.
 local RUN = {
   seed = { "whole" },
   members = { "whole", min = 1, max = 15 },
@@ -256,10 +214,10 @@ function Scenario:resolved()
   return (resolve(self))
 end
 
---- Runs the scenario once.
+--- Runs the scenario once, in the simulator.
 ---@param given RunOptions?
----@return SimResult result if 'ok' is false, one of the fields violation,
---- not_applicable and unknown says why
+---@return SimResult result if 'ok' is false, one of the fields 'violation',
+--- 'not_applicable' and 'unknown' says why
 function Scenario:run(given)
   local result, again = run_once(self, given), {}
   if given and (given.new_runtime or given.world) then
@@ -320,10 +278,10 @@ end
 
 --- Runs seeds in the simulator, and raises an error at the first that does not
 --- pass. The error names the seed, the command that repeats it, the shrunk
---- scenario and the page.
----@param given ScenarioCheckOptions|integer|nil without a table, this is the
---- earlier name of Scenario:validate
----@return integer? runs
+--- scenario and the page. Use it [in a spec](docs/ci.md#the-specs).
+---@param given ScenarioCheckOptions|integer|nil without a table, no seed runs.
+--- The call then only validates the scenario, and prints a warning.
+---@return integer? runs how many runs have passed
 function Scenario:check(given)
   if given == nil or type(given) == "number" then
     io.stderr:write((user_line.place() or "") .. "scenario:check() runs nothing"
@@ -335,8 +293,8 @@ function Scenario:check(given)
   return runs -- a tail call would make errors point to the wrong caller
 end
 
---- Loads a scenario's file as luaraft sim does. Raises an error if it cannot.
----@param path string
+--- Loads a scenario's file as `luaraft sim` does. Raises an error if it cannot.
+---@param path string a Lua file that returns a scenario
 ---@return Scenario
 function scenario.load(path)
   options.check("raft.scenario.load", { path = path },
@@ -356,7 +314,7 @@ function scenario.is(value)
   return getmetatable(value) == Scenario
 end
 
---- Creates a scenario; the same as raft.scenario(given).
+--- Creates a scenario. A scenario file returns the result of raft.scenario.
 ---@param given ScenarioOptions
 ---@return Scenario
 function scenario.new(given)

@@ -60,18 +60,22 @@ local quantity = require "raft.support.quantity"
 local schedule_rows = require "raft.schedule.rows"
 local source = require "raft.schedule.source"
 
----@class Schedule see the top of this file
----@field nodes integer
----@field seed integer
----@field options table
----@field starts boolean?
----@field schedule table[]
+--- A [recorded run](docs/simulator.md#record-replay-and-shrink). It may have
+--- further options of raft.scenario, such as 'name' and 'machine'.
+---@class Schedule
+---@field nodes integer the number of members. You may also write 'members'.
+---@field seed integer decides the members' election timeouts
+---@field options table the simulator's options, without the fault rates. You
+--- may also write 'sim_options'.
+---@field starts boolean? false: the members do not start when the run begins
+---@field schedule table[] the actions in order of time, and then the random
+--- decisions
 ---@field redraw boolean? true replays only the actions, and makes fresh random
 --- decisions using the schedule's fault rates
 ---@field fault_rates table<string, number>? simulator options such as 'loss',
 --- used if 'redraw' is set
----@field weather table<string, number>? the earlier name of fault_rates, still
---- found in recorded schedules; if both are set, fault_rates wins
+---@field weather table<string, number>? the name under which recordings store
+--- fault_rates. If both are set, fault_rates wins.
 ---@field name string? for this and the following fields, see ScenarioOptions
 ---@field machine string?
 ---@field of string?
@@ -267,17 +271,16 @@ function schedule.time_text(us)
   return source.time_text(us)
 end
 
---- Writes a schedule as a scenario file: Lua source that returns
---- raft.scenario { … }.
----@param given Schedule may also have name, machine and other options of a
----  scenario
+--- Writes a schedule as a scenario file: Lua source that returns `raft.scenario
+--- { … }`.
+---@param given Schedule the schedule
 ---@return string
 function schedule.text(given)
   return source.text(given)
 end
 
 --- Writes a schedule as Lua source that returns a plain table, for sim.replay.
----@param given Schedule
+---@param given Schedule the schedule
 ---@param head string put before the source, for example comments
 ---@return string
 function schedule.table_text(given, head)

@@ -280,18 +280,23 @@ function Shrinker:only_decisions()
   self:try_each(cut.smaller_values)
 end
 
---- Searches for a smaller schedule that causes a failure of the same name.
----@param schedule Schedule
+---@class ShrinkOptions
+---@field runs integer? the most runs; default: 20000
+---@field events integer? the most simulator events in all runs together;
+--- default: 8000000
+
+--- Searches for a smaller schedule that causes a failure of the same name. A
+--- schedule with 'live' loses only random decisions, since the scenario's code
+--- may rely on its members and options.
+---@param schedule Schedule a schedule that fails
 ---@param run fun(schedule: Schedule): string?, Schedule?, integer? runs a
----  schedule and returns the name of the failure, or nil; if possible also the
----  schedule as recorded in that run, and its number of events
----@param given { runs: integer?, events: integer? }? limits; default: 20000
----  runs, 8000000 events. A schedule with 'live' loses only random decisions,
----  since the scenario's code may rely on its members and options.
+--- schedule, and returns the name of the failure, or nil. If possible, it also
+--- returns the schedule as recorded in that run, and its number of events.
+---@param given ShrinkOptions?
 ---@return Schedule? smallest nil: the schedule does not fail
 ---@return table|string info the 'name' of the failure, the number of 'runs'
 --- tried, and the schedule's length at the start ('before') and at the end
---- ('rows'); or an error message
+--- ('rows'). After nil, it is a message.
 function shrink.run(schedule, run, given)
   schedule = schedules.renamed(schedule)
   local self = setmetatable({ run = run, runs = 1, best = schedule,

@@ -20,6 +20,22 @@ local sim_backend = require "raft.sim.backend"
 local sim_options = require "raft.sim.options"
 local user_line = require "raft.support.user_line"
 
+---@class Violation
+---@field name string the check, such as an
+--- [invariant](docs/reference/simulator.md#invariants)
+---@field text string what went wrong
+---@field time integer the clock of the run at that moment, in microseconds
+---@field stderr string? the end of what a failed program has written there
+---@field is_endless boolean? whether the user's code did not return
+---@field is_misuse boolean? true: no check failed, but a schedule names a wrong
+--- member
+---@field key string? which warning or invariant of the machine it is
+---@field traceback string? where the error was raised
+---@field compare_from integer? the value of the simulator's option compare_from
+--- that finds the entry at which states begin to differ
+
+--- print(result) describes the result of a scenario. A simulated run also has
+--- [counters](docs/reference/simulator.md#counters-in-a-result).
 ---@class SimResult
 ---@field ok boolean whether every check held
 ---@field trace_hash string a hash of the run's trace, to check that two runs
@@ -27,22 +43,24 @@ local user_line = require "raft.support.user_line"
 ---@field fault_schedule FaultSchedule? of real processes with a nemesis
 ---@field now integer the simulated time at the end, in microseconds
 ---@field events integer how many events were processed
----@field violation { name: string, text: string, time: integer,
---- stderr: string?, is_endless: boolean?, is_misuse: boolean?, key: string?,
---- traceback: string?, compare_from: integer? }? the check that failed;
---- is_misuse: no check did, but a schedule names a wrong member; key: which
---- warning or invariant it is; compare_from: the option that finds the entry
----@field warning_details raft.Warning[]? of a scenario's machine
----@field warnings string[]? their texts, if there are any
----@field line_hits raft.coverage.File[]? with the option 'lines' of a run
+---@field violation Violation? the check that failed
+---@field warning_details raft.Warning[]? the
+--- [warnings](docs/debugging.md#warnings) about a scenario's machine
+---@field warnings string[]? the texts of the warnings, if there are any
+---@field line_hits raft.coverage.File[]? with the option 'lines': how often
+--- each line of the machine ran
 ---@field watched table[]? the notes behind them, see sim/warnings.lua
----@field replayed integer? on real members: the entries that were watched
----@field unchecked string? why others were not
----@field commands integer? that were applied
----@field commands_failed integer?
----@field commands_raised integer? the failed commands that were no refusals
+---@field replayed integer? on real members: how many entries were checked for
+--- invariants and warnings
+---@field unchecked string? on real members: why further entries were not
+--- checked
+---@field commands integer? how many commands were applied
+---@field commands_failed integer? how many commands raised an error in the
+--- machine
+---@field commands_raised integer? how many of the failed commands were no
+--- refusals
 ---@field schedule Schedule? the recorded run, if the option 'record' is set
----@field seed integer
+---@field seed integer the seed of the run
 ---@field nodes integer? how many members there were
 ---@field not_applicable string? why the scenario cannot run here
 ---@field unknown string? why the run has no verdict
@@ -53,23 +71,27 @@ local user_line = require "raft.support.user_line"
 --- history
 ---@field verbs table<string, integer>? how often the scenario called each
 --- method that injects a fault, such as cluster:partition
----@field nemeses { name: string, count: integer }[]?
+---@field nemeses { name: string, count: integer }[]? how often each fault of
+--- the nemesis occurred
 ---@field notes table[]? the notes that the scenario made with cluster:note
----@field driven DriveReport? of a scenario of raft.drive
+---@field driven DriveReport? what a run of raft.drive.scenario has done
 ---@field history History? what the clients recorded
----@field statistics Statistics? of the clients' calls; on real processes, or
---- with the option 'expect'
----@field page (fun(self, path: string?): boolean?, string?)? of a scenario's
---- result, see scenario/result.lua
+---@field statistics Statistics? outcomes and latency of the clients' calls, on
+--- real processes or with the option 'expect'
+---@field page (fun(self, path: string?): boolean?, string?)? of a scenario:
+--- result:page(path) writes the run as a page of HTML. Without a path, the page
+--- is its second result.
 ---@field cost integer? 'events' plus an equivalent for starting child processes
 ---@field calls table<string, integer>? in real time: ended calls, by their code
----@field longest_us integer? in real time: the longest outage, see Statistics
+---@field longest_us integer? in real time: the longest outage
 ---@field evidence RunEvidence? of another service: what the run has reached
 ---@field turns integer? how often a program was called
 ---@field memory table? what a program's invariants and observer have kept
 ---@field has_run_on boolean? whether a program ran on after it had settled
 ---@field has_overlap boolean? whether a client of a program with sessions had
 --- two commands open at once; only with 'record'
+---@field marks table<string, integer>? how often rare code paths ran
+---@field moves table<string, integer>? changes of role, counted by their cause
 
 ---@class raft.sim
 local sim = { profiles = require "raft.sim.profiles" }
@@ -81,8 +103,9 @@ function sim.options()
   return core.sim_options()
 end
 
---- Merges option tables; where two set the same option, the later one wins.
----@param ... table?
+--- Merges tables of options into a new table. Where two set the same option,
+--- the later one wins.
+---@param ... table? profiles, or other tables of options
 ---@return table
 function sim.mix(...)
   return sim_options.mix(...)
@@ -150,14 +173,15 @@ end
 
 --- Runs one whole simulation: members, workload, faults, and a final phase
 --- without faults.
----@param given table? options, see sim.options() and sim.profiles
+---@param given table? [the options](docs/reference/simulator.md#options), or a
+--- profile
 ---@return SimResult
 function sim.run(given)
   return run(sim_options.read("sim.run", given, 1))
 end
 
 --- Runs a recorded schedule again.
----@param given Schedule see lua/raft/schedule.lua
+---@param given Schedule the recorded run
 ---@param more table? further options, such as { bug = "stale_vote" }
 ---@return SimResult
 function sim.replay(given, more)
@@ -178,7 +202,8 @@ end
 
 --- Creates a cluster to be run step by step. Its members have not been started
 --- yet.
----@param given table? options, see sim.options()
+---@param given table? [the options](docs/reference/simulator.md#options), or a
+--- profile
 ---@return Simulation
 function sim.new(given)
   local read = sim_options.read("sim.new", given, 1)

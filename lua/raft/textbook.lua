@@ -97,10 +97,15 @@ end
 local Node = {}
 Node.__index = Node
 
+---@class TextbookOptions
+---@field id integer the id of this member
+---@field storage TextbookStorage its log
+---@field tick_us integer? the time that a tick stands for; default: 10000
+---@field seed integer? decides its election timeouts; default: 'id'
+
 --- Starts a node from its storage.
----@param options { id: integer, storage: TextbookStorage, tick_us: integer?,
----  seed: integer? } tick_us: time that a tick stands for; default: 10000
----@return TextbookNode?
+---@param options TextbookOptions
+---@return TextbookNode? node
 ---@return string? message
 ---@return string? code
 function textbook.node(options)
@@ -223,9 +228,9 @@ function Node:tick()
 end
 
 --- Processes a message from another node.
----@param message table
+---@param message table one of the 'messages' of that node's ready()
 ---@return true? ok
----@return string? text
+---@return string? message
 ---@return string? code
 function Node:step(message)
   local copy = {}
@@ -251,7 +256,7 @@ function Node:step(message)
 end
 
 --- Proposes a command.
----@param data any
+---@param data any the command
 ---@return true? ok
 ---@return string? message
 ---@return string? code such as "not_leader"
@@ -269,13 +274,15 @@ end
 --- Starts a change of the members, on the leader. If more than one voter is
 --- added or removed, the cluster passes through a joint configuration. A later
 --- ready() has the new members in 'configuration', once they are committed.
+---
+--- The code "busy" means that the last change or the leader's first entry is
+--- not committed yet. "invalid" means no voters, too many members, or a learner
+--- that is a voter.
 ---@param members { voters: integer[], learners: integer[]? } all members after
---- the change; learners receive the log, but do not vote
+--- the change. Learners receive the log, but do not vote.
 ---@return true? ok
 ---@return string? message
----@return string? code "not_leader"; "busy": the last change or the leader's
---- first entry is not committed yet; "invalid": no voters, too many members, or
---- a learner that is a voter
+---@return string? code "not_leader", "busy" or "invalid"
 function Node:configure(members)
   local wanted = membership.read(members)
   local status = self.engine:status()
@@ -312,16 +319,20 @@ function Node:has_ready()
     or #self.reads > 0
 end
 
---- Returns the work that the caller must do before it calls advance():
----   hard_state  { term = 2, vote = 1 } to store, or nil
----   first       the index of the first entry to store, or nil
----   entries     the entries that replace the stored log from 'first' on
----   messages    the messages to send
----   committed   the commands to apply: { { index = 4, term = 2, data = … } }
----   reads       finished reads: { { id = 7, index = 4, status = "ok" } }
----   configuration  the members after a committed change, or nil:
----               { index = 5, voters = { 1, 2, 4 }, learners = {} }
----@return table
+---@class TextbookReady
+---@field hard_state table? the 'term' and 'vote' to store
+---@field first integer? the index of the first entry to store
+---@field entries table[] they replace the stored log from 'first' on
+---@field messages table[] the messages to send
+---@field committed table[] the commands to apply, each with 'index', 'term' and
+--- 'data'
+---@field reads table[] finished reads, such as { id = 7, index = 4, status =
+--- "ok" }
+---@field configuration table? the members after a committed change, such as {
+--- index = 5, voters = { 1, 2, 4 }, learners = {} }
+
+--- Returns the work that the caller must do before it calls advance().
+---@return TextbookReady ready
 function Node:ready()
   local entries = {}
   if self.first then

@@ -32,18 +32,20 @@ local trace_fault = require "raft.trace.fault"
 --- others say. Without it, the test has made this member the only leader.
 ---@alias LeaderChange { time: integer, member: integer, leads: boolean? }
 
----@class Run see the top of this file
----@field title string?
----@field nodes integer
----@field seed integer?
+--- What happened in a run. Times are microseconds.
+---@class Run
+---@field title string? the heading of a report
+---@field nodes integer the number of members
+---@field seed integer? the seed of the run
 ---@field now integer when the run ended
----@field records table[]
----@field operations table[]?
----@field faults table[]?
----@field notes table[]?
+---@field records table[] the [records](docs/reference/traces.md) of the trace
+---@field operations table[]? the calls of clients
+---@field faults table[]? each with its 'name', 'targets', and the times 'from'
+--- and 'to'
+---@field notes table[]? each with its 'time' and 'text'
 ---@field line_hits raft.coverage.File[]? for the page
----@field violation table?
----@field dropped integer?
+---@field violation table? the check that failed
+---@field dropped integer? how many of the oldest records were not kept
 ---@field calls CountedCall[]? of a scenario's clients, in the whole run
 ---@field fates { from: integer, to: integer, is_lost: boolean }[]? the
 --- acknowledged writes of the whole run, if some are lost
@@ -129,12 +131,17 @@ local function with_logs(violation, handle)
     time = violation.time, logs = trace.logs(handle) }
 end
 
+---@class TraceOptions
+---@field title string? the heading of a report; default: names the seed
+---@field operations table[]? the calls of clients; default: those recorded
+---@field faults table[]? the faults; default: those in the trace
+---@field notes table[]? each with its 'time' and 'text'
+---@field violation table? the check that failed; default: the simulation's
+
 --- Collects what a simulated cluster has recorded so far.
----@param simulation Simulation made by sim.new; it must keep trace records (the
---- option keep_traces)
----@param given { title: string?, operations: table[]?, faults: table[]?,
---- notes: table[]?, violation: table? }? overrides the values that the
---- simulation recorded
+---@param simulation Simulation made by raft.sim.new. Its option keep_traces
+--- must not be 0.
+---@param given TraceOptions?
 ---@return Run
 function trace.of(simulation, given)
   given = given or {}

@@ -22,23 +22,27 @@ local workload = {}
 -- ---- options ---------------------------------------------------------------
 
 ---@class WorkloadOptions
----@field concurrency integer? 1 to 50; default: 5. This value does not set how
---- many clients run; the scenario's own option 'concurrency' does.
+---@field concurrency integer? has no effect. The scenario's option
+--- 'concurrency' sets the number of clients; default: 5
 ---@field converge string? with 'promises', and for list_append: for how long
 --- the final reads are repeated until nothing is missing; default: "10s"
 ---@field keys integer? how many keys are in use at a time; default: 3
----@field max_age string? maximum age of the data that stale reads see; default:
---- any
----@field mix table<string, integer>? how often each operation is chosen,
---- { read = 1, write = 2 }; an operation that is not given is never chosen
+---@field max_age string? how old the data of a stale read may be. Without it,
+--- the check accepts no outdated answer.
+---@field mix table<string, integer>? how often each operation is chosen, such
+--- as { read = 1, write = 2 }. An operation that is left out is never chosen;
+--- default: see each workload
 ---@field pause string? average pause between two operations; default: "50ms"
----@field promises string[]? what is checked instead of linearizability, such as
---- { "no-lost-writes" }; see check/promises.lua
----@field read string? "linear" (the default), "lease", "follower" or "stale"
----@field session boolean? default: true; commands are applied exactly once
+---@field promises string[]? [what is
+--- checked](docs/histories.md#weaker-promises) instead of linearizability, such
+--- as { "no-lost-writes" }
+---@field read string? the [kind of read](docs/reads.md): "linear", "lease",
+--- "follower" or "stale"; default: "linear"
+---@field session boolean? whether clients have sessions, so that commands are
+--- applied exactly once; default: true
 ---@field timeout string? timeout of each call; default: "1s"
----@field states integer? state limit of the linearizability search; default:
---- 2000000
+---@field states integer? beyond so many states, the check for linearizability
+--- has no verdict; default: 2000000
 
 local SCHEMA = {
   concurrency = { "whole", min = 1, max = 50, default = 5 },
@@ -108,28 +112,32 @@ end
 -- The parentheses around the returned calls below prevent tail calls, which
 -- would make errors point to the wrong caller.
 
---- Clients read and write values of keys.
+--- Clients read and write values of keys. The machine is raft.kv, and the
+--- default 'mix' is { read = 1, write = 1 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.register(given)
   return (new("register", given, 1))
 end
 
---- Clients read, write and compare-and-set the values of keys.
+--- Clients read, write and compare-and-set the values of keys. The machine is
+--- raft.kv, and the default 'mix' is { cas = 2, read = 2, write = 1 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.cas_register(given)
   return (new("cas_register", given, 1))
 end
 
---- Clients add to counters and read them.
+--- Clients add to counters and read them. The machine is raft.kv, and the
+--- default 'mix' is { add = 2, read = 1 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.counter(given)
   return (new("counter", given, 1))
 end
 
---- Clients append to lists and read them.
+--- Clients append to lists and read them. The machine is raft.kv, and the
+--- default 'mix' is { append = 1, read = 1 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.append(given)
@@ -138,20 +146,23 @@ end
 
 --- Clients run transactions that append to lists and read them. They must be
 --- strictly serializable, or keep the level in a driver's field 'isolation'.
+--- The machine is raft.machines.lists.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.list_append(given)
   return (new("list_append", given, 1))
 end
 
---- Clients add elements to sets and read them.
+--- Clients add elements to sets and read them. The machine is
+--- raft.machines.set, and the default 'mix' is { add = 3, read = 1 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.set(given)
   return (new("set", given, 1))
 end
 
---- Clients put elements into queues and take them out.
+--- Clients put elements into queues and take them out. The machine is
+--- raft.machines.queue, and the default 'mix' is { dequeue = 1, enqueue = 1 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.queue(given)
@@ -159,28 +170,32 @@ function workload.queue(given)
 end
 
 --- Clients transfer money between accounts and read all balances, whose sum
---- never changes.
+--- never changes. The machine is raft.machines.bank, and the default 'mix' is {
+--- read = 1, transfer = 2 }.
 ---@param given WorkloadOptions?
 ---@return BuiltInWorkload
 function workload.bank(given)
   return (new("bank", given, 1))
 end
 
---- Clients wait for locks, renew and release them, or let them expire.
+--- Clients wait for locks, renew and release them, or let them expire. The
+--- machine is raft.services.lock.
 ---@param given ServiceWorkloadOptions?
 ---@return ServiceWorkload
 function workload.lock(given)
   return (services.new("lock", given))
 end
 
---- Clients put jobs, wait for them, and finish or abandon them.
+--- Clients put jobs, wait for them, and finish or abandon them. The machine is
+--- raft.services.queue.
 ---@param given ServiceWorkloadOptions?
 ---@return ServiceWorkload
 function workload.jobs(given)
   return (services.new("jobs", given))
 end
 
---- Clients set keys, and follow the events of these changes.
+--- Clients set keys, and follow the events of these changes. The machine is
+--- raft.services.store.
 ---@param given ServiceWorkloadOptions?
 ---@return ServiceWorkload
 function workload.watch(given)
@@ -216,7 +231,8 @@ end
 --- "raft.machines.rooms", which contains the machines of all workloads. In the
 --- history, each operation name is prefixed with the name of its workload:
 --- "bank.transfer".
----@param given (BuiltInWorkload|ServiceWorkload)[]
+---@param given (BuiltInWorkload|ServiceWorkload)[] the workloads.
+--- 'list_append', 'lock', 'jobs' and 'watch' cannot be among them.
 ---@return CombinedWorkload
 function workload.all(given)
   local parts, concurrency, independent = {}, 0, true

@@ -140,8 +140,10 @@ local function elements(lines, counterexample)
   end
 end
 
---- Shows a counterexample as text, without a newline at the end.
----@param result CheckResult with the verdict "not" and a counterexample
+--- Explains why a history is not linearizable. The text has no newline at its
+--- end.
+---@param result CheckResult a result with the verdict "not" and a
+--- counterexample
 ---@return string
 function check_report.text(result)
   local counterexample, lines = assert(result.counterexample), {}

@@ -20,23 +20,26 @@ local transactions = { MODEL = "list-append" }
 transactions.JUDGED_MAX = 150000
 
 ---@class TransactionsResult
----@field valid boolean? nil: unknown
----@field verdict "valid"|"not"|"unknown"
+---@field valid boolean? whether the level was kept, or nil if that is unknown
+---@field verdict "valid"|"not"|"unknown" the same as a word
 ---@field reason "no_level"|"untested"|nil why the verdict is unknown
 ---@field isolation string? the level that was asked for
----@field strongest string? if none was: the strongest that held, if any did
+---@field strongest string? if no level was asked for: the strongest that held,
+--- if any did
 ---@field anomalies string[] names, gravest first. If no level was asked for:
 --- those of the weakest level that did not hold
 ---@field missing integer appends that the last read of their key lacks,
 --- although they had been acknowledged before it began
----@field counterexample TransactionsCounterexample?
----@field identity string? from judge: what a smaller run must show as well
+---@field counterexample TransactionsCounterexample? the transactions that show
+--- an anomaly
+---@field identity string? not public. It comes from judge: what a smaller run
+--- must show as well
 
 ---@class TransactionsCounterexample
 ---@field examples AnomalyExample[] the gravest anomaly that is no cycle, and
 --- the gravest cycle
----@field operations table[] those of the first example
----@field text string
+---@field operations table[] the transactions of the first example
+---@field text string explains the anomaly
 
 local function counterexample_of(history, examples)
   local operations = {}

@@ -23,8 +23,8 @@ local warnings = require "raft.sim.warnings"
 --- sent, how many of each 'succeeded' and were 'answered', and how many of the
 --- successful commands have returned false ('declined')
 ---@field handlers table<string, integer> successes of each command of a service
----@field steps DriveStep[] those that have begun
----@field texts table<integer, string> what each of them has done
+---@field steps DriveStep[] the steps that have begun
+---@field texts table<integer, string> what each step has done
 
 ---@class DriveRun
 ---@field cluster Cluster

@@ -60,8 +60,8 @@ local function miss(self, what)
 end
 
 --- Waits for a condition. If it does not come true, the script is missed.
----@param condition fun(): any
----@param timeout string? default: "2s"
+---@param condition fun(): any what to wait for
+---@param timeout string? the longest time to wait; default: "2s"
 ---@param what string? continues the words "waited in vain for"
 function Script:await(condition, timeout, what)
   if not self.cluster:wait_until(condition, timeout or PATIENCE) then
@@ -81,7 +81,7 @@ end
 
 --- Waits until a member's log ends with the last entry that another has now.
 ---@param id integer
----@param other integer
+---@param other integer the member whose log it must reach
 function Script:await_log(id, other)
   local members = self.monitor.members
   local last = #members[other].log
@@ -91,10 +91,10 @@ function Script:await_log(id, other)
   end, nil, ("member %d to get entry %d of member %d"):format(id, last, other))
 end
 
---- Fails the run for a rule, unless every correct Raft's behaviour has shown.
---- Safety rules need no such call: the monitor checks them after each turn.
----@param has_shown any
----@param rule string a name in rules.lua
+--- Fails the run for a rule, unless the Raft has done what every correct one
+--- does. Safety rules need no such call: they are checked after each turn.
+---@param has_shown any whether it has done so
+---@param rule string a name in lua/raft/lab/rules.lua
 ---@param id integer the member to blame
 ---@param text string continues the sentence "Member 2 …"
 function Script:expect(has_shown, rule, id, text)
@@ -220,7 +220,7 @@ end
 
 --- Gives one member a request, and waits until it has arrived.
 ---@param id integer
----@param command table
+---@param command table the command to propose
 ---@param timeout string? how long the client waits; default: "200ms"
 ---@return Call
 function Script:request(id, command, timeout)
@@ -237,7 +237,7 @@ end
 --- Gives a leader new commands, one by one, and waits until it has appended
 --- them.
 ---@param id integer
----@param count integer? default: 1
+---@param count integer? how many commands; default: 1
 ---@return Call last
 function Script:offer(id, count)
   local call

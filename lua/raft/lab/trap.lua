@@ -9,17 +9,17 @@ local source = require "raft.schedule.source"
 
 --- Selects messages. Any other key must equal that field of the message.
 ---@class LabFilter
----@field from integer|integer[]|nil
----@field to integer|integer[]|nil
----@field when (fun(message: table): any)?
----@field [string] any
+---@field from integer|integer[]|nil the senders
+---@field to integer|integer[]|nil the receivers
+---@field when (fun(message: table): any)? says whether a message matches
+---@field [string] any a field of the message, such as `type = "vote"`
 
 ---@class LabSent a message that has left its sender
 ---@field number integer counts the messages of the run
----@field time integer
----@field from integer
----@field to integer
----@field message table
+---@field time integer when it was sent, in microseconds
+---@field from integer the sender
+---@field to integer the receiver
+---@field message table what was sent
 ---@field is_taken boolean? whether a trap has held or dropped it
 
 ---@class LabTrap the list of the messages that it has caught
@@ -93,8 +93,8 @@ function Trap:look()
   end
 end
 
---- Waits until the trap has caught a number of messages; see Script:await.
----@param count integer? default: 1
+--- Waits until the trap has caught a number of messages, as script:await does.
+---@param count integer? how many; default: 1
 ---@return LabSent last the last of them
 function Trap:await(count)
   self.script:await(function() return self[count or 1] end, nil,
@@ -123,7 +123,7 @@ function Trap:deliver(which)
 end
 
 --- Like deliver, but only a copy arrives, and the message stays held.
----@param which integer?
+---@param which integer? the Nth that was caught; default: all, in order
 function Trap:copy(which)
   pass_on(self, "copy_message", which)
 end

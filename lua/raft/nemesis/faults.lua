@@ -20,10 +20,11 @@ local options = require "raft.support.options"
 local nemesis = {}
 
 ---@class FaultOptions
----@field target string|integer|nil default: "any", which picks the leader half
---- of the time
----@field every string|string[]|nil default: "1s"
----@field lasts string|string[]|nil default: "500ms"
+---@field target string|integer|nil "leader", "follower", "random" or a member's
+--- id. "any" picks the leader half of the time; default: "any"
+---@field every string|string[]|nil the time between the starts of two faults;
+--- default: "1s"
+---@field lasts string|string[]|nil how long the fault lasts; default: "500ms"
 
 local TARGETS = { "any", "leader", "follower", "random" }
 
@@ -122,8 +123,9 @@ end
 -- would make errors point to the wrong caller.
 
 ---@class PartitionOptions: FaultOptions
----@field kind string? "halves" (the default), "majority", "isolate", "one_way",
---- "bridge", "ring", "deaf" or "random", see nemesis/partition.lua
+---@field kind string? [the shape](docs/nemeses.md#faults): "halves",
+--- "majority", "isolate", "one_way", "bridge", "ring", "deaf" or "random";
+--- default: "halves"
 
 --- Splits the network.
 ---@param given PartitionOptions?
@@ -133,11 +135,11 @@ function nemesis.partition(given)
 end
 
 ---@class ResetOptions: FaultOptions
----@field kind string? "member" (the default) resets the connection between the
---- target and another member; "clients" resets all client connections of the
---- target
+---@field kind string? "member" resets the connection between the target and
+--- another member. "clients" resets all client connections of the target;
+--- default: "member"
 
---- Closes a connection; it is opened again at once.
+--- Closes a connection. It is opened again at once.
 ---@param given ResetOptions?
 ---@return Nemesis
 function nemesis.reset(given)
@@ -145,13 +147,21 @@ function nemesis.reset(given)
 end
 
 ---@class NetworkOptions: FaultOptions
----@field kind string? "loss" (the default), "duplicate", "reorder", "corrupt",
---- "delay" (a random delay), "latency" (a constant delay), "tail" (a long
---- delay for a few messages) or "bandwidth"
----@field amount string? the share of messages affected, such as "5%"; for the
---- kinds "delay" and "latency", a duration; for "bandwidth", bytes per second
+---@field kind string? what happens to messages; default: "loss"
+---@field amount string? a share of the messages, a duration or a size; default:
+--- depends on 'kind'
 
---- Drops, duplicates, reorders, corrupts or delays messages on all links.
+--- Disturbs the messages on all links. These are the kinds, each with its
+--- default 'amount':
+---
+--- - "loss" drops "5%" of the messages.
+--- - "duplicate" delivers "5%" twice.
+--- - "reorder" lets later messages overtake "10%".
+--- - "corrupt" flips bits in "1%".
+--- - "delay" delays each message by a random time of up to "50ms".
+--- - "latency" delays each message by "200ms".
+--- - "tail" delays "2%" much longer, but keeps their order.
+--- - "bandwidth" allows "64KiB" per second. It needs namespaces.
 ---@param given NetworkOptions?
 ---@return Nemesis
 function nemesis.network(given)
@@ -206,8 +216,8 @@ function nemesis.pause(given)
 end
 
 ---@class ClockOptions: FaultOptions
----@field kind string? "jump" (the default), "skew", "strobe" (jumps to and fro)
---- or "drift" (a wrong speed)
+---@field kind string? "jump" (once), "skew" (until the fault ends), "strobe"
+--- (back and forth) or "drift" (a wrong speed); default: "jump"
 ---@field by string? how far the clock is moved at most; default: "2s"
 
 --- Injects a clock fault into a member.
@@ -218,15 +228,16 @@ function nemesis.clock(given)
 end
 
 ---@class DiskOptions: FaultOptions
----@field kind string? "slow" (the default), "full", "fail_sync", or "rot": an
---- old segment of the log is damaged
+---@field kind string? "slow", "full", "fail_sync", or "rot", which damages an
+--- old segment of the log; default: "slow"
 ---@field by string? for the kind "slow", how much longer each sync takes;
 --- default: "100ms"
 ---@field left string? for the kind "full", how much space is left; default:
 --- "4KiB"
 ---@field files string? for the kind "rot" and another service, a pattern such
 --- as "*.log" for the files that may be damaged
----@field truncate boolean? likewise: cuts a file off instead of changing a byte
+---@field truncate boolean? for the kind "rot" and another service: cuts a file
+--- off instead of changing a byte; default: false
 
 --- Makes the disk of a member slow, full or faulty.
 ---@param given DiskOptions?
@@ -243,7 +254,8 @@ function nemesis.wipe(given)
 end
 
 --- Restarts a member with an older copy of its directory. The member is
---- expected to detect the rollback and stop.
+--- expected to detect the rollback and stop. The scenario needs `sim_options =
+--- { set_back = 1 }`.
 ---@param given FaultOptions?
 ---@return Nemesis
 function nemesis.set_back(given)
@@ -251,8 +263,8 @@ function nemesis.set_back(given)
 end
 
 ---@class MembershipOptions: FaultOptions
----@field kind string? "vote" (the default): a member loses its vote and regains
---- it; "replace": a process outside the configuration replaces a member
+---@field kind string? with "vote", a member loses its vote and regains it. With
+--- "replace", a spare replaces a member; default: "vote"
 
 --- Changes the members of the cluster.
 ---@param given MembershipOptions?
@@ -261,8 +273,12 @@ function nemesis.membership(given)
   return (single(kinds.membership, given, 1))
 end
 
+---@class TransferFaultOptions: FaultOptions
+---@field target string|integer|nil the next leader, named as in other faults;
+--- default: "follower"
+
 --- Asks the leader to transfer its leadership to the target.
----@param given FaultOptions?
+---@param given TransferFaultOptions?
 ---@return Nemesis
 function nemesis.transfer(given)
   return (single(kinds.transfer, given, 1))

@@ -21,10 +21,10 @@ local warnings = require "raft.support.warnings"
 ---@class ScheduledFault a list of calls such as { at = "1s", "kill", 2 }, or
 --- just one call
 ---@field at string? of a call: the time since the nemesis began
----@field name string? for reports
----@field targets integer[]? for reports
----@field leader integer? who led when the fault began; 0: nobody; nil: the ids
---- are meant as they stand
+---@field name string? the name of the fault in reports
+---@field targets integer[]? the members that reports show as affected
+---@field leader integer? the member that led when the fault began, or 0. If
+--- another member leads in the replay, the two swap their ids.
 ---@field open boolean? true: the fault lasts until the workload ends
 
 local schedule = {}

@@ -3,13 +3,14 @@
 -- log.lua - reads the log in the state of a program that implements Raft.
 
 ---@class RaftState what a program that implements Raft shows in node.state
----@field term integer
+---@field term integer the current term
 ---@field vote integer? the member that has its vote in this term
 ---@field role string "follower", "candidate" or "leader"
----@field log { term: integer, command: any }[] log[i] has the index base + i
----@field commit integer
+---@field log { term: integer, command: any }[] the entries. `log[i]` has the
+--- index `base + i`.
+---@field commit integer the commit index
 ---@field base integer? the last index that a snapshot replaces; default: 0
----@field voters integer[]? default: all members
+---@field voters integer[]? the ids of the voters; default: all members
 
 local log = {}
 

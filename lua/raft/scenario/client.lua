@@ -28,25 +28,28 @@ local tasks = require "raft.scenario.client.tasks"
 local user_line = require "raft.support.user_line"
 
 ---@class ClientOptions
----@field session boolean? true (the default): the client has a session, so its
---- commands are applied exactly once
----@field only boolean? if true, the client contacts only the member that was
---- passed to cluster:client
----@field timeout string? timeout of each call, such as "3s"
----@field caller string? the name that a certificate would give the client
+---@field session boolean? whether the client has a session, so that its
+--- commands are applied exactly once; default: true
+---@field only boolean? whether the client contacts only the member that was
+--- passed to cluster:client; default: false
+---@field timeout string? the timeout of each call; default: "3s"
+---@field caller string? the [name](docs/callers.md#callers-in-tests) that a
+--- certificate would give the client
 
 ---@class QueryOptions
----@field read string? "linear" (the default), "lease", "follower" or "stale"
----@field max_age string? maximum age of the data that a stale read may see,
+---@field read string? the [kind of read](docs/reads.md): "linear", "lease",
+--- "follower" or "stale"; default: "linear"
+---@field max_age string? how old the data of a stale read may be, such as
 --- "100ms"
----@field timeout string? timeout of this call
+---@field timeout string? timeout of this call; default: the client's
 ---@field index integer? a stale read needs this log index applied
----@field wait string? how long the query may wait; the timeout counts on top
+---@field wait string? how long the query may wait. The timeout counts on top.
 
 ---@class ProposeOptions
----@field timeout string? timeout of each request
+---@field timeout string? timeout of each request; default: the client's
 ---@field wait string? how long a command of a service may wait to be ready
----@field key string? an idempotency key
+---@field key string? an idempotency key. It needs luaraft's own members, and
+--- [format 2](docs/formats.md#in-the-simulator).
 
 ---@class Client
 ---@field handle raft.core.Sim see ClusterParts
@@ -194,9 +197,9 @@ local function result_of(where, ok, result, code)
 end
 
 --- Starts a call without waiting for it.
----@param verb "propose"|"query"
+---@param verb "propose"|"query" the kind of call
 ---@param value any the command or query
----@param given QueryOptions|ProposeOptions|nil
+---@param given QueryOptions|ProposeOptions|nil the options of that kind
 ---@return Call call has the methods wait(), try(), is_done() and cancel()
 function Client:start(verb, value, given)
   local request = request_of(self, "client:start", verb, value, given)
@@ -207,31 +210,32 @@ function Client:start(verb, value, given)
   return user_line.wrap("call", call)
 end
 
---- Makes a call and waits until it has ended.
----@param verb "propose"|"query"
+--- Makes a call and waits until it has ended. A failure raises no error.
+---@param verb "propose"|"query" the kind of call
 ---@param value any the command or query
----@param given QueryOptions|ProposeOptions|nil
+---@param given QueryOptions|ProposeOptions|nil the options of that kind
 ---@return true? ok
----@return any result or, if ok is nil, the message
+---@return any result what the machine returned
 ---@return string? code
 ---@return table? detail has the leader's id in 'leader', if it is known
 function Client:try(verb, value, given)
   return try(self, "client:try", verb, value, given)
 end
 
---- Proposes a command and waits until it is applied.
+--- Proposes a command and waits until it is applied. Raises an error if the
+--- call fails.
 ---@param value any the command
 ---@param given ProposeOptions?
----@return any result what the machine returned; raises if the call fails
+---@return any result what the machine returned
 function Client:propose(value, given)
   local where = "client:propose"
   return (result_of(where, try(self, where, "propose", value, given)))
 end
 
---- Sends a query and waits for the answer.
+--- Sends a query and waits for the answer. Raises an error if the call fails.
 ---@param value any the query
 ---@param given QueryOptions?
----@return any result what the machine returned; raises if the call fails
+---@return any result what the machine returned
 function Client:query(value, given)
   local where = "client:query"
   return (result_of(where, try(self, where, "query", value, given)))
@@ -239,9 +243,9 @@ end
 
 --- Waits for a lock of raft.services. It renews itself until it is released, or
 --- until the process that asked for it is stopped.
----@param name string
+---@param name string the name of the lock
 ---@param given raft.client.LockOptions?
----@return raft.Lock?
+---@return raft.Lock? lock
 ---@return string? message
 ---@return string? code "not_ready": the wait has ended
 function Client:lock(name, given)
@@ -261,9 +265,10 @@ end
 
 --- Calls fn(event) for each event of a service's topic, once and in order,
 --- until the call is cancelled or the process that made it is stopped.
----@param topic string
+---@param topic string the topic
 ---@param given raft.client.WatchOptions|function|nil
----@param fn raft.client.OnEvent?
+---@param fn raft.client.OnEvent? receives each event. It may stand in place of
+--- the options.
 ---@return Call
 function Client:watch(topic, given, fn)
   self.processes:check_stop("client:watch")
@@ -276,7 +281,7 @@ end
 --- Gets a lease of the store. It renews itself until it is revoked, or until
 --- the process that asked for it is stopped.
 ---@param given raft.client.LeaseOptions?
----@return raft.Lease?
+---@return raft.Lease? lease
 ---@return string? message
 ---@return string? code
 function Client:lease(given)
@@ -288,9 +293,10 @@ end
 
 --- Calls fn(items, changes) with a copy of the store's keys with a prefix,
 --- until the call is cancelled or the process that made it is stopped.
----@param prefix string
+---@param prefix string the prefix of the keys
 ---@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
----@param fn raft.client.OnMirror?
+---@param fn raft.client.OnMirror? receives the copy. It may stand in place of
+--- the options.
 ---@return Call
 function Client:mirror(prefix, given, fn)
   self.processes:check_stop("client:mirror")

@@ -82,7 +82,7 @@ end
 
 --- Returns the current leader. If another service is electing one, waits for
 --- the outcome.
----@return integer? id nil: there is none
+---@return integer? id the leader, or nil if there is none
 function Cluster:leader()
   local handle, active = self.handle, self.processes.active
   if handle:is_electing() and active
@@ -108,7 +108,7 @@ end
 
 --- Returns all members except the given ones, which may be passed as separate
 --- arguments or as one list.
----@param ... integer|integer[]
+---@param ... integer|integer[] the members to leave out
 ---@return integer[]
 function Cluster:others(...)
   local without, rest = {}, {}
@@ -133,8 +133,9 @@ local SHOWN = { "id", "state", "paused", "role", "term", "leader", "last",
                 "result_hash", "machine_version", "code", "detail", "program",
                 "ticks", "tick_failures", "next_tick_us", "waiting_reads" }
 
---- Returns the state of a member: { id = 1, state = "up", role = "leader",
---- term = 2, leader = 1, commit = 7, … }, or { id = 1, state = "down" }.
+--- Returns the status of a member. It has 'id', and a 'state' such as "up" or
+--- "down". A running member also has 'role', 'term', 'leader', 'last',
+--- 'commit', 'applied', 'snapshot_index', 'log_base' and more.
 ---@param id integer
 ---@return table
 function Cluster:status(id)
@@ -146,12 +147,18 @@ function Cluster:status(id)
   return shown
 end
 
---- Returns a copy of the state of a member's machine: what snapshot() returns,
---- or the fields of a service. Raises an error if the machine cannot give one.
+--- Returns a copy of a service's fields, or of what a plain machine's
+--- snapshot() returns. If that is a function, the copy has the machine's
+--- fields. The call changes nothing in a simulated run.
+---
+--- A simulated machine needs the method 'snapshot'. A real member is read by
+--- [`luaraft state`](docs/debugging.md#look-at-the-state), which needs the
+--- sandbox. Raises an error if the machine cannot give a state.
 ---@param id integer
----@return any state nil: the member has no state at this moment
+---@return any state the copy, or nil if the member has no state at this moment
 ---@return string? message
----@return string? code "unreachable" or "busy"
+---@return string? code "unreachable" while the member is down, or "busy" while
+--- it restores or converts its state
 function Cluster:state(id)
   check_id(self, "cluster:state", id)
   local ok, value, code = self.handle:state(id, function(condition)
@@ -178,8 +185,8 @@ function Cluster:now()
 end
 
 --- Waits for a time.
----@param duration string|string[] "150ms"; or { "1ms", "2s" }: a random time
----  between the two
+---@param duration string|string[] a time such as "150ms", or { "1ms", "2s" }
+--- for a random time in between
 function Cluster:sleep(duration)
   local list = type(duration) == "table" and duration or { duration, duration }
   local least, message = quantity.duration(list[1])
@@ -195,7 +202,7 @@ function Cluster:sleep(duration)
 end
 
 --- Waits until 'condition' returns true, calling it once per millisecond.
----@param condition fun(): any
+---@param condition fun(): any what to wait for
 ---@param timeout string? longest time to wait; default: "60s"
 ---@return boolean holds false: the timeout expired
 function Cluster:wait_until(condition, timeout)
@@ -214,7 +221,7 @@ end
 
 --- Makes a random decision that depends on the seed. Given a number N, returns
 --- a number from 1 to N. Given a list, returns one of its items.
----@param bound integer|any[]
+---@param bound integer|any[] a number from 1, or a list
 ---@return any
 function Cluster:random(bound)
   if type(bound) == "table" and #bound > 0 then
@@ -231,7 +238,7 @@ end
 
 --- Starts fn(...) as a concurrent coroutine, called a process. A scenario ends
 --- when all its processes have ended.
----@param fn function
+---@param fn function what the process runs
 ---@param ... any arguments for the function
 ---@return Process process has the methods wait(), stop() and is_done()
 function Cluster:spawn(fn, ...)
@@ -242,7 +249,7 @@ function Cluster:spawn(fn, ...)
   return user_line.wrap("process", process)
 end
 
---- Creates a client.
+--- Creates a client. You may leave out 'member', and pass only the options.
 ---@param member integer? the member that the client tries first
 ---@param given ClientOptions?
 ---@return Client
@@ -271,22 +278,22 @@ end
 
 -- ---- the end of a run, upgrades -------------------------------------------
 
---- Ends the run with the result "not applicable": the cluster lacks something
---- that the scenario needs.
+--- Ends the run without a verdict, as not applicable: the cluster lacks
+--- something that the scenario needs.
 ---@param text string what is missing
 function Cluster:not_applicable(text)
   error({ not_applicable = (user_line.place() or self.place or "")
           .. tostring(text) }, 0)
 end
 
---- Upgrades the state machine's code, and waits for the outcome. A call without
---- 'machine' would mean an upgrade of luaraft itself, which is not supported
---- and ends the run as "not applicable".
+--- [Changes the machine's code](docs/upgrade.md), and waits for the outcome. In
+--- a scenario with 'run', the first call makes the simulator [repeat the
+--- run](docs/formats.md#in-the-simulator). A call without 'machine' ends the
+--- run as not applicable.
 ---@param machine string a module name or a Lua file
 ---@param given ScenarioUpgrade?
 ---@return true?
----@return any result the new version's 'number' and 'hash', or the error
---- message
+---@return any result the new version's 'number' and 'hash'
 ---@return string? code as for admin:upgrade
 function Cluster:upgrade(machine, given)
   if type(machine) ~= "string" then

@@ -49,10 +49,12 @@ local function read_drift(where, value)
 end
 
 ---@class ClockFaults
----@field jump string? moves the wall clock once, by "2s" or "-2s"
+---@field jump string? moves the wall clock once, by a time such as "2s" or
+--- "-2s"
 ---@field skew string? sets how far the wall clock is from the true time
----@field drift string|false? rate error of the monotonic clock, which drives
---- election timeouts, from "-5%" (slow) to "5%" (fast); false removes the drift
+---@field drift string|false? changes the rate of the monotonic clock, which
+--- drives election timeouts, from "-5%" (slow) to "5%" (fast). false removes
+--- the drift.
 
 --- Injects clock faults into a member.
 ---@param id integer
@@ -91,10 +93,13 @@ local function read_nth(where, name, value)
 end
 
 ---@class DiskFaults
----@field slow string|boolean? how much longer each sync takes; true: "100ms"
----@field full string|boolean? free space, "4KiB"; true: none; false: no limit
+---@field slow string|boolean? how much longer each sync takes. true means
+--- "100ms", and false ends the delay.
+---@field full string|boolean? the space that is left, such as "4KiB". true
+--- leaves none, and false removes the limit.
 ---@field fail integer|boolean? the Nth write or sync from now on fails, and the
---- member stops; start it again with cluster:restart. false cancels the failure
+--- member stops. Start it again with cluster:restart. false cancels the
+--- failure.
 ---@field lies boolean? the disk acknowledges syncs without performing them, so
 --- a crash loses data
 
@@ -132,11 +137,12 @@ function Cluster:disk(id, given)
 end
 
 ---@class MachineFaults
----@field fail integer|true? the Nth call into the machine from now runs out of
---- memory, and the member stops; start it again with cluster:restart
----@field stalls boolean? no call into the machine returns
+---@field fail integer|true? the Nth call into the machine from now on runs out
+--- of memory, and the member stops. Start it again with cluster:restart.
+---@field stalls boolean? true: no call into the machine returns, until `stalls
+--- = false` or cluster:heal_all
 
---- Makes the machine of a member fail or stall.
+--- Makes the machine of a member fail or stall. Only the simulator can do that.
 ---@param id integer
 ---@param given MachineFaults
 function Cluster:machine(id, given)
@@ -167,7 +173,8 @@ function Cluster:wipe(id)
 end
 
 --- Cuts the power of a member and replaces its directory by an older copy.
---- Start the member again with cluster:restart.
+--- Start the member again with cluster:restart. The scenario needs `sim_options
+--- = { set_back = 1 }`.
 ---@param id integer
 ---@return true? is_done nil if refused because a quorum might not recover
 ---@return string? message
@@ -189,8 +196,9 @@ end
 --- the member has noticed the older copy and stopped with the error
 --- rolled_back.
 ---@param id integer
----@return boolean is_done false if the member has not stopped with that error;
---- always false in the simulator, which does not keep the original directory
+---@return boolean is_done false if the member has not stopped with that error.
+--- It is always false in the simulator, which does not keep the original
+--- directory.
 function Cluster:undo_set_back(id)
   check_id(self, "cluster:undo_set_back", id)
   return self.handle:undo_set_back(id)

@@ -19,7 +19,8 @@ end
 
 --- Returns the events so far as text: "   1.250 ms  2 t3  raft.role to=leader"
 --- is an event of member 2 in term 3.
----@param pattern string? a Lua pattern for the text of an event
+---@param pattern string? a Lua pattern for the text of an event; default: all
+--- events
 ---@return string[] lines
 function Cluster:events(pattern)
   if pattern ~= nil then
@@ -59,10 +60,11 @@ end
 --- Waits for the next event that matches a pattern. Past events do not count.
 --- Raises an error if there is none in time.
 ---@param pattern string a Lua pattern for the text of an event
----@param member integer|string|nil only this member's events count; or timeout
+---@param member integer|string|nil only this member's events count. A string
+--- here is the timeout; default: any member
 ---@param timeout string? longest time to wait; default: "30s"
 ---@return string line the event as text
----@return integer member
+---@return integer member the member whose event it is
 function Cluster:await(pattern, member, timeout)
   local where, line = "cluster:await", nil
   if type(member) == "string" and timeout == nil then
@@ -88,7 +90,7 @@ end
 
 --- Adds a note at the current time. It appears in the text trace and above the
 --- diagram of the HTML report.
----@param text string
+---@param text string the note
 function Cluster:note(text)
   if type(text) ~= "string" then
     user_line.raise("cluster:note: "

@@ -78,8 +78,8 @@ function Cluster:join(...)
 end
 
 --- Closes the connections between members. They are opened again at once.
----@param from Ends "clients": all connections of clients
----@param to Ends
+---@param from Ends members, or "clients" for all connections of clients
+---@param to Ends the other ends of the connections
 function Cluster:reset(from, to)
   each_pair(self, check_side(self, "cluster:reset", from),
     check_side(self, "cluster:reset", to), "reset")
@@ -88,8 +88,8 @@ end
 --- Delays all messages in one direction.
 ---@param from Ends
 ---@param to Ends
----@param by string|false extra delay for each message, such as "100ms"; false
---- removes the delay
+---@param by string|false the extra delay of each message, such as "100ms".
+--- false removes the delay.
 function Cluster:slow_link(from, to, by)
   local where = "cluster:slow_link"
   local us = by and arguments.read_duration(where, "by", by) or 0
@@ -153,8 +153,9 @@ local function set_bandwidth(self, value)
   end
 end
 
----@class NetworkFaults a share is given as "2%" or as a number in permille;
---- false restores the value that the run began with
+--- A share is a text such as "2%", or a number in permille. The value false
+--- restores what the run began with.
+---@class NetworkFaults
 ---@field loss string|integer|false? share of messages that are lost
 ---@field duplicate string|integer|false? share of messages that arrive twice
 ---@field reorder string|integer|false? share of messages that are held back, so
@@ -165,10 +166,11 @@ end
 --- such as { "1ms", "20ms" }
 ---@field tail string|integer|false? share of messages that are delayed much
 --- longer, without being reordered
----@field tail_by string|false? maximum extra delay of the messages selected by
---- 'tail'; short delays are more likely than long ones
+---@field tail_by string|false? maximum extra delay of the messages that 'tail'
+--- selects. Short delays are more likely than long ones.
 ---@field bandwidth string|integer|false? bytes per second of each link and
---- direction, such as "100KiB"; only for real packets
+--- direction, such as "64KiB". It works only [in
+--- namespaces](docs/injection.md#networks).
 
 --- Changes the fault rates of the whole network. An option that is not given
 --- keeps its value.
@@ -211,7 +213,7 @@ function Cluster:lose_names(id)
   self.handle:crash(check_id(self, "cluster:lose_names", id), "contents")
 end
 
---- Ends the process of a member. In the simulator its disk loses nothing; a
+--- Ends the process of a member. In the simulator, its disk loses nothing. A
 --- real member loses the writes that it has not synced.
 ---@param id integer
 function Cluster:kill(id)
@@ -256,7 +258,7 @@ local function request_leader(self, method, ...)
 end
 
 --- Asks the leader to transfer its leadership.
----@param id integer? the next leader; nil: any member
+---@param id integer? the next leader; default: any member
 ---@return true? is_sent nil: there is no leader
 ---@return string? message
 function Cluster:transfer(id)
@@ -266,8 +268,8 @@ end
 
 --- Asks the leader to change the membership. To add members that are not in the
 --- initial configuration, the scenario must declare how many there are:
---- sim_options = { spares = 2 }.
----@param voters integer|integer[]
+--- `sim_options = { spares = 2 }`.
+---@param voters integer|integer[] all voters after the change
 ---@param learners integer|integer[]|nil members that do not vote
 ---@return true? is_sent nil: there is no leader
 ---@return string? message
@@ -334,10 +336,11 @@ local function request_snapshot(self, id, obstacle)
 end
 
 --- Asks a member to take a snapshot of its machine, without waiting. When the
---- snapshot is complete, cluster:status(id).snapshot_index has grown. The
---- request is delayed while the member is opening its log or does not answer.
---- It is also delayed while the member lags behind the leader and has applied
---- nothing since its last snapshot. After ten seconds it is dropped.
+--- snapshot is complete, snapshot_index in cluster:status has grown.
+---
+--- The request is delayed while the member is opening its log or does not
+--- answer. It is also delayed while the member lags behind the leader and has
+--- applied nothing since its last snapshot. After ten seconds it is dropped.
 ---@param id integer
 ---@return true? is_asked nil: the member is not running, or has nothing new to
 --- save

@@ -19,52 +19,69 @@ local scenario_options = {}
 -- before the message.
 scenario_options.NO_PLACE = 1000000
 
----@class ScenarioOptions exactly one of run, workload and schedule is needed
----@field name string?
----@field members integer? 1 to 15; default: 3
----@field machine string? the replicated machine; default: "raft.kv"
----@field machine_options any what the machine's new() receives
----@field sandbox boolean? false: the machine runs without the sandbox
----@field memory string? memory limit of the machine, "64MiB"
----@field instructions integer? maximum number of Lua instructions for one
---- request
----@field run fun(cluster: Cluster)?
----@field workload Workload? clients that run for the duration
----@field nemesis Nemesis|ScenarioNemesis? faults to inject during the workload
----@field duration string? duration of a workload; default: "10s"
----@field concurrency integer? clients of a workload; default: 5
----@field expect Expectations? how well clients must be served
----@field schedule table[]? a recorded run, see lua/raft/schedule.lua
----@field starts boolean? with 'schedule': if false, members do not start
---- automatically
----@field of string? with 'schedule' or 'nemesis': the file of the scenario that
---- was recorded
----@field live boolean? with 'schedule': true runs the code of the recorded
---- scenario (see 'of') again, and takes only the random decisions from the
---- schedule
----@field faults boolean? with 'live': false leaves out the original's nemesis
----@field unchecked string? with 'schedule': names a failure of the recorded run
---- that the replay cannot show. The replay then has no verdict.
----@field seed integer? the seed, unless the caller names one
----@field driver any runs a service other than luaraft, see
---- lua/raft/chaos/driver.lua
----@field program string|function|string[]|nil a user's protocol that the
---- members run in place of luaraft: a Lua file, a function that receives
---- 'node', or the words of a command. With it, run, workload and schedule may
---- all be missing. See docs/programs.md.
+--- A scenario needs exactly one of 'run', 'workload' and 'schedule'. With
+--- 'program', or with 'of' and 'nemesis', all three may be missing.
+---@class ScenarioOptions
+---@field name string? the name in reports; default: the file's name
+---@field members integer? the number of members, at most 15 with the spares;
+--- default: 3
+---@field machine string? a module, or a file relative to the scenario.
+--- "register" is the simulator's built-in machine; default: "raft.kv"
+---@field machine_options any? what the machine's new() receives
+---@field sandbox boolean? whether the machine runs in the sandbox; default:
+--- true
+---@field memory string? the limit of the machine's memory; default: "1GiB"
+---@field instructions integer? the most Lua instructions in one call of the
+--- machine; default: 10000000
+---@field run fun(cluster: Cluster)? receives the cluster, and drives the run
+---@field workload Workload? [what clients
+--- do](docs/scenarios.md#workloads-and-faults)
+---@field nemesis Nemesis|ScenarioNemesis? which faults occur during the
+--- workload
+---@field duration string? how long the workload runs; default: "10s"
+---@field concurrency integer? the number of the workload's clients, at most 60;
+--- default: 5
+---@field expect Expectations? [how well clients must be
+--- served](docs/scenarios.md#expectations)
+---@field schedule table[]? a [recorded
+--- run](docs/simulator.md#record-replay-and-shrink)
+---@field starts boolean? with 'schedule': whether the members start
+--- automatically; default: true
+---@field of string? with 'schedule': the scenario file that was recorded. With
+--- 'nemesis': the file whose workload [runs under that
+--- nemesis](docs/chaos.md#repeat-a-failure)
+---@field live boolean? true runs the code of the file 'of' again, and takes
+--- only the random decisions from 'schedule'; default: false
+---@field faults boolean? with 'live': whether the nemesis of the file 'of'
+--- runs; default: true
+---@field unchecked string? names a failure that the replay of 'schedule'
+--- [cannot show](docs/failures.md#keep-it-as-a-test). The replay then has no
+--- verdict.
+---@field seed integer? the seed, unless the command line or the caller gives
+--- one; default: 1
+---@field driver any? lets `luaraft chaos` test [another
+--- service](docs/chaos.md#other-services)
+---@field program string|function|string[]|nil [your own
+--- protocol](docs/programs.md), which the members run in place of luaraft. It
+--- is a file, a function that receives 'node', or the words of a command.
 ---@field program_options table? what the program sees as node.options
----@field exactly_once boolean? true: the program's clients have sessions
----@field invariants table<string, Invariant>? checked after each turn
+---@field exactly_once boolean? whether the program's clients have sessions;
+--- default: false
+---@field invariants table<string, Invariant>? [checks](docs/programs.md#checks)
+--- that run after each turn of the program, by name
 ---@field settled (fun(states: table, memory: table, now: integer): any, any)?
---- must return true after the faults have ended
+--- says whether the program has recovered. It must return true after the faults
+--- have ended.
 ---@field observer (fun(event: ProgramEvent, memory: table): any, any)? sees
 --- each turn and output of the program
----@field sim_options table? options of the simulator, see raft.sim.options()
----@field timeout string? time limit of the run; default: "10min" more than the
---- duration of the workload
----@field settle boolean? false skips the final check that the cluster recovers
---- once all faults have ended
----@field bug string? a known bug to switch on
+---@field sim_options table? [options of the
+--- simulator](docs/reference/simulator.md#options), such as { heartbeat =
+--- "20ms", loss = 10 }
+---@field timeout string? the run fails after so much simulated time. The
+--- 'duration' of a workload is added to the default; default: "10min"
+---@field settle boolean? whether the cluster must reach one leader and equal
+--- states at the end; default: true
+---@field bug string? a [known bug](docs/bugs.md) to switch on
 
 local SCHEMA = {
   name = { "string" },

@@ -19,8 +19,10 @@ local WHERE = "cluster:upgrade"
 local READY_US = 10 * 1000 * 1000
 
 ---@class ScenarioUpgrade
----@field machine_options any? default: the options of the active version
----@field close_first boolean?
+---@field machine_options any? what the new code's new() receives; default: the
+--- options of the active version
+---@field close_first boolean? whether members free the old state before they
+--- build the new one; default: false
 ---@field timeout string? how long members may take to convert their state;
 --- default "60s"
 

@@ -56,7 +56,7 @@ end
 ---@param given { timeout: string? }|integer|nil a table with a 'timeout' such
 --- as "5s", or the timeout in microseconds; default: the simulation's option
 --- deadline_us
----@return integer? number of the call, or nil if the call failed at once
+---@return integer? number identifies the call
 ---@return string? message
 ---@return string? code
 function Client:propose(value, given)
@@ -70,10 +70,10 @@ end
 --- Starts a read and returns without waiting for it.
 ---@param value any the query for the replicated machine
 ---@param given raft.client.QueryOptions|string|nil the options 'read',
---- 'max_age', 'wait' and 'timeout', or just the kind of read: "linear" (the
---- default; also "read"), "stale", "lease", "follower" or "bounded"
----@param timeout_us integer? the timeout, if 'given' is a string
----@return integer? number of the call, or nil if the call failed at once
+--- 'max_age', 'wait' and 'timeout'. A string is just the kind of read: "linear"
+--- (also "read"), "stale", "lease", "follower" or "bounded"; default: "linear"
+---@param timeout_us integer? the timeout, if the second argument is a string
+---@return integer? number identifies the call
 ---@return string? message
 ---@return string? code
 function Client:query(value, given, timeout_us)
@@ -91,8 +91,8 @@ function Client:query(value, given, timeout_us)
 end
 
 --- Removes the oldest finished call of this client and returns its outcome.
----@return table? done { number = 3, ok = true, code = "ok", result = 7 }; nil:
---- no call has finished
+---@return table? done such as { number = 3, ok = true, code = "ok", result = 7
+--- }, or nil if no call has finished
 function Client:take()
   local done = self.simulation.handle:take(self.number)
   if done and #done.bytes > 0 then
@@ -105,8 +105,8 @@ end
 --- Runs the simulation until a call of this client has finished.
 ---@param number integer? if given, an error is raised unless the call with this
 --- number is the next to finish
----@return table? done as Client:take returns it; nil: the run has ended, or a
---- minute of simulated time has passed
+---@return table? done as from take(). It is nil if the run has ended, or after
+--- a minute of simulated time.
 ---@return string? message
 function Client:wait(number)
   for _ = 1, MINUTE_MS do

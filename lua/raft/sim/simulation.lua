@@ -53,7 +53,7 @@ function Simulation:run()
 end
 
 --- Runs for a time, in microseconds.
----@param us integer
+---@param us integer the time
 ---@return boolean goes_on false: the run has ended, for example by a violation
 function Simulation:run_for(us)
   return self.handle:run_for(us)
@@ -66,13 +66,13 @@ function Simulation:step()
 end
 
 --- Ends all faults and runs until all members agree and every call is done.
----@return boolean ok false: the run has ended; result().violation says why
+---@return boolean ok false: the run has ended, and simulation:result says why
 function Simulation:settle()
   return self.handle:settle()
 end
 
 --- Runs until a condition holds.
----@param condition fun(): boolean
+---@param condition fun(): boolean what to wait for
 ---@param bound_us integer? gives up after this time; default: a minute
 ---@return boolean holds
 function Simulation:run_until(condition, bound_us)
@@ -87,7 +87,7 @@ end
 
 --- Runs until a member leads.
 ---@param bound_us integer? gives up after this time; default: a minute
----@return integer? id of the leader
+---@return integer? id the leader, or nil if there was none in time
 function Simulation:await_leader(bound_us)
   self:run_until(function ()
     return self:leader() ~= nil
@@ -118,9 +118,9 @@ end
 --- Cuts the power of a member: its process ends, and its disk may lose what
 --- was not synced.
 ---@param id integer
----@param keeps string? what survives of the unsynced data: "some" (decided by
---- the seed, the default), "nothing", "everything", or "contents": the bytes
---- of files, but no file creation, renaming or removal
+---@param keeps string? what survives of the unsynced data: "nothing",
+--- "everything", or "some", which the seed decides. "contents" keeps the bytes
+--- of files, but no file creation, renaming or removal; default: "some"
 function Simulation:crash(id, keeps)
   return self.handle:crash(id, keeps)
 end
@@ -161,15 +161,15 @@ function Simulation:mend(from, to)
 end
 
 --- Blocks messages between two groups, in both directions.
----@param one Side
----@param other Side
+---@param one Side a group of members
+---@param other Side the other group
 function Simulation:partition(one, other)
   return self.handle:partition(one, other)
 end
 
 --- Removes one partition that simulation:partition has set.
----@param one Side
----@param other Side
+---@param one Side a group of members
+---@param other Side the other group
 function Simulation:join(one, other)
   return self.handle:join(one, other)
 end
@@ -197,16 +197,16 @@ end
 -- ---- admin requests --------------------------------------------------------
 
 --- Asks a member to change the membership of the cluster.
----@param id integer the member that receives the request; 0: the leader
----@param voters Side
----@param learners Side?
+---@param id integer the member that receives the request, or 0 for the leader
+---@param voters Side all voters after the change
+---@param learners Side? members that do not vote
 function Simulation:set_members(id, voters, learners)
   return self.handle:set_members(id, voters, learners)
 end
 
 --- Asks a member to transfer its leadership.
----@param id integer the member that receives the request; 0: the leader
----@param to integer? the next leader; nil: any
+---@param id integer the member that receives the request, or 0 for the leader
+---@param to integer? the next leader; default: any member
 function Simulation:transfer(id, to)
   return self.handle:transfer(id, to)
 end
@@ -217,15 +217,15 @@ function Simulation:snapshot(id)
   return self.handle:snapshot(id)
 end
 
---- Asks a member to upgrade the state machine; needs the options format = 2 and
---- editions = 1. simulation:status shows the answer as upgrade_code and
---- upgrade_text.
+--- Asks a member to upgrade the state machine. It needs the options `format =
+--- 2` and `editions = 1`. simulation:status shows the answer as upgrade_code
+--- and upgrade_text.
 ---@param id integer
 ---@param edition string a machine defined in core/sim/member/editions.c, such
 --- as "third"
----@param way string? "beside" (the default) builds the new machine while the
---- old one is in memory; "close_first" frees the old one first
----@param timeout_us integer?
+---@param way string? "beside" builds the new machine while the old one is in
+--- memory. "close_first" frees the old one first; default: "beside"
+---@param timeout_us integer? how long members may take to convert their state
 function Simulation:upgrade(id, edition, way, timeout_us)
   return self.handle:upgrade(id, edition, way, timeout_us)
 end
@@ -240,7 +240,8 @@ end
 -- ---- clients ---------------------------------------------------------------
 
 --- Creates a client of the simulated cluster.
----@param given { session: boolean }? session = false: without a session
+---@param given { session: boolean }? { session = false } makes a client without
+--- a session
 ---@return SimClient
 function Simulation:client(given)
   return Client.new(self, not (given and given.session == false))
@@ -268,7 +269,7 @@ function Simulation:status(id)
 end
 
 --- Returns all members except the given ones.
----@param ... integer
+---@param ... integer the members to leave out
 ---@return integer[]
 function Simulation:others(...)
   local without, rest = {}, {}
@@ -289,14 +290,14 @@ function Simulation:result()
   return self.handle:result()
 end
 
---- Returns the run so far as a schedule for sim.replay (see
---- lua/raft/schedule.lua). Requires the option record = 1.
+--- Returns the run so far as a schedule for raft.sim.replay. It needs the
+--- option `record = 1`.
 ---@return Schedule
 function Simulation:schedule()
   return schedule.of(self.handle, self.read)
 end
 
---- Returns the trace as a list of records (see lua/raft/trace.lua).
+--- Returns the trace as a list of [records](docs/reference/traces.md).
 ---@param pattern string? a Lua pattern for the kind, such as "^raft%.role"
 ---@param first integer? number of the first record
 ---@param last integer? number of the last record

@@ -13,15 +13,15 @@ local stderr = require "raft.support.warnings"
 local warnings = {}
 
 ---@class raft.Warning a likely mistake in a machine
----@field kind string see docs/debugging.md
----@field text string
----@field file string?
----@field line integer?
----@field count integer of the entries and questions that have shown it
+---@field kind string the [kind of warning](docs/debugging.md#warnings)
+---@field text string what is probably wrong
+---@field file string? the machine's file, if it is known
+---@field line integer? the line in that file
+---@field count integer how many entries and questions have shown it
 ---@field call string? the first of those commands or questions, as Lua text
 ---@field index integer? the entry of that command
----@field seed integer? its run
----@field traceback string? through the user's files
+---@field seed integer? the seed of the run that has shown it
+---@field traceback string? a traceback through the user's files
 ---@field key string the same for the same warning in another run
 
 local SHOWN_MAX = 50

@@ -19,25 +19,29 @@ local statistics = {}
 --- before the call. Such a wait is no part of an outage.
 
 ---@class CallCounts
----@field ok integer
----@field fail integer
----@field unknown integer
----@field latency_us table<string, integer>? of the calls that succeeded, by the
---- names in statistics.QUANTILES; nil: none succeeded
----@field name string? in a row of Statistics.operations
+---@field ok integer how many calls succeeded
+---@field fail integer how many calls
+--- [failed](docs/reference/scenarios.md#statistics)
+---@field unknown integer how many commands may or may not have had an effect
+---@field latency_us table<string, integer>? 'median', 'p95', 'p99' and 'max' of
+--- the successful calls, if there are any
+---@field name string? only in 'operations': the name of the call
 
+--- See [what the statistics count](docs/reference/scenarios.md#statistics).
 ---@class Statistics: CallCounts
----@field writes CallCounts
----@field operations CallCounts[] by name
----@field errors { text: string, count: integer }[] the commonest first
+---@field writes CallCounts outcomes and latency of the commands alone
+---@field operations CallCounts[] outcomes and latency for each name of a call
+---@field errors { text: string, count: integer }[] the errors of the calls, the
+--- commonest first
 ---@field rate number successful calls per second
 ---@field outage_us integer? the longest time for which clients wrote without an
---- acknowledgement; nil: no write has ended
----@field recovery_us integer? the same without the time before the first fault
---- and while a fault was active; nil: no such time remained
+--- acknowledgement. It is nil if no write has ended.
+---@field recovery_us integer? like outage_us, but without the time before the
+--- first fault and while a fault was active. It is nil if no time remained.
 ---@field outage_end_us integer? when the longest outage ended
 ---@field recovery_end_us integer? when the longest recovery ended
----@field has_recovered boolean whether a write succeeded in such a time
+---@field has_recovered boolean whether a write succeeded after a fault had
+--- ended
 
 statistics.QUANTILES = { { "median", 50 }, { "p95", 95 }, { "p99", 99 },
                          { "max", 100 } }

@@ -18,16 +18,18 @@ local services = { Workload = Workload }
 
 ---@class ServiceWorkloadOptions
 ---@field keys integer? how many locks, queues or keys; default: 2
----@field ttl string? of a lock or a taken job; default: "1s"
----@field keep integer? events that the machine keeps; default: 10000
+---@field ttl string? the time to live of a lock or a taken job; default: "1s"
+---@field keep integer? how many events the machine keeps; default: 10000
 ---@field pause string? average pause between two operations; default: "50ms"
----@field timeout string? of each call, on top of its wait; default: "1s"
----@field churn integer? clients die, give up and come back, and a death leaves
---- up to so many waiters in line; default: 0, they do not
+---@field timeout string? the timeout of each call, on top of its wait; default:
+--- "1s"
+---@field churn integer? if it is above 0, clients give up waiting, or die and
+--- leave up to so many waiters in line; default: 0
 ---@field broken "full"|"stall"|"pause"|"any"? how a minority of the members
---- breaks, and stays broken; default: none does
----@field within string? a live client must be served within this time, see
---- workload/progress.lua; default: no bound
+--- breaks for the rest of the run: by a full disk, a stalled machine, or a
+--- pause
+---@field within string? a live client must be [served within this
+--- time](docs/nemeses.md#workloads-for-services)
 
 local SCHEMA = {
   broken = { "one_of", words = { "full", "stall", "pause", "any" } },

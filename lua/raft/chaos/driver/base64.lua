@@ -7,8 +7,8 @@ local base64 = {}
 local DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
   .. "0123456789+/"
 
---- Returns the digits of a text, padded with "=".
----@param text string
+--- Encodes a text in base 64, padded with "=".
+---@param text string any bytes
 ---@return string
 function base64.encode(text)
   local out = {}
@@ -27,9 +27,9 @@ function base64.encode(text)
   return table.concat(out)
 end
 
---- Returns the text of digits, with or without padding. Skips line breaks, and
---- also reads the alphabet for URLs.
----@param text string
+--- Decodes base 64, with or without padding. Skips line breaks, and also reads
+--- the alphabet for URLs.
+---@param text string the digits
 ---@return string
 function base64.decode(text)
   local out = {}

@@ -4,9 +4,9 @@
 
 local binary = {}
 
---- Returns the bytes of an integer; a negative one in two's complement.
----@param value integer
----@param size integer
+--- Returns the bytes of an integer, in big-endian order and two's complement.
+---@param value integer the integer
+---@param size integer the number of bytes
 ---@return string
 function binary.pack(value, size)
   local text = ""
@@ -17,10 +17,10 @@ function binary.pack(value, size)
   return text
 end
 
---- Reads a signed integer. It is exact up to 2^53.
----@param text string
+--- Reads a signed big-endian integer. It is exact up to 2^53.
+---@param text string the bytes
 ---@param at integer? the position of its first byte; default: 1
----@param size integer? default: all bytes from there
+---@param size integer? the number of its bytes; default: all from there
 ---@return integer
 function binary.unpack(text, at, size)
   at = at or 1

@@ -26,6 +26,19 @@ local options = require "raft.support.options"
 local shell = require "raft.support.shell"
 local values = require "raft.chaos.driver.values"
 
+---@class CommandDriverOptions
+---@field start string starts a member
+---@field get string? prints the value of {key}
+---@field set string? sets {key} to {value}
+---@field add string? adds {value} to {key}, and prints the result
+---@field cas string? prints `true` or 1 if it has replaced {value} with {new}
+---@field setup string? stands for the driver's function 'setup'
+---@field ready string? exits with 0 if the member is ready
+---@field leads string? exits with 0 if the member leads
+---@field refused integer? the exit code of a command that had no effect;
+--- default: 75
+---@field name string? names the service in reports; default: "the command line"
+
 local SCHEMA = {
   add = { "string" }, cas = { "string" }, get = { "string" },
   set = { "string" },
@@ -112,6 +125,7 @@ local function succeeds(line)
   end
 end
 
+---@param given CommandDriverOptions
 return function(given)
   local lines = options.check("raft.chaos.driver.command", given, SCHEMA)
   local driver = { name = lines.name, hooks = true, start = words(lines.start),

@@ -58,14 +58,15 @@ local function read_head(conn)
 end
 
 --- Sends a request and reads the response.
----@param conn DriverConnection
----@param method string
----@param path string
----@param body string?
----@param headers table<string, string>?
----@return number status
----@return string body
----@return table<string, string> headers with names in lower case
+---@param conn DriverConnection the connection to the member
+---@param method string such as "GET"
+---@param path string the path, with any query
+---@param body string? the body of the request
+---@param headers table<string, string>? further headers, by name
+---@return number status such as 200
+---@return string body the body of the response
+---@return table<string, string> headers those of the response, with names in
+--- lower case
 function http.request(conn, method, path, body, headers)
   local lines = { ("%s %s HTTP/1.1"):format(method, path),
     "Host: " .. (headers and headers.Host or conn.place.host) }

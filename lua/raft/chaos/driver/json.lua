@@ -7,14 +7,14 @@ local own = require "raft.support.json"
 local json = {}
 
 --- Returns a value as one line of JSON.
----@param value any
+---@param value any what to encode
 ---@return string
 function json.encode(value)
   return own.encode(value)
 end
 
 --- Returns the value of a JSON text. null inside a table becomes raft.null.
----@param text string
+---@param text string the JSON
 ---@return any value nil: the text is no JSON, or only null
 ---@return string? message why it is no JSON
 function json.decode(text)

@@ -41,7 +41,7 @@ end
 
 --- Encodes a value as text. Tables and nil cannot be encoded, and end the run
 --- with the result "not applicable".
----@param value string|number|boolean
+---@param value string|number|boolean a value of a command
 ---@return string
 function values.encode(value)
   local kind = type(value)
@@ -55,7 +55,7 @@ function values.encode(value)
 end
 
 --- Decodes a text that values.encode produced.
----@param text string
+---@param text string what the service has stored
 ---@return string|number|boolean
 function values.decode(text)
   local quoted = text:match '^"(.*)"$'
@@ -69,7 +69,7 @@ end
 
 --- Returns the text of a key. A string stays as it is, so "7" and 7 are the
 --- same key.
----@param key string|number
+---@param key string|number the key of a command
 ---@return string
 function values.key(key)
   return type(key) == "string" and key or values.encode(key)
@@ -92,7 +92,7 @@ local CHANGES = {
 }
 
 --- Returns whether values.change knows a command.
----@param command table
+---@param command table such as { "add", "x", 1 }
 ---@return boolean
 function values.is_change(command)
   return CHANGES[command[1]] ~= nil
@@ -100,10 +100,10 @@ end
 
 --- Computes set, cas, add or append as raft.kv does, for a driver that reads a
 --- key and writes it back atomically.
----@param command table
+---@param command table such as { "add", "x", 1 }
 ---@param old any the value of the key
----@return any result
----@return string? text what to store; nil: the key stays as it is
+---@return any result the answer to the command
+---@return string? text what to store, or nil if the key stays as it is
 function values.change(command, old)
   return CHANGES[command[1]](old, command[3], command[4])
 end

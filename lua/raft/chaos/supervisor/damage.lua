@@ -71,7 +71,8 @@ end
 ---@class RotOptions
 ---@field files string? a pattern such as "*.log" or "wal/0?", for the last
 --- parts of a path; default: any file
----@field truncate boolean? cuts the file off instead of changing a byte
+---@field truncate boolean? cuts the file off instead of changing a byte;
+--- default: false
 
 --- Damages a random file in a directory. Spares files with several names, since
 --- one of them may lie outside.

@@ -90,7 +90,7 @@ end
 
 --- Waits until the call has ended.
 ---@return true? ok
----@return any result or, if ok is nil, the message
+---@return any result what the machine returned
 ---@return string? code
 ---@return table? detail has the leader's id in 'leader', if it is known
 function Call:try()

@@ -17,16 +17,19 @@ local warnings = require "raft.sim.warnings"
 local check = {}
 
 ---@class ScenarioCheckOptions
----@field seeds string|integer|nil "1..200", or one seed; default: the
---- scenario's seed, or 1. The environment variable LUARAFT_SEEDS overrides it.
----@field members integer? overrides the scenario's number of members
----@field bug string? a known bug to switch on
----@field settings integer? overrides the scenario's sim_options.settings
+---@field seeds string|integer|nil "1..200", or one seed. The environment
+--- variable LUARAFT_SEEDS overrides it; default: the scenario's seed, or 1
+---@field members integer? the number of members; default: the scenario's
+---@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field settings integer? overrides [the simulator's
+--- settings](docs/simulator.md#settings)
 ---@field dir string? where the files of a failure go; default: the current
 --- directory
----@field shrink boolean? false: a failing run is not made smaller
----@field strict boolean? a warning about the machine is a failure
----@field replay string? instead of seeds: a shrunk file of this scenario
+---@field shrink boolean? whether a failing run is made smaller; default: true
+---@field strict boolean? whether a [warning](docs/debugging.md#warnings) about
+--- the machine fails the run; default: false
+---@field replay string? a shrunk file of this scenario, which runs in place of
+--- seeds
 
 local CHECK = {
   bug = { "string" },

@@ -19,10 +19,12 @@ local expect = {}
 ---@field acknowledged string? the least share of writes that succeed: "90%"
 ---@field rate integer? the fewest successful calls per second
 ---@field latency table<string, string>? the longest 'median', 'p95', 'p99' and
---- 'max' of successful calls
+--- 'max' of successful calls: { p99 = "2s" }
 ---@field outage string? the longest time without an acknowledged write
----@field recovery string? the same, counting only time without an active fault
----@field warnings integer? the most warnings about the machine, see watched.lua
+---@field recovery string? like 'outage', but counts only time without an active
+--- fault
+---@field warnings integer? the most distinct
+--- [warnings](docs/debugging.md#warnings) about the machine
 
 local SCHEMA = {
   acknowledged = { "any" },

@@ -1,0 +1,113 @@
+---@meta
+-- SPDX-License-Identifier: MIT
+--
+-- tests.lua - the tables that users pass to raft.scenario, raft.nemesis and
+-- raft.chaos, for their editors and for the manual.
+
+--- A workload is an object whose methods act as the clients of a cluster. Only
+--- 'client' is required. See [an
+--- example](docs/scenarios.md#workloads-and-faults).
+---@class Workload
+---@field client fun(self, cluster: Cluster, process: integer) runs once for
+--- each client, as a coroutine. 'process' is the client's number. It should
+--- make calls while cluster:is_running is true, and record them in
+--- cluster:history.
+---@field setup fun(self, cluster: Cluster)? runs before the clients
+---@field finish fun(self, cluster: Cluster)? performs the final reads, after
+--- the cluster has settled
+---@field judge (fun(self, history: History): true?, string?, table?)? returns
+--- true if the history is correct, or else nil and a message. A third result {
+--- verdict = "unknown" } means that the check was inconclusive.
+---@field observe (fun(self, f: string, result: any, value: any): any)? converts
+--- the machine's result to the value in the history. Shrinking needs it to
+--- rebuild the history from recorded calls.
+---@field model string|table|nil the [model](docs/histories.md#models) against
+--- which the history is checked for linearizability
+---@field initial any the initial state of the model
+---@field independent boolean? true: no call depends on an earlier answer, and
+--- any subset of the calls can be judged. Only then does shrinking remove
+--- single calls.
+
+--- Any object with the method 'run' can be the nemesis of a scenario.
+---@class ScenarioNemesis
+---@field run fun(self, cluster: Cluster) runs as a coroutine until the
+--- scenario's duration is over. luaraft then ends all faults with
+--- cluster:heal_all.
+
+---@class RunOptions
+---@field seed integer? the seed of the run; default: the scenario's, or 1
+---@field members integer? the number of members; default: the scenario's
+---@field duration string? how long the workload runs; default: the scenario's
+---@field record boolean? whether the result has the 'schedule' of the run;
+--- default: false
+---@field keep_traces integer? how many trace records are kept; default: 20000
+---@field keep_steps integer? how many steps are kept for the stage of a report
+---@field bug string? a [known bug](docs/bugs.md) to switch on; default: the
+--- scenario's
+---@field settings integer? overrides [the simulator's
+--- settings](docs/simulator.md#settings), unless the scenario has a schedule
+---@field strict boolean? whether a [warning](docs/debugging.md#warnings) about
+--- the machine fails the run; default: false
+---@field lines boolean? whether the result has line_hits, for
+--- raft.coverage.add; default: false
+---@field watch function? not public. It inspects the finished run, as
+--- watch(handle, result, cluster), before the runtime's handle is closed.
+---@field new_runtime function? not public: used by raft.chaos to create real
+--- members instead of simulated ones
+---@field world function? not public: the earlier name of new_runtime
+
+---@class ChaosOptions
+---@field dir string an empty directory for the members
+---@field seed integer? the seed of the random decisions; default: the
+--- scenario's, or 1
+---@field members integer? the number of members; default: the scenario's
+---@field duration string? how long the workload runs; default: the scenario's
+---@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field level string? the log level of the members: "info", "debug" or "wire";
+--- default: "info"
+---@field port integer? member N listens at 127.0.0.1, on this port plus N;
+--- default: 7100, at a random address in 127.0.0.0/8
+---@field keep_traces integer? how many trace records are kept; default: 200000
+---@field namespaces boolean? whether each member has a [network
+--- namespace](docs/injection.md#networks); default: only for another service
+--- whose faults need them
+---@field owns_process boolean? whether the run may create namespaces unasked,
+--- even if this process cannot return from them; default: false
+---@field strict boolean? whether a [warning](docs/debugging.md#warnings) about
+--- the machine fails the run; default: false
+---@field plain boolean? whether the clients are those of raft.plain; default:
+--- false
+---@field tls boolean? whether members and clients use TLS. Their certificates
+--- are renewed during the run; default: false
+---@field modules string? the package.cpath for members, to run another build
+---@field watch function? called at the end of the run. Its second and third
+--- arguments are the result and the cluster.
+---@field progress fun(result: SimResult)? called five times a second with what
+--- has happened so far
+---@field warn fun(text: string)? called before the members start, with each
+--- part of the scenario that is left out, and if the run starts again
+
+---@class MixOptions
+---@field [integer] Nemesis the nemeses to choose from
+---@field weights integer[]? how often each is chosen, relative to the others;
+--- default: 1 for each
+---@field every string|string[]|nil the time between the starts of two faults;
+--- default: "1s"
+
+---@class SequenceOptions
+---@field [integer] Nemesis the nemeses, in their order
+---@field every string|string[]|nil the least time between the starts of two
+--- passes through the list; default: "0s"
+
+---@class AllOptions
+---@field [integer] Nemesis the nemeses
+---@field every string|string[]|nil matters only inside a function such as
+--- raft.nemesis.limit. The nemeses then inject one fault each, together, and
+--- this is the time between two such groups; default: "1s"
+
+---@class EverythingOptions
+---@field every string|string[]|nil the time between the starts of two faults,
+--- in each of three series; default: { "10ms", "1800ms" }
+---@field lasts string|string[]|nil how long each fault lasts; default: { "1ms",
+--- "1200ms" }
+---@field without string[]? names of faults to leave out, such as "snapshot"
