@@ -14,7 +14,7 @@
 -- functions or fields. Any other class gets a section after its first use.
 -- 'level' is that of the heading. With 'is_index', the fields are modules and
 -- functions, and link to their pages. 'params' says how many of a function's
--- parameters are public.
+-- parameters are public. 'given' renames that parameter; default: "options".
 --
 -- A function or a row whose text begins with "not public" is left out.
 
@@ -158,7 +158,8 @@ local function add_function(plan, page, fn, item)
     if is_public(param.text) and not is_receiver and i <= (item.params or i)
     then
       params[#params + 1] = setmetatable(
-        { name = param.name:gsub("^given$", "options") }, { __index = param })
+        { name = param.name:gsub("^given$", item.given or "options") },
+        { __index = param })
     end
   end
   plan.functions[name] = add(plan, page,
