@@ -120,9 +120,9 @@ history.begin, history.conclude = begin, conclude
 --- Records the invocation of an operation.
 ---@param process integer|string the client, which runs one operation at a time
 ---@param f string the name of the operation in the model, such as "put"
----@param key any the key that the operation accesses, or nil if the model has
+---@param key any? the key that the operation accesses, or nil if the model has
 --- no keys
----@param value any the argument of the operation
+---@param value any? the argument of the operation
 ---@param time_us integer? the time of the event, in microseconds
 ---@return integer number identifies the operation, from 1
 function History:invoke(process, f, key, value, time_us)
@@ -185,7 +185,7 @@ end
 
 --- Ends an operation that took effect.
 ---@param number integer number of the operation
----@param value any the result of the operation, which may be nil
+---@param value any? the result of the operation, which may be nil
 ---@param time_us integer? the time of the event, in microseconds
 ---@param member integer? the member that has answered
 function History:ok(number, value, time_us, member)

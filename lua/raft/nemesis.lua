@@ -344,8 +344,8 @@ local function set_of(names)
   return set
 end
 
---- Makes a nemesis that injects random faults, up to three at a time. It has
---- all faults but 'set_back', and the kinds "latency" and "bandwidth".
+--- Makes a nemesis that injects random faults, up to three at a time. It leaves
+--- out only 'set_back' and the network's "latency" and "bandwidth".
 ---@param given EverythingOptions?
 ---@return Nemesis
 function nemesis.everything(given)

@@ -21,7 +21,8 @@ transactions.JUDGED_MAX = 150000
 
 ---@class TransactionsResult
 ---@field valid boolean? whether the level was kept, or nil if that is unknown
----@field verdict "valid"|"not"|"unknown" the same as a word
+---@field verdict "valid"|"not"|"unknown" the verdict as a word. "not" means
+--- that the level was broken.
 ---@field reason "no_level"|"untested"|nil why the verdict is unknown
 ---@field isolation string? the level that was asked for
 ---@field strongest string? if no level was asked for: the strongest that held,
@@ -38,7 +39,7 @@ transactions.JUDGED_MAX = 150000
 ---@class TransactionsCounterexample
 ---@field examples AnomalyExample[] the gravest anomaly that is no cycle, and
 --- the gravest cycle
----@field operations table[] the transactions of the first example
+---@field operations table[] the transactions that show the anomaly
 ---@field text string explains the anomaly
 
 local function counterexample_of(history, examples)

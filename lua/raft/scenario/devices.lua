@@ -53,7 +53,7 @@ end
 --- "-2s"
 ---@field skew string? sets how far the wall clock is from the true time
 ---@field drift string|false? changes the rate of the monotonic clock, which
---- drives election timeouts, from "-5%" (slow) to "5%" (fast). false removes
+--- drives election timeouts, from "-5%" (slow) to "5%" (fast). `false` removes
 --- the drift.
 
 --- Injects clock faults into a member.
@@ -93,12 +93,12 @@ local function read_nth(where, name, value)
 end
 
 ---@class DiskFaults
----@field slow string|boolean? how much longer each sync takes. true means
---- "100ms", and false ends the delay.
----@field full string|boolean? the space that is left, such as "4KiB". true
---- leaves none, and false removes the limit.
+---@field slow string|boolean? how much longer each sync takes. `true` means
+--- "100ms", and `false` ends the delay.
+---@field full string|boolean? the space that is left, such as "4KiB". `true`
+--- leaves none, and `false` removes the limit.
 ---@field fail integer|boolean? the Nth write or sync from now on fails, and the
---- member stops. Start it again with cluster:restart. false cancels the
+--- member stops. Start it again with cluster:restart. `false` cancels the
 --- failure.
 ---@field lies boolean? the disk acknowledges syncs without performing them, so
 --- a crash loses data

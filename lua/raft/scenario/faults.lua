@@ -89,7 +89,7 @@ end
 ---@param from Ends
 ---@param to Ends
 ---@param by string|false the extra delay of each message, such as "100ms".
---- false removes the delay.
+--- `false` removes the delay.
 function Cluster:slow_link(from, to, by)
   local where = "cluster:slow_link"
   local us = by and arguments.read_duration(where, "by", by) or 0

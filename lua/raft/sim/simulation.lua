@@ -125,7 +125,7 @@ function Simulation:crash(id, keeps)
   return self.handle:crash(id, keeps)
 end
 
---- Ends the process of a member; its disk loses nothing.
+--- Ends the process of a member. Its disk loses nothing.
 ---@param id integer
 function Simulation:kill(id)
   return self.handle:kill(id)

@@ -35,6 +35,10 @@ local FUNCTIONS = {
   ["raft.trace."] = { raft.trace, "logs messages numbers span" },
   ["raft.report."] = { raft.report },
   ["raft.textbook."] = { raft.textbook },
+  ["raft.chaos."] = { (require "raft.chaos") },
+  ["raft.drive."] = { (require "raft.drive") },
+  ["raft.lab."] = { (require "raft.lab") },
+  ["raft.lint."] = { (require "raft.lint") },
   ["raft.coverage."] = { require "raft.coverage", "lines" },
 }
 

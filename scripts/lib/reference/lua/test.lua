@@ -78,7 +78,7 @@ These test a ready-made service, or your own with
     class = "ServiceWorkloadOptions", is_options = true },
   object("CombinedWorkload", "Combined workloads",
     "A combined workload finds what each of its parts finds."),
-  { "workload", "workload.all", as = "raft.workload.all" },
+  { "workload", "workload.all", as = "raft.workload.all", given = "parts" },
   { heading = "Methods of a workload", class = "Workload" },
   { heading = "Machines for tests", text = [[
 The following names are for the option 'machine', not for 'require'.]] },
@@ -115,7 +115,8 @@ local sim = {
   name = "sim", title = "The simulator in Lua", common = COMMON,
   summary = "`raft.sim` runs simulated clusters, whole or step by step.",
   text = "For an introduction, see docs/simulator.md.",
-  { "sim", "sim.", as = "raft.sim.", only = "run replay new mix options" },
+  { "sim", "sim.", as = "raft.sim.", only = "run new mix options" },
+  { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
   { heading = "raft.sim.profiles", text = [[
 The [profiles](docs/reference/simulator.md#profiles), by name. The field 'names'
 lists their names.]] },
@@ -134,7 +135,8 @@ local schedule = {
   summary = "`raft.schedule` writes a recorded run. `raft.shrink` shortens it.",
   { heading = "Fields of a schedule", class = "Schedule",
     only = "nodes seed options starts schedule redraw fault_rates weather" },
-  { "schedule", "schedule.", as = "raft.schedule.", only = "text table_text" },
+  { "schedule", "schedule.", as = "raft.schedule.", only = "text table_text",
+    given = "schedule" },
   { "shrink", "shrink.", as = "raft.shrink." },
 }
 
@@ -174,7 +176,7 @@ local lint = {
 Each of these modules needs its own 'require', such as `require "raft.lint"`.
 For an introduction, see docs/debugging.md#lint.]],
   { "lint", "lint.", as = "raft.lint." },
-  { "drive", "drive.", as = "raft.drive." },
+  { "drive", "drive.scenario", as = "raft.drive.scenario" },
   { heading = "The report of a driven run", class = "DriveReport" },
   object("raft.coverage.File", "Line hits", [[
 With the option 'lines', the result of scenario:run has line_hits. raft.coverage
