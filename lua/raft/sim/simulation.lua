@@ -225,7 +225,8 @@ end
 --- as "third"
 ---@param way string? "beside" builds the new machine while the old one is in
 --- memory. "close_first" frees the old one first; default: "beside"
----@param timeout_us integer? how long members may take to convert their state
+---@param timeout_us integer? how long members may take to convert their state;
+--- default: a minute
 function Simulation:upgrade(id, edition, way, timeout_us)
   return self.handle:upgrade(id, edition, way, timeout_us)
 end
