@@ -23,6 +23,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   return require("raft.cli.begin.dev.run").run(console, given, context)
 end

@@ -71,6 +71,7 @@ local function create(dir)
   return true
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local dir = given.folder:gsub("/*$", "/", 1)
   local ok, message, code = create(dir)

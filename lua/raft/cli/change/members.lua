@@ -229,6 +229,7 @@ local function set(operator, console, given)
   return ok, result, code, detail
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   if has_change(given) then
     local operator = context.raft.admin(target.leader(given))

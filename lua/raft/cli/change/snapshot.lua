@@ -25,6 +25,7 @@ function command.check(given)
   return target.check_member(given)
 end
 
+---@type raft.cli.Run
 function command.run(_, given, context)
   local operator = context.raft.admin(target.of(given, given.member))
   return context:finish(operator:snapshot())

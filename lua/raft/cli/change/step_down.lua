@@ -17,6 +17,7 @@ local command = {
   check = target.check_admin,
 }
 
+---@type raft.cli.Run
 function command.run(_, given, context)
   local operator = context.raft.admin(target.of(given))
   return context:finish(operator:step_down { with_leader = given.json })

@@ -39,6 +39,7 @@ function command.check(given)
   return target.check_admin(given)
 end
 
+---@type raft.cli.Run
 function command.run(_, given, context)
   local operator = context.raft.admin(target.leader(given))
   return context:finish(operator:transfer(given.member))

@@ -72,6 +72,7 @@ function command.check(given)
   end
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local wanted = report.options(given)
   local clear

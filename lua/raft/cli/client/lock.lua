@@ -73,6 +73,7 @@ function command.check(given)
   return target.check_client(given)
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   return require("raft.cli.client.lock.run").run(console, given, context)
 end

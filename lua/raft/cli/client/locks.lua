@@ -41,6 +41,7 @@ local function list(console, client, given, context)
   return 0
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   return context:with_client(function(client)
     return list(console, client, given, context)

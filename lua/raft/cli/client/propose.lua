@@ -80,6 +80,7 @@ function command.check(given)
   end
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local options = { timeout = given.timeout, wait = given.wait,
     key = given.key, index = given.index }

@@ -34,6 +34,7 @@ function command.check(given)
   end
 end
 
+---@type raft.cli.Run
 function command.run(_, given, context)
   return context:with_client(function(client)
     local ok, answer, code = client:query(given.json.value,

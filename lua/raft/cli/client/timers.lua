@@ -54,6 +54,7 @@ local function perform(console, client, given, context)
   return 0
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   return context:with_client(function(client)
     return perform(console, client, given, context)

@@ -37,6 +37,7 @@ local function watch(console, client, given, context)
   return code == "cancelled" and 1 or context:fail(message, code)
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   return context:with_client(function(client)
     return watch(console, client, given, context)

@@ -14,6 +14,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given)
   local parser = arguments.parser()
   console.out(parser["get_" .. given.shell .. "_complete"](parser))

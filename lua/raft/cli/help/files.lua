@@ -21,6 +21,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   for _, one in ipairs(given.name and { given } or files.LIST) do
     local path, message = files.path(one.name)

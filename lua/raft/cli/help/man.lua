@@ -49,6 +49,7 @@ function command.page(parser, version)
   return table.concat(lines, "\n")
 end
 
+---@type raft.cli.Run
 function command.run(console, _, context)
   console.out(command.page(arguments.parser(), context.raft._VERSION))
   return 0

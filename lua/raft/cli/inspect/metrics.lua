@@ -64,6 +64,7 @@ local function write(console, client, given, context)
   end
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   if given.dir then
     return write(console, nil, given, context)

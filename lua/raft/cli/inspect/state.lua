@@ -151,6 +151,7 @@ local function summary(result, given)
       or ("the state after entry %.0f"):format(result.oldest))
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, result, code, detail
   if given.changes then

@@ -22,6 +22,7 @@ local command = {
   check = target.check_admin,
 }
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   if given.dir then
     return report.status(console, nil, given, context)

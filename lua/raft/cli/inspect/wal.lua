@@ -167,6 +167,7 @@ function command.check(given)
   end
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, found, code = context.raft.inspect(given.dir,
     { blocks = given.verb == "verify" })

@@ -143,6 +143,7 @@ function VERBS.check(console, given)
     require("raft.lab.folder").language(dir), only)
 end
 
+---@type raft.cli.Run
 function command.run(console, given)
   return VERBS[given.verb](console, given)
 end

@@ -113,6 +113,7 @@ local function serve(console, play, given)
   return OK
 end
 
+---@type raft.cli.Run
 function command.run(console, given)
   local choice, message = choice_of(given)
   local play

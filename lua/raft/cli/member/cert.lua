@@ -67,6 +67,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   if given.action == "client" and (not given.role) == (not given.renew) then
     console.err("luaraft: cert client: expected either --role (read, write,"

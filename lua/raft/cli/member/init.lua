@@ -20,6 +20,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, message, code = context.raft.init {
     id = given.id, dir = given.dir, members = parsers.by_id(given.members),

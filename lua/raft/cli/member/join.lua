@@ -82,6 +82,7 @@ local function add_member(given, context)
   end
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, message, code = context.raft.join { id = given.id, dir = given.dir,
     to = given.to, tls = given.tls }

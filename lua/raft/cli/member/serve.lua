@@ -136,6 +136,7 @@ local function memory_hint(given)
     quantity.size_text(memory), quantity.size_text(2 * memory))
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local node, message, code
   console = { out = console.out, err = log.unblocked(console.err, function ()

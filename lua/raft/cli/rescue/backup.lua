@@ -41,6 +41,7 @@ function command.describe(info)
   return json.encode(info) .. "\n"
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, info, code
   if given.verify then

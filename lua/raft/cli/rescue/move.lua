@@ -17,6 +17,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(_, given, context)
   local ok, message, code = context.raft.move { dir = given.dir,
     addresses = parsers.by_id(given.addresses) }

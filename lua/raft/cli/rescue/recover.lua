@@ -166,6 +166,7 @@ function command.check(given)
   end
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, found, code = recover(context.raft, given)
   if not ok and code == "cancelled" then

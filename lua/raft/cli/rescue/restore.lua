@@ -19,6 +19,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local ok, info, code = context.raft.backup.restore { file = given.file,
     dir = given.dir, id = given.id, members = parsers.by_id(given.members),

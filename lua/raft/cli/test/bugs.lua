@@ -20,6 +20,7 @@ local command = {
   },
 }
 
+---@type raft.cli.Run
 function command.run(console, given)
   return require("raft.cli.test.bugs.run").run(console, given)
 end

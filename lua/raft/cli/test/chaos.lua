@@ -51,6 +51,7 @@ local command = {
   runs_user_code = true,
 }
 
+---@type raft.cli.Run
 function command.run(console, given)
   return require("raft.cli.test.chaos.run").run(console, given)
 end

@@ -40,6 +40,7 @@ local command = {
   runs_user_code = true,
 }
 
+---@type raft.cli.Run
 function command.run(console, given)
   return require("raft.cli.test.check.run").run(console, given)
 end

@@ -170,6 +170,7 @@ local function as_json(console, report)
   console.out(json.encode(report) .. "\n")
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   if given.replay or given.memory then
     return upgrade_report.replay(console, given, context)

@@ -61,6 +61,7 @@ function command.prints_json(given)
   return given.json or given.trace == "json"
 end
 
+---@type raft.cli.Run
 function command.run(console, given)
   return require("raft.cli.test.sim.run").run(console, given)
 end
