@@ -67,7 +67,7 @@ end
 ---@param key string
 ---@param certificate string
 local function store(made, key, certificate)
-  check(core.file_store(made.key, key, true))
+  folder.store_key(made.key, key)
   local ok, message, code = core.file_store(made.certificate, certificate)
   if not ok then
     os.remove(made.key) -- a leftover key file would make a retry fail

@@ -9,6 +9,7 @@
 local bounds = require "raft.node.limits"
 local bug = require "raft.support.bug"
 local core = require "raft.core"
+local gitignore = require "raft.support.gitignore"
 local http = require "raft.node.http"
 local missing_dir = require "raft.support.missing_dir"
 local node_client = require "raft.node.client"
@@ -115,6 +116,7 @@ function node.start(given)
   elseif not handle then
     return nil, message, code
   end
+  gitignore.hide_member(o.dir)
   local self = { handle = handle, on_log = o.on_log, tasks = list,
     on_leadership = o.on_leadership, levels = LEVELS[level],
     tls = o.tls and absolute(o.tls) }

@@ -12,6 +12,7 @@
 -- raises, so the caller must run them inside folder.try.
 
 local core = require "raft.core"
+local gitignore = require "raft.support.gitignore"
 local input = require "raft.support.input"
 local names = require "raft.cert.names"
 local output = require "raft.support.output"
@@ -61,6 +62,14 @@ function folder.make(dir)
     folder.make(parent)
   end
   check(core.file_directory(dir))
+end
+
+--- Stores a private key, for its owner only and hidden from git.
+---@param path string "DIR/NAME.key"
+---@param key string
+function folder.store_key(path, key)
+  check(core.file_store(path, key, true))
+  gitignore.offer(path:match "^(.*)/", gitignore.KEYS)
 end
 
 --- Replaces a file atomically, so that a member never reads a partial file. A
@@ -123,7 +132,7 @@ function folder.share(dir, from, name)
   if authority.lists then
     check(core.file_store(dir .. "/revoked.crl", authority.lists))
   end
-  check(core.file_store(dir .. "/ca.key", authority.key, true))
+  folder.store_key(dir .. "/ca.key", authority.key)
   return expires
 end
 

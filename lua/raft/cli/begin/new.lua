@@ -4,6 +4,7 @@
 
 local core = require "raft.core"
 local files = require "raft.support.files"
+local gitignore = require "raft.support.gitignore"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local shell = require "raft.support.shell"
@@ -17,7 +18,7 @@ local FILES = {
   { "seats.lua", "seats.txt" },
   { "spec/seats_spec.lua", "seats_spec.txt" },
   { "scenarios/failover.lua", "failover.txt" },
-  { "README.md", "README.txt" },
+  { "README.md", "README.txt", may_exist = true },
   { ".busted", "busted.txt" },
   { ".luarc.json", "luarc.txt" },
 }
@@ -31,14 +32,34 @@ local function settings()
   }
 end
 
+-- A fresh clone may have this file, so the patterns are appended.
+---@param path string
+---@return any ok
+---@return string? message
+local function ignore(path)
+  local text = gitignore.KEYS .. gitignore.DATA .. "*.log\n"
+  if core.file_look(path) then
+    text = "\n" .. text
+  end
+  local file, message = io.open(path, "ab")
+  if not file then
+    return nil, message
+  end
+  file:write(text)
+  return file:close()
+end
+
 ---@param dir string with a slash at the end
----@return true?
+---@return string[][]? written rows of FILES
 ---@return string? message
 ---@return string? code
 local function create(dir)
+  local missing = {}
   for _, file in ipairs(FILES) do
     local path = dir .. file[1]
-    if core.file_look(path) or core.file_link(path) then
+    if not (core.file_look(path) or core.file_link(path)) then
+      missing[#missing + 1] = file
+    elseif not file.may_exist then
       return nil, path .. " exists: expected a new or empty directory", "exists"
     end
   end
@@ -48,7 +69,7 @@ local function create(dir)
     return nil, why:match "[^\n]*", "io"
   end
   local values = settings()
-  for _, file in ipairs(FILES) do
+  for _, file in ipairs(missing) do
     local text = input.installed(TEMPLATE, { file[2] })
       :gsub("%${(%l+)}", values)
     local ok, message, code = core.file_store(dir .. file[1], text, false)
@@ -56,7 +77,7 @@ local function create(dir)
       return nil, message, code
     end
   end
-  return true
+  return missing
 end
 
 --- Runs luaraft new.
@@ -66,12 +87,19 @@ end
 ---@return integer exit_code
 function cli_new.run(console, given, failed)
   local dir = given.folder:gsub("/*$", "/", 1)
-  local ok, message, code = create(dir)
-  if not ok then
+  local written, message, code = create(dir)
+  if not written then
     return failed(console, "new", message, code)
   end
-  for _, file in ipairs(FILES) do
+  for _, file in ipairs(written) do
     console.out(dir .. file[1] .. "\n")
+  end
+  local is_ignored, why = ignore(dir .. ".gitignore")
+  if is_ignored then
+    console.out(dir .. ".gitignore\n")
+  else
+    console.err(("luaraft new: warning: git may take keys and data: %s\n")
+      :format(why))
   end
   console.err(("\nRun it on three members:\n  cd %s && luaraft dev\n"):format(
     shell.typed(given.folder)))

@@ -1,0 +1,77 @@
+-- SPDX-License-Identifier: MIT
+--
+-- git add takes neither private keys nor the data of members.
+
+local Cluster = require "spec.real.cluster"
+local Runner = require "spec.real.dev.runner"
+local command_line = require "spec.support.command_line"
+local core = require "raft.core"
+local input = require "raft.support.input"
+local raft = require "raft"
+local shell = require "raft.support.shell"
+
+describe("git #slow", function ()
+  local top
+
+  local function run(words)
+    local code, _, err = command_line.run(words)
+    assert.equal(0, code, err)
+  end
+
+  local function taken()
+    return select(2, assert(shell.finish([[cd %s; git init -q 2> /dev/null
+      git ls-files --others --exclude-per-directory=.gitignore]], top)))
+  end
+
+  local function init(dir)
+    assert(raft.init { id = 1, dir = dir, members = { "127.0.0.1:7101" } })
+  end
+
+  before_each(function () top = Cluster.folder() end)
+  after_each(function () shell.run("rm -rf -- %s", top) end)
+
+  it("takes only sources from a project in a fresh clone", function ()
+    Runner.save(top .. "/README.md", "mine")
+    Runner.save(top .. "/.gitignore", "*.o")
+    run { "new", top }
+    init(top .. "/any name")
+    shell.run("cd %s; touch a.o a.key a.backup snapshot-%016d log-2.lua", top,
+      7)
+    assert.equal(".busted .gitignore .luarc.json README.md"
+      .. " log-2.lua scenarios/failover.lua seats.lua spec/seats_spec.lua",
+      (taken():gsub("\n", " ")))
+    assert.equal("mine", input.read(top .. "/README.md"))
+  end)
+
+  it("takes no keys from any project, unless the user wants it", function ()
+    local one, two = top .. "/one", top .. "/two"
+    run { "cert", "authority", "--name", "a", "--tls", one }
+    run { "cert", "authority", "--name", "b", "--tls", two, "--from", one }
+    assert.not_matches("%.key", taken())
+    Runner.save(one .. "/.gitignore", "")
+    run { "cert", "client", "ann", "--role", "admin", "--tls", one }
+    assert.matches("ann%.key", taken())
+  end)
+
+  it("takes nothing of a member that has started in a repository", function ()
+    local dir = top .. "/a/b"
+    local function start()
+      assert(raft.node { dir = dir, machine = "raft.kv",
+        listen = "127.0.0.1:0" }):close()
+    end
+    init(dir)
+    start()
+    assert.is_nil(core.file_look(dir .. "/.gitignore"))
+    assert.matches("log%-0", taken())
+    start()
+    assert.equal("", taken())
+    shell.run("rm %s/*", dir)
+    init(dir)
+  end)
+
+  it("takes nothing that dev keeps #long", function ()
+    assert.equal(0, (Runner.start(top, { "raft.kv", "--keep", "x" },
+      'echo | "$@"'):wait()))
+    assert.equal("", taken())
+  end)
+end)
