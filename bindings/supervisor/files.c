@@ -29,6 +29,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#ifndef STATX_BTIME /* musl 1.2.3, for one, has no statx */
+#include <linux/stat.h>
+#include <sys/syscall.h>
+#define statx(...) syscall (SYS_statx, __VA_ARGS__)
+#endif
+
 #define BLOCK 16384
 #define NAME_BYTES 80
 

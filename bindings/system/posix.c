@@ -269,7 +269,8 @@ static int posix_dup2 (lua_State *L) {
   return push_result (L, dup2 (check_int (L, 1), check_int (L, 2)));
 }
 
-static int posix_close (lua_State *L) {
+/* POSIX.1-2024 and musl have a posix_close of their own. */
+static int posix_close_fd (lua_State *L) {
   return push_result (L, close (check_int (L, 1)));
 }
 
@@ -295,7 +296,7 @@ static int posix_tcsetpgrp (lua_State *L) {
 static const luaL_Reg FUNCTIONS[] = {
   { "adopt_orphans", posix_adopt_orphans },
   { "block", posix_block },
-  { "close", posix_close },
+  { "close", posix_close_fd },
   { "dup2", posix_dup2 },
   { "end_with", posix_end_with },
   { "exec", posix_exec },
