@@ -60,8 +60,7 @@ int raft_error_from_name (const char *name, size_t size) {
   return 0;
 }
 
-/* Removes an incomplete UTF-8 character from the end of a truncated text. */
-static void trim_character (char *text) {
+void raft_trim_character (char *text) {
   size_t size = strlen (text);
   size_t start = size;
   while (start > 0 && size - start < 3
@@ -83,7 +82,7 @@ int raft_fail (struct raft_detail *detail, int code, const char *format, ...) {
     va_start (arguments, format);
     if (vsnprintf (detail->text, sizeof detail->text, format, arguments)
         >= (int)sizeof detail->text) {
-      trim_character (detail->text);
+      raft_trim_character (detail->text);
     }
     va_end (arguments);
   }

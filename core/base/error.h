@@ -98,6 +98,9 @@ struct raft_detail {
 int raft_fail (struct raft_detail *detail, int code, const char *format, ...)
   __attribute__ ((cold, format (printf, 3, 4)));
 
+/* Removes an incomplete UTF-8 character from the end of a truncated text. */
+void raft_trim_character (char *text);
+
 RAFT_HIDDEN_END
 
 #endif

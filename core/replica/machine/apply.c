@@ -375,6 +375,9 @@ static void answer_failed (struct replica *replica,
     memcpy (text, value.data, size);
   }
   text[size] = '\0';
+  if (size == sizeof text - 1) {
+    raft_trim_character (text);
+  }
   replica_answer_error (replica, caller, outcome->status,
                         size > 0 ? text : NULL);
 }

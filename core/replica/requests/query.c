@@ -209,6 +209,9 @@ static void answer_query (struct replica *replica,
     }
   }
   text[size] = '\0';
+  if (size == sizeof text - 1) {
+    raft_trim_character (text);
+  }
   replica_answer_error (replica, &read->caller, result->status,
                         size > 0 ? text : NULL);
 }

@@ -153,7 +153,9 @@ bool http_refuse (struct http_connection *connection, unsigned status,
   struct wire_rpc rpc = { .error = error };
   va_list arguments;
   va_start (arguments, format);
-  (void)vsnprintf (text, sizeof text, format, arguments);
+  if (vsnprintf (text, sizeof text, format, arguments) >= (int)sizeof text) {
+    raft_trim_character (text);
+  }
   va_end (arguments);
   rpc.message = (struct wire_view){ (const uint8_t *)text, strlen (text) };
   send_error (connection, status, rpc);
