@@ -279,6 +279,9 @@ function Cluster:set_members(voters, learners)
     end
     return ids
   end
+  if type(learners) == "table" and next(learners) == nil then
+    learners = nil
+  end
   voters, learners = ids_of(voters), learners and ids_of(learners)
   local is_listed = {}
   for _, side in ipairs { voters, learners or {} } do
