@@ -371,9 +371,11 @@ static int method_close (lua_State *L) {
   return 0;
 }
 
-/* history (bytes) -> an empty raft.history that may use 'bytes' of memory */
+/* history (bytes, may_lack_calls) -> an empty raft.history that may use 'bytes'
+** of memory */
 static int history_new (lua_State *L) {
   lua_Number bytes = luaL_checknumber (L, 1);
+  bool may_lack_calls = lua_toboolean (L, 2);
   struct handle *handle = lua_newuserdata (L, sizeof *handle);
   luaL_argcheck (L, bytes >= 0, 1, "expected a number of bytes");
   memset (handle, 0, sizeof *handle);
@@ -383,6 +385,7 @@ static int history_new (lua_State *L) {
                          : RAFT_INDEX_MAX;
   history_init (&handle->history, &handle->arena.memory);
   reader_init (&handle->reader, &handle->history, INTEGER_MOST);
+  handle->reader.may_lack_calls = may_lack_calls;
   handle->is_open = true;
   luaL_getmetatable (L, HISTORY);
   lua_setmetatable (L, -2);

@@ -395,6 +395,30 @@ static void note_ignored (const struct meaning *meaning,
   ignored_note (&history->ignored, &facts, &meaning->event->ignored);
 }
 
+/* Elle also takes transactions without invocations. The first event decides
+** whether a file is like that, so that a lost line is still an error. */
+static int imply_call (struct meaning *meaning,
+                       const struct history_event *end) {
+  struct reader *reader = meaning->reader;
+  struct history_event call = *end;
+  int status;
+  if (end->type == HISTORY_INVOKE) {
+    reader->may_lack_calls = false;
+    return reader->history->count == 0
+             ? RAFT_OK
+             : refuse (meaning, FIELD_TYPE, "a completion, since the first "
+                       "transaction has no invoke");
+  }
+  call.type = HISTORY_INVOKE;
+  status = read_word (meaning, &call);
+  if (status == RAFT_OK) {
+    status = read_rest (meaning, &call);
+  }
+  return status == RAFT_OK
+           ? history_add (reader->history, &call, &reader->parse.detail)
+           : status;
+}
+
 int reader_add_event (struct reader *reader,
                       const struct reader_event *given) {
   struct meaning meaning = { .reader = reader, .event = given };
@@ -432,6 +456,9 @@ int reader_add_event (struct reader *reader,
   }
   if (status == RAFT_OK) {
     status = read_rest (&meaning, &event);
+  }
+  if (status == RAFT_OK && reader->may_lack_calls) {
+    status = imply_call (&meaning, &event);
   }
   if (status == RAFT_OK) {
     status = history_add (reader->history, &event, &reader->parse.detail);

@@ -37,6 +37,7 @@ struct reader {
   ** contains other messages, so lines without an operation are skipped. */
   bool has_prefixes;
   bool has_lines;    /* the log has had a line with an operation */
+  bool may_lack_calls; /* set by the caller: accepts only completions too */
   size_t needed;     /* parsing resumes once 'text' has this many bytes */
   size_t counted;    /* lines have been counted up to this position */
   uint32_t line;     /* from 1; after an error, the line of the mistake */

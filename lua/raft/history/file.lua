@@ -58,8 +58,10 @@ end
 
 --- Reads a history; see history.read.
 ---@param path string "-": the standard input
----@param given { bytes: integer?, progress: function? }? 'bytes' limits the
---- memory used; 'progress' is called with the number of bytes read so far
+---@param given { bytes: integer?, progress: function?,
+--- may_lack_calls: boolean? }? 'bytes' limits the memory used; 'progress' is
+--- called with the number of bytes read so far; 'may_lack_calls' accepts a file
+--- of completions alone, and puts an invocation right before each
 ---@return History?
 ---@return string? message
 ---@return string? code
@@ -72,7 +74,7 @@ function file.read(path, given)
   if not handle then
     return nil, message, "io"
   end
-  local record = core.history(given.bytes or (2 ^ 53))
+  local record = core.history(given.bytes or (2 ^ 53), given.may_lack_calls)
   local ok, code
   ok, message, code = feed(record, path, handle,
     given.progress or function () end)

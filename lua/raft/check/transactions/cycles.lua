@@ -41,7 +41,7 @@ local function view(deps, part, rank, has_time)
       graph.link(result, from, to, label)
     elseif is_included and kind == "rw" then
       graph.link(result, from, -to, label)
-    elseif is_included and kind == "onward" then -- of an rw edge
+    elseif is_included and kind == "onward" and deps.order[label] then -- of rw
       graph.link(result, -from, -to, label)
     elseif is_included then
       graph.link(result, from, to, label)

@@ -33,6 +33,8 @@ local LEVELS = {
   { name = "strong-session-snapshot-isolation", rank = SNAPSHOT,
     order = "process" },
   { name = "strong-session-serializable", rank = SERIAL, order = "process" },
+  { name = "strong-snapshot-isolation", rank = SNAPSHOT, order = "realtime" },
+  { name = "strong-serializable", rank = SERIAL, order = "realtime" },
 }
 
 --- Each of these levels implies the next.
@@ -67,7 +69,8 @@ function levels.find(name)
     names[i] = level.name
   end
   local near = type(name) == "string" and messages.nearest(name:lower(), names)
-  if near then
+  -- A further word, as in strong-read-uncommitted, is no mistake of spelling.
+  if near and not name:find("-" .. near, 1, true) then
     return nil, ('expected an isolation level, got %s; did you mean "%s"?')
       :format(messages.describe(name), near)
   end

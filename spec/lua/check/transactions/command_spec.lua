@@ -57,6 +57,42 @@ describe("luaraft check, for transactions", function()
       line.valid, line.anomalies, #line.counterexample.examples[1].cycle })
   end)
 
+  it("has snapshot isolation in real time", function()
+    write("[[:append :x 1]]", "[[:r :y nil]]", "[[:r :x nil]]")
+    expect(0, "FILE: snapshot-iso", "--isolation", "snapshot-isolation")
+    expect(1, "G-single-realtime", "--isolation", "strong-snapshot-isolation")
+    expect(2, "expected one of", "--isolation", "strong-read-uncommitted")
+    local h = require("raft.history").new() -- write skew
+    local one = { { "r", "x", {} }, { "append", "y", 1 } }
+    local two = { { "r", "y", {} }, { "append", "x", 2 } }
+    local first = h:invoke(1, "txn", nil, one)
+    h:ok(h:invoke(2, "txn", nil, two), two)
+    h:ok(first, one)
+    assert(h:write(path))
+    expect(0, "FILE: strong-", "--isolation", "strong-snapshot-isolation")
+    expect(1, "G2-item", "--isolation", "strong-serializable")
+  end)
+
+  it("takes completions alone, unless the level needs time", function()
+    local function add(kind, step)
+      local file = assert(io.open(path, "a"))
+      file:write(("{:process 0 :type :%s :value [%s]}\n"):format(kind, step))
+      file:close()
+    end
+    add("ok", "[:append :a 5]")
+    add("ok", "[:r :a [5]]")
+    expect(0, "2 transactions", "--isolation", "serializable")
+    expect(2, "expected an invoke", "--isolation", "strict-serializable")
+    add("fail", "[:append :a 6]")
+    add("ok", "[:r :a [5 6]]")
+    expect(1, "G1a", "--isolation", "serializable")
+    add("invoke", "[:r :a nil]")
+    expect(2, "FILE:5: expected a completion", "--isolation", "serializable")
+    write "[[:append :a 5]]"
+    add("ok", "[:r :a [5]]")
+    expect(2, "FILE:3: expected an invoke", "--isolation", "serializable")
+  end)
+
   it("reads both forms of our own files", function()
     local history = toy_database.run { level = "snapshot-isolation", seed = 1,
       count = 200, has_final = true }

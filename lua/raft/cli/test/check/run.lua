@@ -132,6 +132,7 @@ local function histories_of(io, path, given)
   local show = progress_of(io, path)
   local h, message, code = history.read(path, {
     bytes = given.limit_memory,
+    may_lack_calls = cli_transactions.ignores_time(given),
     progress = function (done)
       show("MB read", done / 1e6)
     end,

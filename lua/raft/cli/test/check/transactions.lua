@@ -26,6 +26,14 @@ function cli_transactions.applies(h, given)
   return given.isolation ~= nil or h:operation(1).f == "txn"
 end
 
+--- Returns whether the check has no use for the moments of invocations.
+---@param given table
+---@return boolean
+function cli_transactions.ignores_time(given)
+  local level = levels.find(given.isolation)
+  return level ~= nil and level.order ~= "realtime" and not given.promises
+end
+
 --- Returns a message if the options for transactions are wrong.
 ---@param given table
 ---@return string?
