@@ -3,6 +3,7 @@
 -- command.lua - runs the command of luaraft lock for as long as the lock is
 -- held. This code runs in the holder.
 
+local Relay = require "raft.cli.client.lock.relay"
 local core = require "raft.core"
 local family = require "raft.cli.client.lock.family"
 local signals = require "raft.cli.signals"
@@ -25,6 +26,8 @@ local SHUT_OUT = { posix.TSTP, posix.TTIN, posix.TTOU, posix.PIPE }
 ---@field link raft.cli.lock.Link
 ---@field lock raft.Lock
 ---@field family raft.cli.lock.Family
+---@field relay raft.cli.lock.Relay
+---@field has_term boolean? whether another sender has given TERM to all of them
 ---@field scope raft.cli.lock.Scope which processes must end before the release
 ---@field ends number? when the wait for them ends; nil: the command still runs
 ---@field jobs table<integer, boolean> the groups that have yet to get TERM
@@ -135,21 +138,20 @@ end
 -- A signal that reaches both processes of luaraft, as from pkill, counts once.
 ---@param run raft.cli.lock.Run
 local function pass_signals(run)
-  local arrived = {}
-  for number in posix.take_signal do
-    arrived[number] = "signal"
-  end
   for word, number in run.link.receive, run.link do
     if word == "resume" then
       run.resumes = core.now() + RESUME_US
     else
-      arrived[number] = word
+      run.relay:arrival(number).front = word
     end
   end
-  for number, word in pairs(arrived) do
+  for number, word in pairs(run.relay:take(run.family)) do
     run.family:signal(run.scope, number, function(group)
-      return word == "shared" and group == run.job.shared
+      return word == "all" or word == "shared" and group == run.job.shared
     end)
+    if word == "all" and number == posix.TERM then
+      run.has_term = true
+    end
     -- A script's background processes ignore INT. A second one ends the wait.
     if number == posix.INT then
       if run.is_interrupted and run.ends then
@@ -164,6 +166,7 @@ end
 ---@param run raft.cli.lock.Run
 local function on_command_ended(run)
   local members = run.family
+  run.relay:end_witness(members)
   run.ends = core.now() + run.lock.ttl
   if members.is_signalled and not run.is_lost then
     run.scope = "session"
@@ -199,17 +202,18 @@ end
 local function supervise(run, client)
   local ttl, next_look = run.lock.ttl / 1e6, 0
   while run.lock:left() > ttl / 20 do
-    pass_signals(run)
     run.family:reap()
+    pass_signals(run) -- also the one that has just ended the command
     if run.link.is_closed then
       return "orphaned"
-    elseif run.family.code and not run.ends then
+    elseif run.family.code and not run.ends and not next(run.relay.arrivals)
+    then
       on_command_ended(run)
       next_look = 0
     end
     if core.now() >= next_look then
       next_look = core.now() + LOOK_US
-      if next(run.jobs) then
+      if next(run.jobs) and not run.has_term then
         end_jobs(run)
       end
       if run.family:has_ended(run.scope) and run.ends then
@@ -253,7 +257,9 @@ function command.run(console, job, link, lock, words)
     return NOT_STARTED, true
   end
   run.family = family.new(pid, job.is_listed, job.shared)
+  run.relay = Relay.new(job)
   local outcome = supervise(run, lock.client)
+  run.relay:end_witness(run.family)
   if outcome == "lost" or outcome == "orphaned" then
     run.scope = "all"
   end

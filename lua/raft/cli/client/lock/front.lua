@@ -67,16 +67,13 @@ end
 
 -- Returns the holder's exit code, if it has ended. As process 1, this process
 -- also gets orphans that are none of its business.
----@param self raft.cli.lock.Front
-local function reap(self, holder)
+local function reap(holder)
   while true do
     local pid, code = posix.reap()
     if not pid or pid == 0 then
       return nil
     elseif pid == holder then
       return code
-    elseif self.witness and pid == self.witness.pid then
-      self.witness.pid = nil
     end
   end
 end
@@ -84,8 +81,7 @@ end
 -- Process 1 of a container may not reap what this process leaves behind.
 ---@param idle raft.cli.lock.Witness
 local function end_witness(idle)
-  local pid = idle.pid
-  idle:close()
+  local pid = idle:close()
   while pid do
     local reaped = posix.reap()
     if not reaped or reaped == pid then
@@ -118,7 +114,7 @@ function front.run(job, link, holder)
     else
       core.poll({ link.fd }, {}, PAUSE_US)
     end
-    code = reap(self, holder)
+    code = reap(holder)
     pass_signals(self)
   until code
   if self.witness then

@@ -7,13 +7,14 @@
 -- the first. A signal does not say whether it was sent to a group. So an idle
 -- process in the group blocks these signals, and /proc shows them as pending.
 -- It runs cat, because pkill would take a mere fork for luaraft. Without cat,
--- no signal counts as sent to the group.
+-- no signal counts as sent to the group. relay.lua has a second witness.
 
 local family = require "raft.cli.client.lock.family"
 local posix = require("raft.core").posix
 
 ---@class raft.cli.lock.Witness
 ---@field numbers integer[] the signals that it notices
+---@field is_apart boolean? it has a process group of its own
 ---@field pid integer? nil: it does not run
 ---@field input integer? cat ends when this descriptor is closed
 local Witness = {}
@@ -31,6 +32,9 @@ local function start(self)
   self.input, self.pid = ours, posix.fork()
   if self.pid == 0 then
     posix.end_with(parent)
+    if self.is_apart then
+      posix.setpgid(0, 0)
+    end
     for _, number in ipairs(self.numbers) do
       posix.block(number)
     end
@@ -44,28 +48,39 @@ local function start(self)
 end
 
 ---@param numbers integer[] signals
+---@param is_apart boolean?
 ---@return raft.cli.lock.Witness
-function witness.new(numbers)
-  local self = setmetatable({ numbers = numbers }, Witness)
+function witness.new(numbers, is_apart)
+  local self = setmetatable({ numbers = numbers, is_apart = is_apart }, Witness)
   start(self)
   return self
 end
 
---- Ends the process. The caller reaps it.
+-- The pid of a witness that has ended may belong to another process by now.
+---@param self raft.cli.lock.Witness
+---@return integer?
+local function living_pid(self)
+  return self.pid and posix.recv(self.input) and self.pid
+end
+
+--- Ends the process.
+---@return integer? pid for the caller to reap
 function Witness:close()
-  if self.pid then
-    posix.kill(self.pid, posix.KILL)
+  local pid = living_pid(self)
+  if pid then
+    posix.kill(pid, posix.KILL)
   end
   if self.input then
     posix.close(self.input)
   end
   self.pid, self.input = nil, nil
+  return pid
 end
 
 --- Returns the signals that the group has received since the last call.
 ---@return table<integer, boolean>
 function Witness:take()
-  local status = self.pid and family.read(self.pid, "status") or ""
+  local status = living_pid(self) and family.read(self.pid, "status") or ""
   local mask = tonumber(status:match "\nShdPnd:%s*%x-(%x%x%x%x%x%x%x%x)\n"
     or "0", 16)
   local seen = {}
