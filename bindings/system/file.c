@@ -13,7 +13,8 @@
 ** is not found. Its second result is a string that is equal for all paths of
 ** the same file. file_list (path) returns the names in a directory, or nil if
 ** the directory cannot be read. file_link (path) returns what a symbolic link
-** points to, or nil if the path is not a link. */
+** points to, or nil if the path is not a link. file_stamp (path) returns a
+** string that changes when the file is saved, or nil. */
 
 #include "bindings/system/file.h"
 
@@ -133,6 +134,18 @@ static int file_link (lua_State *L) {
   return 1;
 }
 
+static int file_stamp (lua_State *L) {
+  struct stat file;
+  if (stat (luaL_checkstring (L, 1), &file) == 0) {
+    const int64_t facts[] = { (int64_t)file.st_ino, file.st_mtim.tv_sec,
+                              file.st_mtim.tv_nsec };
+    lua_pushlstring (L, (const char *)facts, sizeof facts);
+  } else {
+    lua_pushnil (L);
+  }
+  return 1;
+}
+
 /* The names are first collected in a C buffer. Creating Lua strings may raise
 ** an error, which would leak the directory handle if it were still open. */
 static int file_list (lua_State *L) {
@@ -163,6 +176,8 @@ static int file_list (lua_State *L) {
 }
 
 void binding_file_open (lua_State *L) {
+  lua_pushcfunction (L, file_stamp);
+  lua_setfield (L, -2, "file_stamp");
   lua_pushcfunction (L, file_list);
   lua_setfield (L, -2, "file_list");
   lua_pushcfunction (L, file_create);

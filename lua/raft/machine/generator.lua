@@ -33,6 +33,7 @@ local ANY = {} -- the key of the successes of all names
 ---@field name string
 ---@field parameters string[] their names, without self
 ---@field has_guard boolean
+---@field takes_more boolean? it may use arguments beyond its parameters
 ---@field types raft.arguments.Type[]? of the parameters, if they are declared
 
 -- Lua 5.1 cannot name the parameters of a function, but it knows the line at
@@ -51,7 +52,7 @@ local function parameters_of(handler, sources)
   if head and not find(head, ":", 1, true) then
     remove(names, 1)
   end
-  return names
+  return names, not list or find(list, "...", 1, true) ~= nil
 end
 
 -- Lists the handlers of a service, without those that every service has.
@@ -63,7 +64,8 @@ local function handlers_of(class, noun, dispatch, sources)
   for name, handler in next, class[noun] do
     if type(name) == "string" and type(handler) == "function"
        and handler ~= dispatch[noun][name] then
-      insert(list, { name = name, parameters = parameters_of(handler, sources),
+      local names, takes_more = parameters_of(handler, sources)
+      insert(list, { name = name, parameters = names, takes_more = takes_more,
         has_guard = noun == "command" and class.ready[name] ~= nil })
     end
   end

@@ -56,7 +56,11 @@ local function show(session, label, ok, result, code, detail)
   else
     text = ("failed (%s): %s"):format(code, result)
   end
-  session.terminal:say("%s%s", label, text)
+  if ok or is_refused then
+    session.terminal:say("%s%s", label, text)
+  else
+    session.terminal:fail("%s%s", label, text)
+  end
 end
 
 -- Sends a command again, to wait in its line while the prompt goes on.
@@ -84,7 +88,7 @@ local function unknown(session, name)
     end
   end
   local near = MEANT[name] or messages.nearest(name, names)
-  session.terminal:say("error: there is no %s; %s", name,
+  session.terminal:fail("error: there is no %s; %s", name,
     near and ("did you mean %s?"):format(near) or "type help")
 end
 
@@ -94,7 +98,7 @@ end
 local function send(session, forced, text)
   local ok, value = line.parse(text)
   if not ok then
-    return session.terminal:say("error: %s", value)
+    return session.terminal:fail("error: %s", value)
   end
   session:ask_version() -- luaraft upgrade may have changed the handlers
   local name = type(value) == "table" and value[1]
@@ -102,10 +106,15 @@ local function send(session, forced, text)
   if handler and handler.types then
     value = select(2, line.parse(text, handler.types))
   end
+  if handler and not handler.takes_more and #value - 1 > #handler.parameters
+  then
+    session.terminal:fail("warning: %s has no parameter for %s; put a text with"
+      .. " spaces in quotes", name, json.encode(value[#handler.parameters + 2]))
+  end
   if not (forced or noun or is_plain(session)) then
     return unknown(session, type(name) == "string" and name or text)
   elseif not session.members:has_majority() then
-    return session.terminal:say "failed: no majority runs; type start"
+    return session.terminal:fail "failed: no majority runs; type start"
   end
   session.members:leader() -- after a kill, a call could reach a dead connection
   if (forced or noun) == "question" then
@@ -131,7 +140,7 @@ function calls.run(session, typed)
   elseif NOUNS[sign] then
     send(session, NOUNS[sign], text)
   elseif sign == ":" and not words[word] then
-    session.terminal:say("error: there is no :%s; type :help", word)
+    session.terminal:fail("error: there is no :%s; type :help", word)
   elseif sign == ":" then
     words[word](session, argument)
   elseif not words[word] or word == "reset" or find_handler(session, word)

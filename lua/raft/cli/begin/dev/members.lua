@@ -7,6 +7,7 @@ local certificates = require "raft.chaos.certificates"
 local chaos_process = require "raft.chaos.process"
 local chaos_records = require "raft.chaos.records"
 local core = require "raft.core"
+local gitignore = require "raft.support.gitignore"
 local input = require "raft.support.input"
 local inspect = require "raft.inspect"
 local moved = require "raft.node.moved"
@@ -87,8 +88,8 @@ local function check_directory(self)
     return why
   end
   for _, name in ipairs(core.file_list(self.dir) or {}) do
-    if name ~= "." and name ~= ".." and not core.file_look(self.dir .. PORTS)
-    then
+    if name ~= "." and name ~= ".." and name ~= ".gitignore"
+       and not core.file_look(self.dir .. PORTS) then
       return self.dir .. ": expected an empty directory, or one of luaraft dev"
     end
   end
@@ -107,6 +108,7 @@ function Members:prepare()
   if problem then
     return nil, problem
   end
+  gitignore.offer(self.dir, gitignore.DATA .. "/[123]/\n/.gitignore\n")
   local ports, last = free_ports(input.read(self.dir .. PORTS) or ""), 0
   self.addresses = {}
   for id, port in ipairs(ports) do
@@ -146,7 +148,7 @@ function Members:look()
     local has_ended = member.process and member.process:ended(0)
     self.records:read(id)
     if has_ended and member:has_ended() then
-      self.terminal:say("member %d has stopped: %s", id,
+      self.terminal:fail("member %d has stopped: %s", id,
         member.detail or "its process has ended")
       if #self:running() == 0 then
         self.terminal:say("%s", ALL_STOPPED)

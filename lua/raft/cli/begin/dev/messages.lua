@@ -62,7 +62,7 @@ function Messages:error(text)
   if answered and text:sub(1, #answered) == answered then
     self.traceback = text
   elseif not self.errors[text] then
-    self.terminal:say("error: %s", text)
+    self.terminal:fail("error: %s", text)
   end
   self.errors[text] = true
 end
@@ -77,7 +77,7 @@ function Messages:warn(text)
   end
   if not self.warnings[text] then
     self.warnings[text] = true
-    self.terminal:say("warning: %s", text)
+    self.terminal:fail("warning: %s", text)
   end
 end
 

@@ -81,7 +81,7 @@ local function upgrade(session, code)
     session.source.machine, result.number)
   local warnings = has_run and warnings_of(report) or {}
   for _, text in ipairs(warnings) do
-    session.terminal:say("warning: %s", text)
+    session.terminal:fail("warning: %s", text)
   end
   if warnings[1] then
     session.terminal:say "(:reset starts again from the state that init makes)"
@@ -94,7 +94,7 @@ end
 local function complain(session, text, format)
   if text ~= session.complaint then
     session.complaint = text
-    session.terminal:say(format, text, session.in_force.number)
+    session.terminal:fail(format, text, session.in_force.number)
   end
 end
 
@@ -102,7 +102,12 @@ end
 ---@param session raft.dev.Session
 ---@return boolean?
 function reload.is_due(session)
-  return session.source:has_changed()
+  local source = session.source
+  -- The cluster may accept now what it has refused before.
+  if session.complaint and not source.is_broken and source:was_saved() then
+    return true
+  end
+  return source:has_changed()
     or session.is_behind and session.members:has_majority()
 end
 

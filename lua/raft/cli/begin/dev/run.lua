@@ -11,6 +11,7 @@ local Source = require "raft.cli.begin.dev.source"
 local Terminal = require "raft.cli.begin.dev.terminal"
 local calls = require "raft.cli.begin.dev.calls"
 local core = require "raft.core"
+local editing = require "raft.cli.begin.dev.editing"
 local reload = require "raft.cli.begin.dev.reload"
 local scratch = require "raft.cli.test.chaos.scratch"
 local signals = require "raft.cli.signals"
@@ -52,7 +53,7 @@ local function serve(session)
     then
       return
     elseif core.now() > ends then
-      return terminal:say("the input has ended; commands that still wait: %d",
+      return terminal:fail("the input has ended; commands that still wait: %d",
         session.waiting)
     else
       if terminal.has_ended then
@@ -95,6 +96,7 @@ function cli_dev.run(console, given, failed)
     failed(console, "dev", problem)
     return USAGE
   end
+  editing.maybe_restart()
   local options = given.machine_options and given.machine_options.value
   return scratch.with(nil, function(dir)
     posix.handle(posix.PIPE, "ignore")
@@ -109,6 +111,8 @@ function cli_dev.run(console, given, failed)
       error(code, 0)
     elseif message then
       failed(console, "dev", message)
+    elseif given.strict and terminal.has_failed then
+      return FAILED
     end
     return code
   end)

@@ -39,8 +39,10 @@ for noun, calls in pairs {
   question = { "get key", "size", "keys after count" },
 } do
   for i, call in ipairs(calls) do
-    KV[noun][i] = { name = call:match "%S+",
-      parameters = { call:match " (.*)" } }
+    KV[noun][i] = { name = call:match "%S+", parameters = {} }
+    for name in call:gmatch " (%S+)" do
+      table.insert(KV[noun][i].parameters, name)
+    end
   end
 end
 

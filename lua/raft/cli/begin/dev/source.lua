@@ -13,6 +13,7 @@ local version = require "raft.upgrade.version"
 ---@field options any for the machine; nil: those in force
 ---@field path string? of the machine's own file
 ---@field texts table<string, string|false> by path, as they were last loaded
+---@field stamps table<string, string> by path; tells when they were saved
 ---@field is_broken boolean? they did not load
 local Source = {}
 Source.__index = Source
@@ -61,7 +62,7 @@ end
 ---@return raft.dev.Source
 function Source.new(machine, options)
   return setmetatable({ machine = machine, options = options, texts = {},
-    path = files.find(machine, package.path) }, Source)
+    stamps = {} }, Source)
 end
 
 -- Reads the Lua files in and below a directory, the upper ones first.
@@ -91,11 +92,13 @@ end
 ---@param is_wide boolean?
 ---@return table<string, string|false>
 function Source:read(is_wide)
+  self.path = self.path or files.find(self.machine, package.path)
   local texts = {}
   for path in pairs(self.texts) do
     texts[path] = input.read(path) or false
   end
   if is_wide and self.path then
+    texts[self.path] = input.read(self.path) or false
     read_below(files.folder(self.path), texts)
   end
   return texts
@@ -116,6 +119,17 @@ function Source:has_changed()
   return differ(self.texts, self:read(self.is_broken))
 end
 
+--- Returns whether a file was saved since the last load, even if unchanged.
+---@return boolean
+function Source:was_saved()
+  for path in pairs(self.texts) do
+    if core.file_stamp(path) ~= self.stamps[path] then
+      return true
+    end
+  end
+  return false
+end
+
 --- Waits until no file is being written.
 function Source:settle()
   repeat
@@ -132,9 +146,9 @@ function Source:load(in_force)
   self.texts = self:read(true)
   local code, message = version.collect({ machine = self.machine,
     machine_options = self.options }, in_force)
-  self.is_broken = code == nil
-  if not code then
-    return nil, message
+  self.is_broken = not (code and self.path) -- it may have appeared just now
+  if not code or self.is_broken then
+    return code, message
   end
   local sources = version.decode(code).sources
   local beside = files.beside(self.machine, self.path)
@@ -143,6 +157,9 @@ function Source:load(in_force)
     if name ~= "" and not name:find "^raft%." then
       self.texts[files.search(name, beside) or name] = text
     end
+  end
+  for path in pairs(self.texts) do
+    self.stamps[path] = core.file_stamp(path)
   end
   return code
 end

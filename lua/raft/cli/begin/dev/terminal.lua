@@ -13,6 +13,7 @@ local posix = core.posix
 ---@field has_input boolean false: it is /dev/null, as for a script's `dev &`
 ---@field has_ended boolean? the input is at its end
 ---@field is_lost boolean? nobody reads the output any more
+---@field has_failed boolean? an error, a failure or a warning has been shown
 ---@field has_prompt boolean? the cursor stands behind a prompt
 ---@field bytes string[] of the line that has begun
 local Terminal = {}
@@ -20,6 +21,7 @@ Terminal.__index = Terminal
 
 local STDIN, STDOUT = 0, 1
 local PROMPT, ERASE = "> ", "\r\27[K"
+local BYTE_ORDER_MARK = "^\239\187\191"
 
 ---@param console raft.cli.Console
 ---@return raft.dev.Terminal
@@ -39,6 +41,14 @@ function Terminal:say(format, ...)
   local text = printable.text(format:format(...)) .. "\n"
   self.is_lost = not self.console.out(self.has_prompt and ERASE .. text or text)
   self.has_prompt = false
+end
+
+--- Prints what has gone wrong.
+---@param format string
+---@param ... any
+function Terminal:fail(format, ...)
+  self.has_failed = true
+  self:say(format, ...)
 end
 
 --- Returns the descriptor to wait for, unless reading is impossible. The system
@@ -70,7 +80,8 @@ function Terminal:read()
     if byte and byte ~= "\n" then
       self.bytes[#self.bytes + 1] = byte
     elseif byte or self.bytes[1] then
-      local text = table.concat(self.bytes):match "^%s*(.-)%s*$"
+      local text = table.concat(self.bytes):gsub(BYTE_ORDER_MARK, "")
+        :match "^%s*(.-)%s*$"
       self.bytes, self.has_prompt = {}, false
       if not self.is_typed and text ~= "" then
         self:say("%s%s", PROMPT, text) -- the output reads like a session

@@ -66,12 +66,12 @@ function words.state(session, path)
   local wanted = path:match ".+"
   local _, problem = state_path.parse(wanted)
   if problem then
-    return session.terminal:say("error: %s", problem)
+    return session.terminal:fail("error: %s", problem)
   end
   local ok, result = state.read { dir = member.dir, path = wanted,
     shown = "cut" }
   if not ok then
-    return session.terminal:say("error: %s", result)
+    return session.terminal:fail("error: %s", result)
   end
   session.terminal:say("%s", state_text.indented(result.value))
 end
@@ -91,7 +91,7 @@ end
 ---@return MemberProcess? member nil: the mistake has been shown
 local function member_of(session, argument)
   if not argument:find "^[123]$" then
-    return session.terminal:say("error: expected the member 1, 2 or 3, got %s",
+    return session.terminal:fail("error: expected the member 1, 2 or 3, got %s",
       argument)
   end
   return session.members[tonumber(argument)]
@@ -136,7 +136,7 @@ end
 function words.reset(session)
   local code, message = session.source:load(session.in_force)
   if not code then
-    return session.terminal:say("error: %s\nthe state stays", message)
+    return session.terminal:fail("error: %s\nthe state stays", message)
   end
   session.source.options = version.decode(code).options -- perhaps kept ones
   session:close_clients()
@@ -149,7 +149,7 @@ end
 function words.as(session, name)
   local _, problem = names.client(name)
   if problem and name ~= "" then
-    return session.terminal:say("error: %s", problem)
+    return session.terminal:fail("error: %s", problem)
   end
   session:call_as(name)
 end

@@ -1,0 +1,123 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The prompt of luaraft dev on a terminal, with rlwrap.
+
+local Cluster = require "spec.real.cluster"
+local Runner = require "spec.real.dev.runner"
+local helper = require "spec.support.helper"
+local input = require "raft.support.input"
+local process = require "spec.real.process"
+local shell = require "raft.support.shell"
+
+local UP, LEFT = "\27[A", "\27[D"
+
+local MACHINE = [[
+local S = require("raft.service").new()
+function S.question:up(text) return text:upper() end
+return S
+]]
+
+-- sh has job control with -m, and leaves the terminal's modes alone.
+local SCRIPT = [[
+  export TERM=xterm HOME=$PWD INPUTRC=/dev/null
+  unset XDG_STATE_HOME LUARAFT_EDITING
+  stty cols 80 rows 24; %s; modes=$(stty -g); trap : INT
+  sh -c 'echo $$ > pid; exec "$@"' sh "$@"; code=$?
+  if [ $code = 148 ] && [ $modes = $(stty -g) ]; then
+    echo paused; fg; code=$?
+  fi
+  [ $modes = $(stty -g) ] || code=modes
+  echo "ended: $code."]]
+
+local TERMINAL = [[exec /usr/bin/python3 -c 'import pty, sys
+pty.spawn(sys.argv[1:])' env --default-signal sh -m script "$@"]]
+
+describe("the prompt of luaraft dev #long #once", function ()
+  local dir, dev
+
+  local function start(setting, flags)
+    Runner.save(dir .. "/script", SCRIPT:format(setting or ":"))
+    dev = Runner.start(dir, flags, TERMINAL)
+    dev:expect "Type help.-> "
+  end
+
+  local function answer(keys)
+    dev.child:write(keys .. "\r")
+    return dev:expect '"(.-)"'
+  end
+
+  local function await_cleanup()
+    Runner.await(function () return #dev:processes() == 0 end)
+  end
+
+  local function finish(keys)
+    dev.child:write(keys)
+    local code = dev:expect "ended: (%w+)%."
+    await_cleanup()
+    return code
+  end
+
+  local function pid()
+    return assert(input.read(dir .. "/pid")):match "%d+"
+  end
+
+  before_each(function ()
+    dir = Cluster.folder()
+    Runner.save(dir .. "/s.lua", MACHINE)
+  end)
+
+  after_each(function ()
+    dev.child:close()
+    shell.run("rm -rf -- %s 2> /dev/null", dir)
+  end)
+
+  it("edits a line around a message, and keeps it for later runs", function ()
+    start()
+    assert.equal("ABC", answer("up ac" .. LEFT .. "b"))
+    dev.child:write "up hal"
+    dev:expect "hal"
+    Runner.save(dir .. "/s.lua", MACHINE .. "-- new")
+    dev:expect "version 2 runs.-> up hal"
+    assert.equal("HALF", answer "f")
+    dev:expect "> "
+    assert.equal("0", finish "\3")
+    start()
+    assert.equal("ABC", answer(UP .. UP))
+    dev.child:write "\26"
+    dev:expect "paused.-> "
+    assert.equal("XY", answer("up y" .. LEFT .. "x"))
+    assert.equal("0", finish "\4")
+  end)
+
+  it("edits without a home to write to, and ends at TERM", function ()
+    start "HOME=/proc"
+    assert.equal("AB", answer("up b" .. LEFT .. "a"))
+    dev:expect "> "
+    shell.run("kill %s", pid())
+    assert.equal("0", finish "")
+  end)
+
+  it("leaves no process when the terminal is closed", function ()
+    start()
+    assert.is_true(#dev:processes() >= 3)
+    dev.child:close()
+    await_cleanup()
+    Runner.await(function () return process.has_ended(pid()) end)
+  end)
+
+  it("passes the exit code on", function ()
+    Runner.save(dir .. "/script", SCRIPT:format ":")
+    dev = Runner.start(dir, { "missing.lua" }, TERMINAL)
+    dev:expect "cannot read"
+    assert.equal("2", finish "")
+  end)
+
+  local settings = { "stty cols 0", "TERM=dumb", "export LUARAFT_EDITING=no" }
+  for i = 1, helper.full and #settings or 1 do
+    it("is plain after " .. settings[i], function ()
+      start(settings[i])
+      assert.equal("A\\u001b[D", answer("up a" .. LEFT))
+      assert.equal("0", finish "quit\r")
+    end)
+  end
+end)

@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft dev with piped lines, and with files that it cannot use at first.
+
+local Cluster = require "spec.real.cluster"
+local Runner = require "spec.real.dev.runner"
+local command_line = require "spec.support.command_line"
+local input = require "raft.support.input"
+local shell = require "raft.support.shell"
+
+local MACHINE = [[
+local S = require("raft.service").new()
+function S.question:echo(text) return text end
+function S.question:count(...) return select("#", ...) end
+function S.command:no() self:refuse("no", "no") end
+function S.command:remind() self:after("1h", "ring", "a") end
+function S.command:forget() self:cancel("ring", "a") end
+function S.timer:ring() end
+return S
+]]
+
+describe("luaraft dev #long", function ()
+  local dir, file, dev
+
+  local function pipe(lines, flags)
+    Runner.save(dir .. "/lines", lines)
+    dev = Runner.start(dir, flags, 'exec "$@" < lines')
+    return dev:wait()
+  end
+
+  before_each(function ()
+    dir = Cluster.folder()
+    file = dir .. "/s.lua"
+    Runner.save(file, MACHINE)
+  end)
+
+  after_each(function ()
+    dev.child:close()
+    shell.run("rm -rf -- %s 2> /dev/null", dir)
+  end)
+
+  it("answers as its page shows", function ()
+    local shown = assert(input.read "docs/dev.md"):match "```\n(.-)```"
+    command_line.run { "new", dir }
+    local _, out = pipe(shown:gsub("> (.-\n).-\n", "%1"), { "seats.lua" })
+    assert.matches(shown, out, 1, true)
+  end)
+
+  it("warns of further words, and skips a byte order mark", function ()
+    local code, out = pipe "\239\187\191echo Ann Lee\nwrong\n"
+    assert.matches('warning: echo has no parameter for "Lee".-\n"Ann"', out)
+    assert.equal(0, code)
+  end)
+
+  it("fails under --strict after an error, but not a refusal", function ()
+    assert.equal(0, pipe("echo a\ncount 1 2\nno\n", { "--strict" }))
+    assert.equal(1, pipe("wrong\necho a\n", { "--strict" }))
+  end)
+
+  it("tries a refused file again when it is saved again", function ()
+    dev = Runner.start(dir)
+    dev:type "remind"
+    Runner.edit(file, "function S.timer:ring() end", "")
+    dev:expect "version 1 goes on"
+    dev:type "forget"
+    shell.run("touch -d tomorrow %s", file)
+    dev:type "echo a"
+    assert.equal(1, dev:count "version 2 runs")
+    assert.equal(1, dev:count "goes on")
+  end)
+
+  it("follows a file that was missing at its start", function ()
+    pipe("no\n", { "--keep", "data" })
+    os.remove(file)
+    dev = Runner.start(dir, { "s.lua", "--keep", "data" })
+    dev:expect "cannot read"
+    Runner.save(file, MACHINE .. "-- new")
+    dev:type "echo a"
+    assert.equal(1, dev:count "version 2 runs")
+  end)
+end)
