@@ -61,6 +61,27 @@ describe("luaraft lock", function ()
     assert.equal("\n", rig:read "clean.is")
   end)
 
+  it("does not repeat a TERM that every process has got", function ()
+    rig:write("job", [[trap 'echo TERM >> got.is' TERM; trap exit USR2
+      echo $$ > job.is; while :; do read line; done]])
+    local child = rig:spawn "exec luaraft lock a -- sh job"
+    local job, holder = rig:line "job", rig:child_of(child:pid())
+    local witness = rig:wait("the witness", function ()
+      local pid = process.read(holder, ("task/%s/children"):format(holder))
+        :match "%d+ (%d+)"
+      return pid and process.read(pid, "comm") == "cat\n" and pid
+    end)
+    -- While the holder is stopped, the command handles the first TERM alone.
+    shell.run("kill -STOP %s; kill %d %s", holder, child:pid(),
+      { holder, job, witness })
+    rig:line "got"
+    shell.run("kill -CONT %s", holder)
+    rig:await_end(witness)
+    shell.run("kill -USR2 %d", child:pid())
+    rig:status(child)
+    assert.equal("TERM", rig:line "got")
+  end)
+
   it("is not stopped by the signals of a terminal", function ()
     local child = rig:spawn [[exec luaraft lock a -- \
       sh -c 'trap "exit 9" TERM; sleep 99 & echo > ready.is; wait']]
