@@ -4,6 +4,7 @@
 
 local commands = require "raft.cli.commands"
 local json = require "raft.support.json"
+local printable = require "raft.support.printable"
 local target = require "raft.cli.target"
 
 ---@class raft.cli.Context
@@ -27,7 +28,8 @@ end
 ---@return integer exit_code
 function Context:fail(message, code)
   self.console.err(("luaraft %s: %s%s\n"):format(self.command.name,
-    tostring(message), code and " (" .. tostring(code) .. ")" or ""))
+    printable.text(tostring(message)),
+    code and " (" .. tostring(code) .. ")" or ""))
   local own = self.command.exit_on or {}
   return own[code] or commands.EXIT_ON[code] or 1
 end
