@@ -25,6 +25,23 @@ describe("the command's help #once", function ()
     assert.equal("--no-sandbox --no-shrink\n", complete "sim --no-")
   end)
 
+  it("completes fixed words, and leaves files to bash #slow", function ()
+    assert.equal("check\n", complete "lab ch")
+    assert.equal("lease\n", complete "query --read le")
+    assert.equal("\n", complete "status --dir do")
+  end)
+
+  it("offers the verbs of lab in zsh", function ()
+    assert.matches(":(new check solution)", run [[%s completion zsh | zsh -fc '
+      _arguments() { print -l -- "$@"; false }
+      words=(lab ch); eval "$(cat)"; true']], 1, true)
+  end)
+
+  it("dates the man page by SOURCE_DATE_EPOCH", function ()
+    assert.matches("^.TH LUARAFT 1 2001%-09%-09",
+      run "env SOURCE_DATE_EPOCH=1000000000 %s man")
+  end)
+
   it("has scripts for zsh and fish", function ()
     assert.matches("^#compdef luaraft", run "%s completion zsh")
     assert.matches("complete %-c luaraft", run "%s completion fish")

@@ -40,15 +40,21 @@ end
 
 ---@param parser table from argparse
 ---@param flag raft.cli.Flag
-local function add_flag(parser, flag)
+---@param shell string? see arguments.parser
+local function add_flag(parser, flag, shell)
   local name, value = commands.split(flag)
   local add = parser.argument
+  local choices = flag.choices or shell and parsers.words_of[flag.read]
   if name:find "^%-" then
     add = value and parser.option or parser.flag
+  elseif shell == "bash" then -- argparse completes no arguments there
+    for _, word in ipairs(choices or {}) do
+      parser:command(word)
+    end
   end
   return add(parser, name) {
     description = help_of(flag), argname = value, args = flag.args,
-    count = flag.count, default = flag.default, choices = flag.choices,
+    count = flag.count, default = flag.default, choices = choices,
     convert = flag.read and parsers.named(flag.label or name, flag.read),
     hidden = flag.hidden, hidden_name = flag.alias, target = flag.key,
     action = flag.action,
@@ -57,10 +63,11 @@ end
 
 ---@param parent table from argparse
 ---@param command raft.cli.Verb
-local function add_command(parent, command)
+---@param shell string?
+local function add_command(parent, command, shell)
   local parser, by_name = parent:command(command.name, command.summary), {}
   for _, flag in ipairs(commands.flags(command)) do
-    by_name[commands.split(flag)] = add_flag(parser, flag)
+    by_name[commands.split(flag)] = add_flag(parser, flag, shell)
   end
   for _, names in ipairs(command.exclusive or {}) do
     local options = {}
@@ -70,7 +77,7 @@ local function add_command(parent, command)
     parser:mutex(unpack(options))
   end
   for _, verb in ipairs(command.verbs or {}) do
-    add_command(parser:command_target "action", verb)
+    add_command(parser:command_target "action", verb, shell)
   end
   if command.exit_codes then
     parser:epilog(exit_codes_text("Exit codes, besides those in luaraft"
@@ -79,11 +86,11 @@ local function add_command(parent, command)
   return parser
 end
 
-local function add_groups(parser)
+local function add_groups(parser, shell)
   for _, group in ipairs(commands.GROUPS) do
     local added = {}
     for i, name in ipairs(group) do
-      added[i] = add_command(parser, assert(commands.load(name)))
+      added[i] = add_command(parser, assert(commands.load(name)), shell)
     end
     parser:group(group.title, unpack(added))
   end
@@ -92,10 +99,11 @@ end
 -- Builds the command line parser of luaraft.
 ---@param version string?
 ---@param wanted raft.cli.Command? the only command to add; default: all
+---@param shell string?
 ---@return table parser
 ---@return { text: string? } shown the text for --help or --version, after one
 --- of them has ended the parsing
-local function parser_of(version, wanted)
+local function parser_of(version, wanted, shell)
   local argparse = require("argparse")
   local shown = {}
   local function show(text)
@@ -113,7 +121,7 @@ local function parser_of(version, wanted)
   if wanted then
     add_command(parser, wanted)
   else
-    add_groups(parser)
+    add_groups(parser, shell)
   end
   local function with_help(one)
     for _, option in ipairs(one._options) do
@@ -131,9 +139,10 @@ local function parser_of(version, wanted)
 end
 
 --- Returns the parser of argparse, with all subcommands.
+---@param shell string? the parser serves only this shell's completion
 ---@return table
-function arguments.parser()
-  return (parser_of())
+function arguments.parser(shell)
+  return (parser_of(nil, nil, shell))
 end
 
 --- Parses a command line.

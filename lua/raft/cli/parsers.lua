@@ -132,10 +132,14 @@ function parsers.directory(text)
   return text
 end
 
+--- The words of each parser that parsers.one_of has made, for completion.
+---@type table<function, string[]>
+parsers.words_of = setmetatable({}, { __mode = "k" })
+
 --- Makes a parser that accepts one of the words.
 ---@param words string[]
 function parsers.one_of(words)
-  return function(text)
+  local function read(text)
     for _, word in ipairs(words) do
       if word == text then
         return text
@@ -144,6 +148,8 @@ function parsers.one_of(words)
     return nil, ("expected one of %s, got %s"):format(
       table.concat(words, ", "), text)
   end
+  parsers.words_of[read] = words
+  return read
 end
 
 --- Accepts a cluster name of at most 63 bytes.

@@ -15,8 +15,10 @@ local command = {
 }
 
 function command.run(console, given)
-  local parser = arguments.parser()
-  console.out(parser["get_" .. given.shell .. "_complete"](parser))
+  local parser = arguments.parser(given.shell)
+  local script = parser["get_" .. given.shell .. "_complete"](parser)
+  -- Without a reply, bash completes files itself, with slashes and quoting.
+  console.out((script:gsub('%$%(compgen %-f %-%- "%$cur"%)', "")))
   return 0
 end
 

@@ -35,8 +35,10 @@ end
 ---@param version string such as "luaraft 1.2.3"
 ---@return string
 function command.page(parser, version)
+  local epoch = os.getenv "SOURCE_DATE_EPOCH" or "" -- of reproducible builds
+  local time = #epoch <= 11 and tonumber(epoch:match "^%d+$" or "") or nil
   local lines = {
-    ('.TH LUARAFT 1 %s "%s"'):format(os.date "!%Y-%m-%d", version),
+    ('.TH LUARAFT 1 %s "%s"'):format(os.date("!%Y-%m-%d", time), version),
     ".SH NAME", "luaraft \\- replicated state machines in Lua",
     ".SH SYNOPSIS", ".B luaraft", ".I command",
     "[\\fIoptions\\fR] [\\fIarguments\\fR]",
