@@ -23,7 +23,7 @@ local SCRIPT = [[
   unset XDG_STATE_HOME LUARAFT_EDITING
   stty cols 80 rows 24; %s; modes=$(stty -g); trap : INT
   sh -c 'echo $$ > pid; exec "$@"' sh "$@"; code=$?
-  if [ $code = 148 ] && [ $modes = $(stty -g) ]; then
+  if [ $code = 148 ]; then
     echo paused; fg; code=$?
   fi
   [ $modes = $(stty -g) ] || code=modes
@@ -84,7 +84,7 @@ describe("the prompt of luaraft dev #long #once", function ()
     start()
     assert.equal("ABC", answer(UP .. UP))
     dev.child:write "\26"
-    dev:expect "paused.-> "
+    dev:expect "paused.-exec.-\n" -- fg names the job
     assert.equal("XY", answer("up y" .. LEFT .. "x"))
     assert.equal("0", finish "\4")
   end)

@@ -11,7 +11,7 @@ local raft = require "raft"
 local shell = require "raft.support.shell"
 
 describe("git #slow", function ()
-  local top
+  local host, top = Cluster.host(), nil
 
   local function run(words)
     local code, _, err = command_line.run(words)
@@ -24,7 +24,7 @@ describe("git #slow", function ()
   end
 
   local function init(dir)
-    assert(raft.init { id = 1, dir = dir, members = { "127.0.0.1:7101" } })
+    assert(raft.init { id = 1, dir = dir, members = { host .. ":7101" } })
   end
 
   before_each(function () top = Cluster.folder() end)
@@ -56,8 +56,7 @@ describe("git #slow", function ()
   it("takes nothing of a member that has started in a repository", function ()
     local dir = top .. "/a/b"
     local function start()
-      assert(raft.node { dir = dir, machine = "raft.kv",
-        listen = "127.0.0.1:0" }):close()
+      assert(raft.node { dir = dir, machine = "raft.kv" }):close()
     end
     init(dir)
     start()

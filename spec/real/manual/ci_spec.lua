@@ -44,6 +44,14 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
     assert.matches('tests="2" failures="0" errors="0"', project:read "sim.xml")
   end)
 
+  it("names the artifact of each job of a matrix differently", function()
+    project:write("test.yml", page:match "```yaml\n(.-)```")
+    local _, name = project:shell [[/usr/bin/python3 -c 'import yaml
+steps = yaml.safe_load(open("test.yml"))["jobs"]["test"]["steps"]
+print(steps[-1]["with"]["name"])']]
+    assert.matches("${{ strategy.job-index }}", name, 1, true)
+  end)
+
   it("runs on real processes, without its expectation", function()
     local path = "scenarios/failover.lua"
     project:write(path, (project:read(path):gsub("  expect = [^\n]*\n", "")))

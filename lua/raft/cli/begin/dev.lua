@@ -15,10 +15,13 @@ local command = {
     { "--keep DIR", "Keep the state in this directory, for the next start.",
       read = parsers.directory, implied = "a temporary directory" },
     flags.MACHINE_OPTIONS,
+    { "--strict", "Exit with 1 if an error, a failed call or a warning was"
+      .. " shown. Refusals do not count." },
   },
   exit_codes = {
     [0] = "You have ended it, or its input has ended.",
-    [1] = "The cluster cannot start, or has failed.",
+    [1] = "The cluster cannot start, or has failed. Or --strict has seen an"
+      .. " error.",
     [2] = "Wrong usage, or the machine is missing or does not load.",
   },
 }

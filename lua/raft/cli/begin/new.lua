@@ -27,7 +27,8 @@ local command = {
   name = "new", group = "begin",
   summary = "Make a project: a small service with its tests.",
   flags = {
-    { "folder DIR", "Its directory. No file in it is replaced.",
+    { "folder DIR", "Its directory. No file in it is replaced. An existing"
+      .. " `README.md` stays, and a `.gitignore` gets more lines.",
       read = parsers.directory, label = "directory" },
   },
   exit_codes = {
