@@ -8,6 +8,7 @@ local Source = require "raft.cli.begin.dev.source"
 local Terminal = require "raft.cli.begin.dev.terminal"
 local calls = require "raft.cli.begin.dev.calls"
 local core = require "raft.core"
+local editing = require "raft.cli.begin.dev.editing"
 local reload = require "raft.cli.begin.dev.reload"
 local scratch = require "raft.cli.test.chaos.scratch"
 local signals = require "raft.cli.signals"
@@ -49,7 +50,7 @@ local function serve(session)
     then
       return
     elseif core.now() > ends then
-      return terminal:say("the input has ended; commands that still wait: %d",
+      return terminal:fail("the input has ended; commands that still wait: %d",
         session.waiting)
     else
       if terminal.has_ended then
@@ -92,6 +93,7 @@ function cli_dev.run(console, given, context)
     context:fail(problem)
     return USAGE
   end
+  editing.maybe_restart()
   local options = given.machine_options and given.machine_options.value
   return scratch.with(nil, function(dir)
     posix.handle(posix.PIPE, "ignore")
@@ -106,6 +108,8 @@ function cli_dev.run(console, given, context)
       error(code, 0)
     elseif message then
       context:fail(message)
+    elseif given.strict and terminal.has_failed then
+      return FAILED
     end
     return code
   end)
