@@ -45,8 +45,8 @@ local string_match = string.match
 ---@return string message the error message, if 'path' is nil
 local function find_required(name, beside)
   if string_match(name, "^raft%.") then
-    return nil, "of the toolkit only raft, raft.kv and raft.ordered are for"
-      .. " machines, not '" .. name .. "'"
+    return nil, "'" .. name .. "' is no module for machines; see"
+      .. " docs/reference/machines.md"
   elseif not files.is_module(name) then
     return nil, "expected the name of a module beside the machine, got '"
       .. name .. "'"

@@ -84,9 +84,10 @@ end
 ---@param noun string
 ---@return integer
 function values.whole(value, noun)
-  if type(value) ~= "number" or value % 1 ~= 0 or value < 0
-     or value >= TIME_MAX then
+  if type(value) ~= "number" or value % 1 ~= 0 or value >= TIME_MAX then
     invalid("a whole number as the " .. noun, value)
+  elseif value < 0 then
+    invalid("a whole number from 0 as the " .. noun, value)
   end
   return floor(value)
 end

@@ -220,8 +220,8 @@ describe("sandbox: the toolkit inside", function()
     machine:close()
     local _, message = workshop.open(workshop.around("",
       "require 'raft.core'\n"))
-    assert.equal("machine: FILE:1: require: of the toolkit only raft, raft.kv"
-      .. " and raft.ordered are for machines, not 'raft.core'", message)
+    assert.equal("machine: FILE:1: require: 'raft.core' is no module for"
+      .. " machines; see docs/reference/machines.md", message)
   end)
 
   it("has coroutines, pcall, xpcall, load of text", function()
