@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Opens the services that version 1.0.0 stored. Never change the archive;
--- spec/fixture/services/93dc9ac4/make.lua says what it holds.
+-- Opens the services of version 1.0.0, as each release has stored them. Never
+-- change an archive; spec/fixture/services/93dc9ac4/make.lua says what it has.
 --
 -- A real member opens and upgrades each state. Its snapshot then goes on in a
 -- rig, which has a clock of its own.
@@ -15,15 +15,19 @@ local version = require "raft.upgrade.version"
 local FIXTURE = "spec/fixture/services/93dc9ac4"
 local MACHINES = { services = "raft.services", shop = FIXTURE .. "/shop.lua" }
 local USERS = { directory = { "ann", "bob" }, backup = { "ann" } }
+local STORED = {
+  { release = "93dc9ac4", semantics = 4, source = "directory" },
+  { release = "93dc9ac4", semantics = 4, source = "backup" },
+  { release = "1.1.0", semantics = 5, source = "directory" },
+  { release = "1.1.0", semantics = 5, source = "backup" },
+}
 local MINUTE = 60 * 1000 * 1000
 
-describe("a service of commit 93dc9ac4", function()
-  local dir, data, node, client, rig
+describe("a stored service", function()
+  local dir, data, node, client, rig, stored
 
   before_each(function()
     dir, node, client, rig = Cluster.folder(), nil, nil, nil
-    assert.same({ 0, "" },
-      { Cluster.sh(("tar xzmf %s.tar.gz -C %s"):format(FIXTURE, dir)) })
   end)
 
   after_each(function()
@@ -33,8 +37,11 @@ describe("a service of commit 93dc9ac4", function()
     Cluster.sh("rm -rf " .. dir)
   end)
 
-  local function serve(name, source, is_upgraded)
-    data = kept.data(dir .. "/" .. name, source)
+  local function serve(name, row, is_upgraded)
+    stored = row
+    assert.same({ 0, "" }, { Cluster.sh(("tar xzmf %s/../%s.tar.gz -C %s")
+      :format(FIXTURE, row.release, dir)) })
+    data = kept.data(dir .. "/" .. name, row.source)
     node = assert(raft.node { dir = data, limits = kept.LIMITS,
       listen = Cluster.host() .. ":7101" })
     client = assert(raft.client { node:address(), timeout = "60s" })
@@ -56,7 +63,7 @@ describe("a service of commit 93dc9ac4", function()
     until select(2, node:status()).snapshot_index >= applied
     node:close()
     rig = kept.rig(data)
-    assert.equal(is_upgraded and semantics.NEWEST or 4,
+    assert.equal(is_upgraded and semantics.NEWEST or stored.semantics,
       version.decode(rig.machine:code()).semantics)
   end
 
@@ -80,7 +87,7 @@ describe("a service of commit 93dc9ac4", function()
   -- from it. Only the replay of bob's command gives a float.
   local function check_price(user, is_upgraded)
     local price = 5
-    if user == "bob" and not is_upgraded then
+    if stored.semantics >= 5 or (user == "bob" and not is_upgraded) then
       price = 500 / 100
     end
     assert.equal(price .. "", (select(2, client:query { "price", user })))
@@ -125,13 +132,14 @@ describe("a service of commit 93dc9ac4", function()
     assert.equal(2 * #users, #events "changes")
   end
 
-  for _, source in ipairs { "directory", "backup" } do
+  for _, row in ipairs(STORED) do
     for _, how in ipairs { "as it is", "after an upgrade" } do
-      local is_upgraded, users = how ~= "as it is", USERS[source]
-      local title = ("goes on from its %s %s: "):format(source, how)
+      local is_upgraded, users = how ~= "as it is", USERS[row.source]
+      local title = ("of %s goes on from its %s %s: "):format(row.release,
+        row.source, how)
 
       it(title .. "links, numbers and failed timers", function()
-        serve("shop", source, is_upgraded)
+        serve("shop", row, is_upgraded)
         for _, user in ipairs(users) do
           check_price(user, is_upgraded)
         end
@@ -140,7 +148,7 @@ describe("a service of commit 93dc9ac4", function()
       end)
 
       it(title .. "leases and semaphores", function()
-        serve("services", source, is_upgraded)
+        serve("services", row, is_upgraded)
         go_on_in_rig(is_upgraded)
         check_services(users, kept.known(dir .. "/services"))
       end)
