@@ -182,8 +182,9 @@ describe("links #once", function ()
       performance = true }
     local SHIPPED = { chaos = true, gallery = true, machines = true,
       paper = true }
-    for page in pages "docs/*.md docs/reference/*.md" do
+    for page in pages "docs/*.md docs/reference/*.md docs/reference/*/*.md" do
       local text = OF_CHECKOUT[page:match "([^/]*)%.md$"] and "" or read(page)
+      text = text:gsub("<!%-%-.-%-%->", "")
       for name in text:gmatch "[^%w/]scripts/([%w_]+)" do
         assert(SHIPPED[name], page .. " names scripts/" .. name)
       end
@@ -210,7 +211,7 @@ describe("links #once", function ()
   end)
 
   it("name only files and headings that exist", function ()
-    for page in pages "README.md docs/*.md docs/*/*.md" do
+    for page in pages "README.md docs/*.md docs/*/*.md docs/*/*/*.md" do
       local directory = page:match "^.*/" or ""
       for file, anchor in prose_of(page):gmatch "%]%(([^:#)]*)#?([%w_-]*)%)" do
         local target = file == "" and page or directory .. file

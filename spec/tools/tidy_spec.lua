@@ -243,10 +243,10 @@ describe("tidy: includes", function ()
   it("allows includes of earlier rows, or of the same module", function ()
     assert.equal("", dependencies(GOOD, BINDINGS))
     assert.equal("core/base/a.c:2: core/base must not include core/wal, "
-      .. "which comes later in docs/architecture.md",
+      .. "which comes later in docs/internals/directories.md",
       changed("core/base/a.c", '\n#include "wal/log.h"\n'))
     assert.equal("lua/raft/check/b.lua:1: lua/raft/check must not include "
-      .. "bindings, which comes later in docs/architecture.md",
+      .. "bindings, which comes later in docs/internals/directories.md",
       dependencies({ ["lua/raft/check/b.lua"] = 'require "raft.core"',
         ["bindings/module.c"] = "" },
         "| `lua/raft/check` | a |\n| `bindings` | b |\n"))
@@ -259,7 +259,7 @@ describe("tidy: includes", function ()
       .. "directory has no row", 1, true))
     assert.is_truthy(changed("core/wal/new/a.c", "")
       :find("directory has no row", 1, true))
-    assert.equal("docs/architecture.md:1: core/wal has no files",
+    assert.equal("docs/internals/directories.md:1: core/wal has no files",
        dependencies({}, "| `core/wal` | the log |\n"))
   end)
 

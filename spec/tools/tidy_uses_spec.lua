@@ -30,7 +30,7 @@ end
 describe("tidy: the three uses", function ()
   it("rejects each way in which a member could load the others", function ()
     assert.equal('2: a module under "Replicate" must not load raft.lab.course,'
-      .. ' which is under "Learn" in docs/architecture.md',
+      .. ' which is under "Learn" in docs/internals/directories.md',
       said("node", '\nlocal course = require "raft.lab.course"\n'))
     for _, line in ipairs { '  require("raft.cli.sim").run()', "raft.sim.new()",
       'pcall(require, "raft.sim")', 'require("raft").sim', 'require "raft".sim',

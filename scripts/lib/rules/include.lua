@@ -4,7 +4,7 @@
 -- and system headers that are allowed for it.
 --
 -- The order of the directories is read from the tables under "Dependencies" in
--- docs/architecture.md. A row names a directory and its subject:
+-- docs/internals/directories.md. A row names a directory and its subject:
 --
 --   | `core/wal` | the log on disk |
 --
@@ -19,7 +19,7 @@ local source = require "scripts.lib.rules.source"
 local include = {}
 
 --- The document that holds the dependency tables.
-include.DOCUMENT = "docs/architecture.md"
+include.DOCUMENT = "docs/internals/directories.md"
 
 -- Headers of the C library that need no operating system.
 local PLAIN = "stdbool.h stddef.h stdint.h string.h"

@@ -3,7 +3,7 @@
 -- uses.lua - checks that the Lua modules that replicate need none of those for
 -- testing and learning.
 --
--- A module's use is the heading above its row in docs/architecture.md. The
+-- A module's use is the heading above its row in include.DOCUMENT. The
 -- order of the rows (include.lua) is not enough: it allows anything within
 -- lua/raft/cli, and does not see that the field raft.sim loads a module.
 
