@@ -7,6 +7,7 @@ local files = require "raft.support.files"
 local gitignore = require "raft.support.gitignore"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
+local output = require "raft.support.output"
 local parsers = require "raft.cli.parsers"
 local shell = require "raft.support.shell"
 
@@ -52,14 +53,13 @@ end
 local function ignore(path)
   local text = gitignore.KEYS .. gitignore.DATA .. "*.log\n"
   if core.file_look(path) then
-    text = "\n" .. text
+    local old, message = input.read(path)
+    if not old then
+      return nil, message
+    end
+    text = old .. "\n" .. text
   end
-  local file, message = io.open(path, "ab")
-  if not file then
-    return nil, message
-  end
-  file:write(text)
-  return file:close()
+  return output.swap(path, "own", text)
 end
 
 ---@param dir string with a slash at the end
