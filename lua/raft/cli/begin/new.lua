@@ -93,6 +93,7 @@ local function create(dir)
   return missing
 end
 
+---@type raft.cli.Run
 function command.run(console, given, context)
   local dir = given.folder:gsub("/*$", "/", 1)
   local written, message, code = create(dir)
