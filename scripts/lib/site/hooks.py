@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Makes a site of pages that are written to be read as files."""
 
+import itertools
+import json
 import logging
 import os
 import re
@@ -81,6 +83,20 @@ def on_page_markdown(markdown: str, page: Any, files: Any, **_: Any) -> str:
     return LINK.sub(redirected, markdown)
 
 
+def on_page_content(html: str, **_: Any) -> str:
+    """Gives each cell its column's title, which a phone shows beside it."""
+    def labelled(table: re.Match[str]) -> str:
+        titles = itertools.cycle(re.findall(r"<th\b[^>]*>(.*?)</th>", table[0]))
+
+        def cell(_: re.Match[str]) -> str:
+            title = re.sub('<[^>]*>|"', "", next(titles))
+            return f'<td data-column="{title}"'
+
+        return re.sub("<td", cell, table[0])
+
+    return re.sub("<table>.*?</table>", labelled, html, flags=re.DOTALL)
+
+
 def check_anchors(site: Path) -> None:
     """MkDocs checks only the file of a link."""
     pages = {path: path.read_text() for path in site.rglob("*.html")}
@@ -92,9 +108,22 @@ def check_anchors(site: Path) -> None:
                             path.relative_to(site), file, anchor)
 
 
+def add_phrases(entries: list[dict[str, Any]], path: Path) -> None:
+    """Gives sections the words with which readers search for them."""
+    sections = {entry["location"]: entry for entry in entries}
+    for link, text in re.findall(r"^(\S+\.md#\S+)\n((?:  .*\n)+)",
+                                 path.read_text(), re.MULTILINE):
+        if section := sections.get(link.replace(".md#", ".html#")):
+            section["phrases"] = text
+        else:
+            log.warning("%s names %s, which is no heading", path.name, link)
+
+
 def on_post_build(config: Any) -> None:
     site = Path(config["site_dir"]).resolve()
     check_anchors(site)
+    index = json.loads((site / "search/search_index.json").read_text())
+    add_phrases(index["docs"], Path(config["docs_dir"]) / "search.txt")
     # A page that is opened as a file may load scripts, but no JSON.
-    texts = (site / "search/search_index.json").read_text()
-    (site / "search/texts.js").write_text(f"const TEXTS = {texts}.docs;\n")
+    (site / "search/texts.js").write_text(
+        f"const TEXTS = {json.dumps(index['docs'])};\n")

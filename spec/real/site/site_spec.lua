@@ -48,12 +48,14 @@ describe("the site #once", function ()
       printf '# Index\n## All\n- [A](a.md)\n' > docs/README.md
       printf '# A\n[1](gone.md) [2](b.md#gone) [3](b.md#b---c)\n' > docs/a.md
       printf '# B --c\n' > docs/b.md
+      printf 'b.md#lost\n  a phrase\n' > docs/search.txt
       scripts/site]]):gsub("@", dir))
     assert.equal(1, code, out)
     assert.matches("does not list %S+/b%.md", out)
     assert.matches("'gone.md'", out, 1, true)
     assert.matches("b.html#gone, which is no heading", out, 1, true)
-    assert.matches("3 warnings", out)
+    assert.matches("search.txt names b.md#lost", out, 1, true)
+    assert.matches("4 warnings", out)
   end)
 
   it("does not empty a directory that has other files", function ()

@@ -5,17 +5,23 @@
 // MkDocs' own search reads lunr's query language, in which "--dry-run" and
 // "client:lock" are errors. Here all input is plain words.
 
-/* global lunr */
+/* global lunr, SYNONYMS */
 /* exported Ranking */
 
 /** @typedef {{location: string, title: string, text: string}} Entry */
 
-const TITLE_WEIGHT = 2;
-const PAGE_WEIGHT = 0.5; // of the whole page, beside that of its best section
+const TITLE_WEIGHT = 0.5; // added to a text, which begins with its title
+const PAGE_WEIGHT = 1; // of the whole page, beside that of its best section
+const LENGTH_WEIGHT = 0.5; // from 0 to 1: how much a long text counts less
+const NAME_WEIGHT = 3; // of entry_bytes as a whole, beside its parts
 
 // Few readers look for these pages, which use the same words as the others.
-const REMOTE = /^(internals\/|lua\/|architecture|bugs|older)/;
+const REMOTE = /^(internals\/|lua\/|architecture|bugs|glossary|older|index)/;
 const REMOTE_WEIGHT = 0.6;
+// A reader who types no name is better served by a guide.
+const REFERENCE_WEIGHT = 0.8;
+
+const NAME = /\w[._:-]\w/;
 
 /**
  * A name such as entry_bytes counts as a whole, and as its parts.
@@ -36,8 +42,10 @@ function indexOf(entries) {
   return lunr(builder => {
     builder.field("title", { boost: TITLE_WEIGHT });
     builder.field("text");
+    builder.b(LENGTH_WEIGHT);
     entries.forEach(({ title, text }, id) => {
-      builder.add({ id, title: wordsOf(title), text: wordsOf(text) });
+      builder.add({ id, title: wordsOf(title),
+        text: wordsOf(`${title} ${text}`) });
     });
   });
 }
@@ -60,7 +68,12 @@ class Ranking {
     if (words.length === 0) {
       return [];
     }
-    const ask = query => query.term(words);
+    const ask = query => words.forEach(word => {
+      const synonym = SYNONYMS.get(word)
+        || SYNONYMS.get(word.replace(/s$/, ""));
+      query.term(word, { boost: NAME.test(word) ? NAME_WEIGHT : 1 });
+      query.term(synonym || []);
+    });
     const found = new Map();
     for (const { ref, score } of this.pageIndex.query(ask)) {
       const page = this.pages[ref];
@@ -77,6 +90,8 @@ class Ranking {
     for (const [location, result] of found) {
       if (REMOTE.test(location)) {
         result.score *= REMOTE_WEIGHT;
+      } else if (location.startsWith("reference/") && !NAME.test(text)) {
+        result.score *= REFERENCE_WEIGHT;
       }
     }
     return [...found.values()].sort((a, b) => b.score - a.score);

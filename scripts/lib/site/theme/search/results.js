@@ -32,7 +32,8 @@ function show(ranking, text) {
   for (const { page, sections } of found) {
     list.append(linked("h2", page));
     for (const section of sections.slice(0, SECTIONS_SHOWN)) {
-      const excerpt = section.text.replace(/^# ?/, "").slice(0, EXCERPT_LENGTH);
+      const excerpt = section.text.replace(/^# ?| (?=[,.:] )/g, "")
+        .slice(0, EXCERPT_LENGTH);
       list.appendChild(linked("p", section)).append(`${excerpt} …`);
     }
   }
