@@ -115,6 +115,7 @@ def add_phrases(entries: list[dict[str, Any]], path: Path) -> None:
                                  path.read_text(), re.MULTILINE):
         if section := sections.get(link.replace(".md#", ".html#")):
             section["phrases"] = text
+            sections[section["location"].split("#")[0]]["text"] += text
         else:
             log.warning("%s names %s, which is no heading", path.name, link)
 

@@ -16,6 +16,8 @@ local FIRST = {
   ["snapshot_window"] = "reference/limits.html",
   ["commit_stuck"] = "troubles.html",
   ["How do I restore a backup?"] = "backup.html",
+  ["pagination"] = "records.html",
+  ["how many nodes"] = "production.html",
   ["<xqz> * ^ ~"] = "",
 }
 
