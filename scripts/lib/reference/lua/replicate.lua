@@ -38,7 +38,7 @@ The following modules have no functions. A machine requires one for its effect.
   [compact maps](docs/upgrade.md#large-compact-maps) in place of plain tables.
 - `raft.ticks` asks for [ticks and waiting queries](docs/machines.md#ticks).
 - `raft.semantics_3`, `raft.semantics_4` and `raft.semantics_5` ask for a
-  [revision of the sandbox](docs/update.md#machines-keep-their-behaviour).]] },
+  [revision of the sandbox](docs/update.md#semantics).]] },
   { heading = "Names of machines", text = [[
 These names are for the option 'machine', and not for 'require'.
 
@@ -46,7 +46,7 @@ These names are for the option 'machine', and not for 'require'.
   raft.machines.lists and raft.machines.rooms are
   [machines for tests](docs/nemeses.md#workloads).
 - raft.machine.kv_1 and raft.machine.kv_2 are
-  [earlier texts](docs/update.md#machines-keep-their-behaviour) of raft.kv.]],
+  [earlier texts](docs/older.md#earlier-texts-of-raftkv) of raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
 raft.cli and raft.machine are not fields of 'raft'. Load them by name, as in
