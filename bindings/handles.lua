@@ -60,7 +60,7 @@
 ---@field take function
 ---@field wait function
 
---- See machine/handle.c.
+--- See machine/handle/handle.c.
 ---@class raft.core.Machine
 ---@field lines fun(self): raft.coverage.File[]
 ---@field apply fun(self, entries: table[]): table[]?, string?, string?, table?

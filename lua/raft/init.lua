@@ -56,7 +56,7 @@ local core = require "raft.core"
 ---@field shrink raft.shrink reduces a failing recorded run to a small one
 ---@field sim raft.sim the simulator
 ---@field state raft.state reads the state of a cluster, directory or backup
----@field textbook raft.textbook scenarios from the Raft paper
+---@field textbook raft.textbook the engine without disk, network or clock
 ---@field trace raft.trace collects what happened in a run, for raft.report
 ---@field unit fun(machine: string, given: raft.unit.Options?): raft.Unit #
 --- starts a machine for a unit test

@@ -20,8 +20,9 @@ local methods = {}
 --- docs/embedding.md#straight-line-calls.
 ---@field retry string? the pause before the first retry. Later pauses are
 --- longer; default "10ms"
----@field session boolean? commands are applied exactly once. With false, a
---- command that is sent again may be applied twice; default true
+---@field session boolean? commands are applied exactly once. With false, the
+--- client repeats a command with an unknown outcome only if that command has a
+--- 'key'; default true
 ---@field tls string? a folder of certificates, or one certificate in it. See
 --- docs/secure.md#the-folder.
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_command_spec.lua - tests the output and exit codes of luaraft check.
+-- command_spec.lua - tests the output and exit codes of luaraft check.
 
 local command_line = require "spec.support.command_line"
 local json = require "raft.support.json"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_jepsen_spec.lua - runs luaraft check on histories in Jepsen's format,
+-- jepsen_spec.lua - runs luaraft check on histories in Jepsen's format,
 -- EDN. Tests which model (such as a register) the command chooses for a
 -- history, and which verdict it gives.
 

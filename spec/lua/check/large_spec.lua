@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_large_spec.lua - luaraft check on long histories: memory and time
+-- large_spec.lua - luaraft check on long histories: memory and time
 -- limits, progress output, and the size of counterexamples.
 
 local command_line = require "spec.support.command_line"

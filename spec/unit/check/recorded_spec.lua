@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_recorded_spec.lua - runs the linearizability checker on histories that
+-- recorded_spec.lua - runs the linearizability checker on histories that
 -- other projects recorded.
 
 local history = require "raft.history"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_search_spec.lua - tests the linearizability search: the orders that it
+-- search_spec.lua - tests the linearizability search: the orders that it
 -- finds, its limits, its memory use, and long histories.
 
 local core = require "raft.core"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_twin_spec.lua - compares the linearizability search with brute force on
+-- twin_spec.lua - compares the linearizability search with brute force on
 -- thousands of small histories per model, most of them nearly linearizable.
 
 local helper = require "spec.support.helper"

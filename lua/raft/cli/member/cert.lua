@@ -44,7 +44,8 @@ local command = {
         FOLDER, VALID,
         { "--host HOSTS", "Its names and IP addresses: `a.example,10.0.0.1`."
           .. " The flag may be repeated.", count = "*",
-          read = checked(names.hosts), implied = "loopback" },
+          read = checked(names.hosts),
+          implied = "loopback, or unchanged with --renew" },
         { "--renew", "Replace the certificate, and keep the key." },
       } },
     { name = "client", summary = "Make a key and certificate for a client.",
