@@ -27,13 +27,19 @@ function shop.close()
 end
 ]]
 
-local function page_of(source, item)
+local function page_of(source, item, texts)
   local index = annotations.read({ "shop" }, function () return source end)
-  return render.pages(index,
-    { { name = "shop", title = "Shop", item or { "shop", "shop." } } }).shop
+  return render.pages(index, { { name = "shop", title = "Shop", texts = texts,
+    item or { "shop", "shop." } } }).shop
 end
 
 describe("the generator of Lua pages #once", function ()
+  it("lets a page replace the comment of a function", function ()
+    local page = page_of(SOURCE, nil, { ["shop.close"] = "Locks the door." })
+    assert.matches("\nLocks the door.", page, 1, true)
+    assert.not_matches("Closes it", page)
+  end)
+
   it("gives each public name a heading or a row", function ()
     local page = page_of(SOURCE)
     for _, line in ipairs {
@@ -43,7 +49,7 @@ describe("the generator of Lua pages #once", function ()
       "A failure returns [`nil, message, code`](../errors.md).",
       "### Options of shop.open",
       "| `dir` | `string` | required | Where it's kept, see"
-        .. " [backup.md](../../backup.md#save). |",
+        .. " [Back up and restore](../../backup.md#save). |",
       '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
       "| `on_log` | `fun(text: string)` | none | Gets a line. |",
       "| `on_end` | `fun(a: string or false): true?, string?` | none |"

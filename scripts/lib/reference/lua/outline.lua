@@ -3,7 +3,8 @@
 -- outline.lua - decides which sections the pages of Lua functions have.
 --
 -- A page has a 'name', a 'title', a 'summary' for the index, an opening 'text',
--- and perhaps 'common': meanings by name, for rows that have none. Its items:
+-- and perhaps 'common': meanings by name, for rows that have none. Its 'texts'
+-- replace the comments of functions, by heading. Its items:
 --
 --   { "node", "node.start", as = "raft.node" }   one function of raft/node.lua
 --   { "node", "Node:", as = "node:", without = "a b" }   all with this prefix

@@ -4,7 +4,10 @@
 --
 -- 'name', "text", { tables }, --flags and names with "_", "." or ":" become
 -- code. docs/x.md#y and [words](docs/x.md#y) become links, and so does the name
--- of a function that has a heading. An indented paragraph is an example.
+-- of a function that has a heading. A link without words shows the title of its
+-- page. An indented paragraph is an example.
+
+local input = require "raft.support.input"
 
 local prose = {}
 
@@ -20,11 +23,16 @@ local function link(words, path)
   return ("[%s](%s)"):format(words, target)
 end
 
+local function title_of(path)
+  local page = assert(input.read("docs/" .. path:match "^[^#]*"))
+  return (assert(page:match "^# ([^\n]+)", "expected a title in " .. path))
+end
+
 local function word(text, link_of)
   local name, rest = text:match "^(.-)([.:]*)$"
   local path = name:match "^docs/(.+)"
   if path then
-    return link(path:match "^[^#]*", path) .. rest
+    return link(title_of(path), path) .. rest
   elseif not name:find "[%a_][.:_][%w_]" and not name:find "^[_/~]" then
     return text
   elseif link_of(name) then

@@ -162,7 +162,7 @@ end
 
 function Writer:fn(section)
   local fn, name = section.fn, section.heading
-  local text = table.concat(fn.lines, "\n")
+  local text = (self.page.texts or {})[name] or table.concat(fn.lines, "\n")
     :gsub("^ " .. name:gsub("%p", "%%%0") .. ": ", " ")
   if text == "" then
     self:complain "the function has no meaning"

@@ -193,13 +193,34 @@ local SERVICES = {
   value = "the value to check",
 }
 
+-- Clusters store the sources of the library with their comments. So a better
+-- text goes here, where it does not make a new library.
+local SERVICE_TEXTS = {
+  ["self:at"] = [[
+Like self:after, but at a time of the leader's wall clock. Do not use it for
+leases. The timer may notice a jump of that clock only after a minute.
+
+A question may be answered when the time has come, but the timer has not run
+yet. So let questions compare the time with self:time.]],
+  ["self:token"] = [[
+Returns a [fencing token](docs/services/lock.md#fencing-tokens): a number above
+all that this counter has returned. It is at least the time in milliseconds, so
+it normally still grows
+[after a restore](docs/services/lock.md#locks-and-tokens-after-a-restore).]],
+  ["service.account"] = [[
+Gives a part an [account](docs/reference/services.md#count-your-own-data), in
+which its handlers count the bytes that they store.]],
+  ["service.compact"] = [[
+Returns a [compact map](docs/machines.md#compact-maps), for very many keys.]],
+}
+
 local service = {
   name = "service", title = "Functions of raft.service", common = SERVICES,
   summary = "Handlers, timers, events and refusals of a service.",
+  texts = SERVICE_TEXTS,
   text = [[
 Below, 'service' is `require "raft.service"`, and 'S' is your service. For an
-introduction, see docs/services.md. Limits and rules are in
-docs/reference/services.md.]],
+introduction, see docs/services.md. See also docs/reference/services.md.]],
   { "service", "service.new" },
   object("Handlers of a service", "raft.Service", [[
 A service defines some of these functions:
