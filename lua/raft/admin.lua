@@ -325,7 +325,7 @@ local UPGRADE = {
   timeout = { "duration" },
 }
 
---- Changes the machine's code on all members (docs/upgrade.md). If the admin
+--- [Changes the machine's code](docs/upgrade.md) on all members. If the admin
 --- object was opened with a follower's directory, that follower forwards the
 --- request to the leader.
 ---@param given raft.admin.Upgrade

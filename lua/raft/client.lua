@@ -265,7 +265,7 @@ function Client:query(question, given, callback)
   return await(self, number, message, code)
 end
 
---- Requests the status of one member. docs/reference/status.md lists its keys.
+--- Requests the status of one member. See docs/reference/status.md.
 ---@param at string|integer address of the member, or its position in the list
 --- that raft.client received
 ---@param given raft.client.StatusOptions|function|nil

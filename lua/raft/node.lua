@@ -282,7 +282,7 @@ end
 --- Returns the member's status, such as its role, term and leader.
 ---@param given raft.node.StatusOptions?
 ---@return true?
----@return any status a table with the keys of docs/reference/status.md; on
+---@return any status a table, see docs/reference/status.md; on
 --- failure: the error message
 ---@return string? code
 function Node:status(given)

@@ -117,7 +117,7 @@ end
 --- client's list
 ---@param given raft.client.StatusOptions?
 ---@return true? ok
----@return any status a table with the keys of docs/reference/status.md
+---@return any status a table, see docs/reference/status.md
 ---@return string? code
 ---@return table? detail
 function Client:status(at, given, ...)
