@@ -19,6 +19,27 @@ local FIRST = {
   ["pagination"] = "records.html",
   ["how many nodes"] = "production.html",
   ["<xqz> * ^ ~"] = "",
+  -- Twenty questions of authors and operators; the pages are model-labelled.
+  ["current time"] = "questions.html",
+  ["random numbers"] = "questions.html",
+  ["optional argument"] = "arguments.html",
+  ["require modules multiple files"] = "reference/machines.html",
+  ["curl"] = "http.html",
+  ["repeating timer"] = "questions.html",
+  ["send email side effects"] = "questions.html",
+  ["caller identity"] = "callers.html",
+  ["python timeout retry"] = "clients.html",
+  ["print debug"] = "debugging.html",
+  ["cluster status"] = "monitoring.html",
+  ["systemd"] = "deploy.html",
+  ["prometheus"] = "monitoring.html",
+  ["replace failed member"] = "troubles.html",
+  ["add node"] = "membership.html",
+  ["renew certificate"] = "secure.html",
+  ["rollback"] = "upgrade.html",
+  ["lost quorum"] = "recover.html",
+  ["disk full"] = "troubles.html",
+  ["firewall ports"] = "production.html",
 }
 
 describe("the site #once", function ()
