@@ -10,6 +10,7 @@
 
 local bounds = require "raft.node.limits"
 local core = require "raft.core"
+local gitignore = require "raft.support.gitignore"
 local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 local output = require "raft.support.output"
@@ -359,6 +360,7 @@ function backup.restore(given)
       id = o.id, name = o.name, members = o.members, limits = limits })
     if ok then
       info.dir, info.time_us = o.dir, old.time_us
+      gitignore.hide_member(o.dir)
     end
     return ok, info, code
   end)

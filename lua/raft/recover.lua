@@ -13,6 +13,7 @@ local bounds = require "raft.node.limits"
 local checks = require "raft.recover.checks"
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
+local gitignore = require "raft.support.gitignore"
 local list = require "raft.support.list"
 local missing_dir = require "raft.support.missing_dir"
 local moved = require "raft.node.moved"
@@ -284,6 +285,7 @@ function recover.recover(given)
   if not made then
     return nil, message, code
   end
+  gitignore.hide_member(into)
   local is_moved
   is_moved, message, code = continue_move(found.best, into)
   if not is_moved then

@@ -68,6 +68,22 @@ describe("git #slow", function ()
     init(dir)
   end)
 
+  it("takes no restored or recovered state before its start", function ()
+    local dir, file = top .. "/old", top .. "/old/a.backup"
+    assert.equal("", taken())
+    init(dir)
+    local node = assert(raft.node { dir = dir, machine = "raft.kv" })
+    finally(function () node:close() end)
+    run { "propose", "--to", node:address(), "--timeout", "3min",
+      '["set", "a", 1]' }
+    assert(raft.backup.save { dir = dir, file = file })
+    assert(raft.backup.restore { file = file, dir = top .. "/restored", id = 1,
+      members = { host .. ":7102", host .. ":7103" } })
+    assert(raft.recover { dir = top .. "/restored", into = top .. "/recovered",
+      lost = { 2 }, accept_loss = true })
+    assert.equal("", taken())
+  end)
+
   it("takes nothing that dev keeps #long", function ()
     assert.equal(0, (Runner.start(top, { "raft.kv", "--keep", "x" },
       'echo | "$@"'):wait()))
