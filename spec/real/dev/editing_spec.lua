@@ -112,6 +112,19 @@ describe("the prompt of luaraft dev #long #once", function ()
     assert.equal("2", finish "")
   end)
 
+  it("prints plain lines for a program that drives it", function ()
+    start "set +m" -- no shell makes a job of it, as under expect
+    dev.child:write "up a\r"
+    assert.equal('up a\r\n"A"\r\n', dev:expect '^(.-"A".-\n)')
+    assert.equal("0", finish "\4")
+  end)
+
+  it("edits without job control on request", function ()
+    start "set +m; export LUARAFT_EDITING=yes"
+    assert.equal("AB", answer("up b" .. LEFT .. "a"))
+    assert.equal("0", finish "quit\r")
+  end)
+
   local settings = { "stty cols 0", "TERM=dumb", "export LUARAFT_EDITING=no" }
   for i = 1, helper.full and #settings or 1 do
     it("is plain after " .. settings[i], function ()

@@ -15,8 +15,13 @@ local STDIN, STDOUT = 0, 1
 
 -- Prints the history's file, or fails if rlwrap cannot work. rlwrap refuses a
 -- terminal without a width, and a history that it cannot write.
+--
+-- It also fails unless a shell has made a job of this process. Programs such as
+-- expect do not, and their patterns would not match what rlwrap prints.
 local PREPARE = [[
   exec 2> /dev/null
+  read -r pid name state parent group session rest < /proc/self/stat
+  [ "$group" != "$session" ] || [ "$LUARAFT_EDITING" = yes ] || exit 1
   command -v rlwrap > /dev/null && [ "${TERM:-dumb}" != dumb ] || exit 1
   size=$(stty size) && [ "${size#* }" -gt 0 ] || exit 1
   dir=${XDG_STATE_HOME:-${HOME:-/dev/null}/.local/state}/luaraft
