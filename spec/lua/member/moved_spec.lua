@@ -30,6 +30,11 @@ local INSTALLED = [[
 describe("names of modules", function ()
   local moved = require "raft.compat.moved"
 
+  it("include the parser and the tokens of 1.0.0", function ()
+    assert.is_table((require(moved["raft.lint.syntax.parser"]).read "x = 1"))
+    assert.is_table((require(moved["raft.lint.syntax.tokens"]).read "x = 1"))
+  end)
+
   local function find(name)
     for template in package.path:gmatch "[^;]+" do
       local path = template:gsub("%?", (name:gsub("%.", "/")))
