@@ -64,3 +64,16 @@ describe("wal: first starts that fail, and a full disk #slow", function ()
     end)
   end
 end)
+
+describe("wal: an old log-moved beside the first segment", function ()
+  it("is removed, and does not replace the segment", function ()
+    local disk = harness.made()
+    local old = disk:contents "log-0000000001"
+    check_durable(disk, "no fault")
+    disk:put("log-moved", old)
+    local log = harness.opened(disk)
+    assert.equal(7, log:told().term)
+    harness.close(log, disk)
+    assert.not_matches("moved", table.concat(disk:names(), " "))
+  end)
+end)

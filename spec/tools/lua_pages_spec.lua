@@ -63,6 +63,8 @@ describe("the generator of Lua pages #once", function ()
       "has (now), but annotates ()" },
     { "an annotation without a parameter", "open%(given%)", "open()",
       "has (), but annotates (given)" },
+    { "two names with one anchor", "shop%.close%(", "shop.Open(",
+      "two headings: shop.md#shopopen" },
   } do
     it("fails for " .. case[1], function ()
       assert.error_matches(function ()

@@ -81,5 +81,9 @@ describe("the generated reference #once", function ()
       names.PLAIN, place, { "raft_x", "gauge", "x", "New." }))
     assert.matches("no metric has the label outcome",
       failure("metrics", names, "OUTCOMES", {}))
+    assert.matches("nothing explains the label x",
+      failure("metrics", require "raft.node.metrics", "text", function ()
+        return '# HELP raft_up Up.\n# TYPE raft_up gauge\nraft_up{x="1"} 1'
+      end))
   end)
 end)
