@@ -81,8 +81,8 @@ describe("the prompt of luaraft dev #long #once", function ()
     assert.equal("HALF", answer "f")
     dev:expect "> "
     assert.equal("0", finish "\3")
-    assert.equal("600", (select(2, shell.finish("stat -c %%a %s",
-      dir .. "/.local/state/luaraft/dev-history"))))
+    assert.equal("700", (select(2, shell.finish("stat -c %%a %s",
+      dir .. "/.local/state/luaraft"))))
     start()
     assert.equal("ABC", answer(UP .. UP))
     dev.child:write "\26"
