@@ -54,7 +54,8 @@ describe("the rock #once", function ()
         "README.md", "docs/formats.md", "docs/reference/errors.md",
         "core/wal/record.h", "scripts/chaos/bridge.lua", "spec/tla/Model.cfg",
         "scripts/machines/plain.lua", "scripts/paper/terms.lua",
-        "scripts/gallery/install", "spec/tla/Raft.tla" }
+        "scripts/gallery/install", "spec/tla/Raft.tla", "docs/clients",
+        "bindings/python", "bindings/javascript" }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,
         table.concat(files, " "), dir)
       write(dir .. "/checkout/lua/raft/page.md", "not a module")
@@ -80,6 +81,8 @@ describe("the rock #once", function ()
       assert.matches("/usr/bin/lua5.4' -e", wrapper, 1, true)
       run("test -e %s/tree/share/lua/5.4/raft/init.lua", dir)
       run("test -e %s/tree/lib/lua/5.4/raft/core.so", dir)
+      run("diff -r -x __pycache__ docs/clients"
+        .. " %s/tree/lib/luarocks/rocks-5.4/luaraft/*/doc/docs/clients", dir)
     end
 
     it("is built in the checkout", function ()
