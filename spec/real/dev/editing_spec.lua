@@ -81,6 +81,8 @@ describe("the prompt of luaraft dev #long #once", function ()
     assert.equal("HALF", answer "f")
     dev:expect "> "
     assert.equal("0", finish "\3")
+    assert.equal("700", (select(2, shell.finish("stat -c %%a %s",
+      dir .. "/.local/state/luaraft"))))
     start()
     assert.equal("ABC", answer(UP .. UP))
     dev.child:write "\26"
@@ -110,6 +112,19 @@ describe("the prompt of luaraft dev #long #once", function ()
     dev = Runner.start(dir, { "missing.lua" }, TERMINAL)
     dev:expect "cannot read"
     assert.equal("2", finish "")
+  end)
+
+  it("prints plain lines for a program that drives it", function ()
+    start "set +m" -- no shell makes a job of it, as under expect
+    dev.child:write "up a\r"
+    assert.equal('up a\r\n"A"\r\n', dev:expect '^(.-"A".-\n)')
+    assert.equal("0", finish "\4")
+  end)
+
+  it("edits without job control on request", function ()
+    start "set +m; export LUARAFT_EDITING=yes"
+    assert.equal("AB", answer("up b" .. LEFT .. "a"))
+    assert.equal("0", finish "quit\r")
   end)
 
   local settings = { "stty cols 0", "TERM=dumb", "export LUARAFT_EDITING=no" }
