@@ -86,10 +86,8 @@ describe("docs/troubles.md #once", function ()
 
   it("gives commands only flags that they have #slow", function ()
     local page, helps = read "docs/troubles.md", {}
-    for command, rest in page:gmatch "[ `]luaraft (%l+) ([^`\n]*)" do
-      if command == "cert" then
-        command = "cert " .. rest:match "%l+"
-      end
+    for word, rest in page:gmatch "[ `]luaraft (%l+) ([^`\n]*)" do
+      local command = word == "cert" and "cert " .. rest:match "%l+" or word
       for flag in rest:gmatch "%-%-[%l-]+" do
         helps[command] = helps[command] or select(2,
           Cluster.sh(("%s %s --help"):format(Cluster.COMMAND, command)))

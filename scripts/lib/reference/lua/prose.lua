@@ -113,7 +113,8 @@ end
 ---@return string
 function prose.paragraphs(text, link_of)
   local blocks = {}
-  for block in (text .. "\n\n"):gmatch "\n*([^\n].-)\n\n" do
+  for source in (text .. "\n\n"):gmatch "\n*([^\n].-)\n\n" do
+    local block = source
     local indent = block:match "^  +"
     if indent then
       block = "```lua" .. ("\n" .. block):gsub("\n" .. indent, "\n") .. "\n```"
