@@ -8,7 +8,7 @@ local process = require "spec.real.process"
 local random = require "raft.support.random"
 
 local SECONDS = tonumber(os.getenv "SPEC_SOAK_SECONDS" or "600")
-local WARM_UP = math.min(60, SECONDS / 2) -- until the limits are reached
+local WARM_UP = math.min(60, SECONDS / 2)
 local LUA = Cluster.COMMAND:match "^%S+"
 local MIB = 1024 * 1024
 
@@ -113,6 +113,18 @@ local function phase(soak, name, seconds)
   return levels, lines_of(soak.outcomes)
 end
 
+-- The state grows until it reaches its limit, which takes longer on a busy
+-- computer.
+local function warm_up(soak)
+  for _ = 1, 10 do
+    local _, outcomes = phase(soak, "warm-up", WARM_UP)
+    if outcomes["put full"] then
+      return
+    end
+  end
+  error "expected the visitors to fill the state"
+end
+
 describe("services with small limits #search #once", function()
   it("level off, and go on serving, while clients come and go", function()
     local cluster = Cluster.new { member = MEMBER }
@@ -125,7 +137,7 @@ describe("services with small limits #search #once", function()
     cluster:start_all()
     local idle = select(2, cluster:ready()).connections * cluster.count
     local quarter = (SECONDS - WARM_UP) / 4
-    phase(soak, "warm-up", WARM_UP)
+    warm_up(soak)
     local first = phase(soak, "first", quarter)
     phase(soak, "middle", 2 * quarter)
     local last, outcomes = phase(soak, "last", quarter)
