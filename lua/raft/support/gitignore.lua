@@ -14,6 +14,7 @@ gitignore.KEYS = "# luaraft: private keys\n*.key\n"
 gitignore.DATA = [[
 # luaraft: the data of members
 log-0000*
+log-moved
 log-new
 snapshot-0000*
 snapshot-new

@@ -35,8 +35,8 @@ describe("git #slow", function ()
     Runner.save(top .. "/.gitignore", "*.o")
     run { "new", top }
     init(top .. "/any name")
-    shell.run("cd %s; touch a.o a.key a.backup snapshot-%016d log-2.lua", top,
-      7)
+    shell.run("cd %s; touch a.o a.key a.backup snapshot-%016d log-2.lua"
+      .. " log-moved", top, 7)
     assert.equal(".busted .gitignore .luarc.json README.md"
       .. " log-2.lua scenarios/failover.lua seats.lua spec/seats_spec.lua",
       (taken():gsub("\n", " ")))
