@@ -52,6 +52,7 @@ local RECOVER = {
 ---@field dir string the directory
 ---@field member integer the member's id
 ---@field cluster string the cluster's id
+---@field incarnation string the random id of this directory
 ---@field name string name of the cluster
 ---@field term integer the member's term
 ---@field last integer index of the last log entry
