@@ -14,11 +14,25 @@ local now, percentile = Cluster.now, load.percentile
 
 local KILLS = 20
 
+-- Asks the members. Cluster:leader goes by the last poll, which may name a
+-- leader that was resumed and has not yet heard of its successor.
+---@param cluster table
+---@return integer id
+local function current_leader(cluster)
+  local _, rows = cluster:settle()
+  for id, row in ipairs(rows) do
+    if row.role == "leader" then
+      return id
+    end
+  end
+  return current_leader(cluster)
+end
+
 -- Calls fault(cluster, id) for the leader, and returns the seconds until the
 -- next write is acknowledged. repair(cluster, id) undoes the fault.
 local function one_failover(cluster, client, fault, repair)
-  local id = cluster:wait_leader()
   assert(client:propose { "set", "key", 1 })
+  local id = current_leader(cluster)
   fault(cluster, id)
   local from = now()
   assert(client:propose { "set", "key", 2 })
