@@ -24,7 +24,12 @@ local SCRIPT = [[
   stty cols 80 rows 24; %s; modes=$(stty -g); trap : INT
   sh -c 'echo $$ > pid; exec "$@"' sh "$@"; code=$?
   if [ $code = 148 ]; then
-    echo paused; fg; code=$?
+    echo paused
+    if [ "$behind" ]; then
+      bg; sleep 1 # so that the job could take the line first
+      read line; echo "the shell got $line"; read line
+    fi
+    fg; code=$?
   fi
   [ $modes = $(stty -g) ] || code=modes
   echo "ended: $code."]]
@@ -89,6 +94,46 @@ describe("the prompt of luaraft dev #long #once", function ()
     dev:expect "paused.-exec.-\n" -- fg names the job
     assert.equal("XY", answer("up y" .. LEFT .. "x"))
     assert.equal("0", finish "\4")
+  end)
+
+  local function start_behind()
+    start "behind=yes"
+    dev.child:write "\26"
+    dev:expect "paused.-exec.-\n"
+    dev.child:write "this\n"
+    dev:expect "the shell got this"
+  end
+
+  it("keeps the cluster in the background, and edits after fg", function ()
+    start_behind()
+    Runner.save(dir .. "/s.lua", (MACHINE:gsub("upper", "reverse")))
+    local query = ([[%s query --to %s '["up", "ab"]']]):format(Cluster.COMMAND,
+      dev.out:match "LUARAFT_TO=(%S+)")
+    Runner.await(function ()
+      local code, text = Cluster.sh(query)
+      assert.equal(0, code, text)
+      return text:find "ba"
+    end)
+    dev.child:write "\n"
+    dev:expect "version 2 runs.-> "
+    assert.equal("yx", answer("up y" .. LEFT .. "x"))
+    assert.equal("0", finish "\4")
+  end)
+
+  for _, signal in ipairs { "TERM", "KILL" } do
+    it("leaves no process in the background after " .. signal, function ()
+      start_behind()
+      shell.run("kill -s %s %s", signal, pid())
+      await_cleanup()
+      Runner.await(function () return process.has_ended(pid()) end)
+    end)
+  end
+
+  it("leaves no process in the background of a closed terminal", function ()
+    start_behind()
+    dev.child:close()
+    await_cleanup()
+    Runner.await(function () return process.has_ended(pid()) end)
   end)
 
   it("edits without a home to write to, and ends at TERM", function ()

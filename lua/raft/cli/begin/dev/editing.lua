@@ -6,6 +6,7 @@
 -- A library would need the terminal's modes restored by this process, which a
 -- signal may end at any time.
 
+local foreground = require "raft.cli.begin.dev.foreground"
 local posix = require("raft.core").posix
 local shell = require "raft.support.shell"
 
@@ -30,18 +31,19 @@ local PREPARE = [[
   mkdir -p -- "$dir" && true <> "$file" || file=/dev/null
   echo "$file"]]
 
---- Replaces this process, if a person types and rlwrap is installed.
+--- Runs the command under rlwrap, if a person types and rlwrap is installed.
+---@return integer? exit_code nil if the command has not run
 function editing.maybe_restart()
   local group = posix.getpgid(0)
   -- Another program may have called raft.cli, and must not run twice.
   local is_command = arg and ("/" .. tostring(arg[0])):find "/luaraft$"
   if not is_command or os.getenv "LUARAFT_EDITING" == "no"
      or posix.tcgetpgrp(STDIN) ~= group or posix.tcgetpgrp(STDOUT) ~= group then
-    return
+    return nil
   end
   local ok, history = shell.finish(PREPARE)
   if not ok then
-    return
+    return nil
   end
   local words = { "rlwrap", "--no-warnings", "--command-name=luaraft",
     "--history-filename=" .. history, "--" }
@@ -53,7 +55,7 @@ function editing.maybe_restart()
     words[#words + 1] = arg[i]
   end
   posix.setenv("LUARAFT_EDITING", "no")
-  posix.exec(words)
+  return foreground.run(words)
 end
 
 return editing

@@ -93,7 +93,10 @@ function cli_dev.run(console, given, context)
     context:fail(problem)
     return USAGE
   end
-  editing.maybe_restart()
+  local exit_code = editing.maybe_restart()
+  if exit_code then
+    return exit_code
+  end
   local options = given.machine_options and given.machine_options.value
   return scratch.with(nil, function(dir)
     posix.handle(posix.PIPE, "ignore")
