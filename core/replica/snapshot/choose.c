@@ -175,6 +175,7 @@ static bool await_replacement (struct replica *replica) {
     return false;
   }
   await (replica);
+  replica->snapshots->replaced = replica_recovered (replica)->last_index;
   if (replica->snapshots->awaited <= newest) {
     replica->snapshots->awaited = newest > 0 ? newest : 1;
   }

@@ -166,6 +166,8 @@ struct replica_snapshots {
   /* If not 0, this member's snapshots are damaged or are to be replaced, and it
   ** needs a snapshot from the leader that covers at least this index. */
   raft_index awaited;
+  /* With --replace-state, the end of the log at the start. Otherwise 0. */
+  raft_index replaced;
   raft_index index;         /* index of the newest complete snapshot; 0: none */
   raft_index previous;      /* index of the snapshot before it */
   bool is_interim;          /* the newest snapshot is not a regular one */

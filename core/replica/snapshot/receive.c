@@ -22,6 +22,7 @@
 
 #include "replica/common/activity.h"
 #include "replica/inside.h"
+#include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
@@ -46,9 +47,20 @@ void replica_receive_answer (struct replica *replica,
   answer (replica, receive->from, &receive->what, receive->next, outcome);
 }
 
+/* A member that replaces its state asks for a snapshot of all that it may have
+** applied. After an older one, it would repeat the command that made it differ.
+** It leaves out entries that were truncated since, because an idle leader would
+** never reach their indexes. */
+static raft_index wanted_index (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  raft_index last = replica_last (replica);
+  raft_index kept = snapshots->replaced < last ? snapshots->replaced : last;
+  return kept > snapshots->awaited ? kept : snapshots->awaited;
+}
+
 static void ask (struct replica *replica) {
   struct wire_snapshot_request message = { replica->term,
-                                           replica->snapshots->awaited };
+                                           wanted_index (replica) };
   int status;
   status = wire_snapshot_request_encode (
     replica_message_begin (replica), replica->options.group,

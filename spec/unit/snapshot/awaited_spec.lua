@@ -354,6 +354,39 @@ describe("replica: --replace-state", function ()
     return text:match "^the state cannot be replaced: (.*)"
   end
 
+  local function replace(made, id)
+    made:crash(id)
+    made:replace_state(id, true)
+    made:start(id)
+    made:run(3e6)
+    assert.is_false(made:status(id).awaits_snapshot)
+    local names = snapshots(made, id)
+    return tonumber(names[#names]:match "%d+")
+  end
+
+  it("does not repeat the commands that led to the old state", function ()
+    local made, leader, broken = new()
+    made:snapshot(leader)
+    fill(made, leader, 5)
+    made:run(1e6)
+    local applied = made:status(broken).applied
+    assert.equal(applied, replace(made, broken))
+  end)
+
+  it("does not wait for entries that were never committed", function ()
+    local made, old = new()
+    local client = harness.client(made, old, 78)
+    client:apply "kept"
+    cut(made, old, true)
+    for _ = 1, 10 do
+      client:propose "lost"
+    end
+    made:run(3e6)
+    local last = made:status(old).last
+    cut(made, old, false)
+    assert.is_true(replace(made, old) < last)
+  end)
+
   it("is refused without another voter", function ()
     assert.equal("this member knows no other voter that could send one",
       obstacle(harness.new { limits = SMALL }, 1))
