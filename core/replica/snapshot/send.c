@@ -177,11 +177,17 @@ static void fail_refused (struct replica *replica, struct replica_send *send) {
 
 /* Handles a follower that needs a newer snapshot than this leader has. The
 ** snapshot must cover index send->least, so the leader takes it once it has
-** applied that index. */
+** applied that index. If that keeps failing, the leader offers the snapshot
+** that it has. A follower that cannot use it refuses it. */
 static bool process_missing (struct replica *replica,
                              struct replica_send *send) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
   if (replica->now >= send->give_up_at) {
-    fail (replica, send, RAFT_ETIMEOUT);
+    if (snapshots->take.error.text[0] != '\0' && snapshots->index > 0) {
+      send->least = snapshots->index;
+    } else {
+      fail (replica, send, RAFT_ETIMEOUT);
+    }
     return true;
   }
   if (replica->now < send->resend_at
