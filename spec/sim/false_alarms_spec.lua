@@ -62,6 +62,19 @@ describe("sim: the checks", function()
     assert.equal(0, set_backs { tail = 100 })
   end)
 
+  -- Member 1 stays cut off from member 3, and leads while its sync still runs.
+  it("wait for the slow sync of a leader that is not healed", function()
+    local result = sim.replay { members = 3, seed = 3402137866819,
+      sim_options = { clients = 2, duration_us = 6851147, heal = "some",
+        settings = 2 },
+      schedule = {
+        { at = "400ms", "slow", 3, 2576708 },
+        { at = "400ms", "invoke", 1, "write", { "set", "k1", 27 } },
+        { at = "6370ms", "slow", 1, 2851658 },
+      } }
+    assert.is_nil(result.violation)
+  end)
+
   -- Member 3's vote begins a new segment, and the one with entries is removed.
   it("let a member refuse to start without snapshot and entries", function()
     local result = sim.replay { members = 3, seed = 3,
