@@ -90,3 +90,23 @@ describe("sim: a new cluster with TLS", function ()
     end
   end
 end)
+
+-- Some of these crashes come just after member 1 has announced its code.
+describe("sim: a first leader whose file is the odd one #slow", function ()
+  it("passes over a member of the majority that has died", function ()
+    for odd = 2, 5 do
+      for ms = 300, 450, 10 do
+        local result = sim.replay { members = 5, seed = 1,
+          sim_options = { clients = 1, editions = 1, format = 2, renamed = odd,
+            tls_start = 1, settings = 2, duration = "5s", settle_us = 0,
+            delay_min_us = "5ms" },
+          schedule = {
+            { at = ms .. "ms", "crash", 1 },
+            { at = "1500ms", "invoke", 1, "write", { "set", "k", 1 } },
+          } }
+        assert.is_nil(result.violation)
+        assert.same({ 1, 1 }, { result.acknowledged, result.versions })
+      end
+    end
+  end)
+end)

@@ -225,7 +225,7 @@ int replica_majority_check (const struct replica *replica, bool expects_more,
 /* On the leader: returns whether a member has announced other code, or none. */
 bool replica_majority_has_odd (const struct replica *replica);
 /* On the leader: returns a voter whose code differs from the leader's, and has
-** enough members to become version 1; or 0. */
+** enough members to become version 1; or 0. It prefers one that answers. */
 raft_id replica_majority_rival (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */

@@ -66,18 +66,32 @@ bool replica_majority_has_odd (const struct replica *replica) {
   return false;
 }
 
+/* A member may have died after it announced its code. */
+static bool is_silent (const struct replica *replica, raft_id id) {
+  struct raft_status status;
+  raft_get_status (replica->raft, &status);
+  for (uint32_t i = 0; i < status.member_count; i++) {
+    if (status.members[i].id == id) {
+      return status.members[i].silent;
+    }
+  }
+  return false;
+}
+
 raft_id replica_majority_rival (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
+  raft_id rival = RAFT_ID_NONE;
   if (!replica_start_rule (replica)->is_majority_enough
       || has_majority (replica, replica->identity.member)) {
     return RAFT_ID_NONE;
   }
   for (uint32_t i = 0; i < voters->count; i++) {
-    if (has_majority (replica, voters->ids[i])) {
-      return voters->ids[i];
+    if (has_majority (replica, voters->ids[i])
+        && (rival == RAFT_ID_NONE || is_silent (replica, rival))) {
+      rival = voters->ids[i];
     }
   }
-  return RAFT_ID_NONE;
+  return rival;
 }
 
 /* ---- obstacles to version 1 -------------------------------------------- */
