@@ -13,7 +13,8 @@
 **
 ** The file "log-moved" is the first segment, with only its first batch, while
 ** recovery renames it. The next recovery renames it back if there is no other
-** segment, and deletes it otherwise.
+** segment, or only segment 2 and no snapshot. It leaves the file alone if there
+** is only segment 2 and a snapshot, and deletes it otherwise.
 **
 ** All numbers are little-endian. A sector is 512 bytes.
 **

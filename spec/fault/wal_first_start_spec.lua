@@ -77,3 +77,52 @@ describe("wal: an old log-moved beside the first segment", function ()
     assert.not_matches("moved", table.concat(disk:names(), " "))
   end)
 end)
+
+describe("wal: a first start on a full disk, with a spare segment", function ()
+  -- As if the first start had ended before it wrote a second batch.
+  local function with_spare()
+    local disk = harness.made()
+    local first = disk:contents "log-0000000001"
+    local log = harness.opened(disk)
+    harness.close(log, disk)
+    disk:put("log-0000000001", first)
+    assert.truthy(disk:contents "log-0000000002")
+    disk:capacity(1)
+    return disk
+  end
+
+  -- Calls check(disk, spare) after each power loss that leaves log-moved.
+  local function each_loss(check)
+    local disk, count = with_spare(), 0
+    local spare = disk:contents "log-0000000002"
+    for nth = 0, NEVER do
+      local stopped = after_failed_start(disk, nth, 0)
+      if not stopped then
+        break
+      end
+      for mask = 0, 63 do
+        local lost = stopped:copy()
+        lost:crash(mask)
+        if table.concat(lost:names(), " "):find "moved" then
+          count = count + 1
+          check(lost, spare)
+        end
+      end
+    end
+    assert.is_true(count > 0)
+  end
+
+  it("has removed the spare for good before it moves the log", function ()
+    each_loss(function (disk)
+      assert.not_matches("0002", table.concat(disk:names(), " "))
+    end)
+  end)
+
+  it("keeps the log if a failed sync brings the spare back", function ()
+    each_loss(function (disk, spare)
+      disk:capacity(0)
+      disk:put("log-0000000002", spare)
+      check_durable(disk, "the spare is back")
+    end)
+  end)
+end)

@@ -356,3 +356,15 @@ const struct wal_configuration *wal_contents_configuration (
            ? &contents->configurations[contents->configuration_count - 1]
            : NULL;
 }
+
+int wal_contents_check_retired (const struct wal_contents *contents,
+                                struct raft_detail *detail) {
+  return contents->retired_by == 0
+           ? RAFT_OK
+           : raft_fail (detail, RAFT_EROLLED_BACK,
+                        "the directory is an older copy: member %llu knows "
+                        "batch %llu, which it lacks; replace this member by "
+                        "one with a new id and a new directory",
+                        (unsigned long long)contents->retired_by,
+                        (unsigned long long)contents->retired_batch);
+}

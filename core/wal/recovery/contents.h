@@ -182,6 +182,10 @@ const struct wal_configuration *wal_contents_configuration (
 /* Frees what only recovery needs: 'runs' and 'version'. */
 void wal_contents_free_runs (struct wal_contents *contents);
 
+/* Returns RAFT_EROLLED_BACK if the log has a record RETIRED, or RAFT_OK. */
+int wal_contents_check_retired (const struct wal_contents *contents,
+                                struct raft_detail *detail);
+
 RAFT_HIDDEN_END
 
 #endif

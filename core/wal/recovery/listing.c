@@ -17,8 +17,12 @@ int wal_listing_read (struct wal_listing *listing,
   for (; name < end; name += strlen (name) + 1) {
     uint64_t number = wal_segment_number (name);
     if (strcmp (name, WAL_NAME_MOVED) == 0) { /* it sorts after all segments */
-      listing->is_moved = listing->last == 0;
-      listing->leftover = WAL_NAME_MOVED;
+      /* Segment 2 alone may be an empty one whose removal was lost. Without a
+      ** snapshot, nothing else explains that segment 1 is missing. */
+      bool may_be_spare = listing->first == 2 && listing->last == 2;
+      listing->is_moved
+        = listing->last == 0 || (may_be_spare && options->covered == 0);
+      listing->leftover = may_be_spare ? NULL : WAL_NAME_MOVED;
     } else if (strcmp (name, WAL_NAME_NEW) == 0) {
       listing->leftover = WAL_NAME_NEW; /* the other can wait for a restart */
     } else if (strcmp (name, WAL_NAME_UNFINISHED) == 0

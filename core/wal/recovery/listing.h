@@ -14,7 +14,7 @@ struct wal_listing {
   ** number of the last missing segment. Otherwise 0. */
   uint64_t missing;
   const char *leftover; /* the name of a file to remove, or NULL */
-  bool is_moved;        /* the only segment has the name WAL_NAME_MOVED */
+  bool is_moved;        /* the first segment has the name WAL_NAME_MOVED */
 };
 
 RAFT_HIDDEN_BEGIN

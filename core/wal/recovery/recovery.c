@@ -281,6 +281,14 @@ static void on_moved (struct fs_request *request) {
   }
 }
 
+static void on_ready_to_move (struct fs_request *request) {
+  struct wal_recovery *recovery = request->owner;
+  if (is_good (recovery, "synced with its directory")) {
+    prepare (recovery, FS_RENAME)->target = WAL_NAME_MOVED;
+    submit (recovery, on_moved);
+  }
+}
+
 static void on_remade (struct wal_maker *maker, int status) {
   struct wal_recovery *recovery = maker->owner;
   struct wal *wal = recovery->wal;
@@ -290,8 +298,9 @@ static void on_remade (struct wal_maker *maker, int status) {
     submit (recovery, on_replaced_closed);
   } else if (status == RAFT_EDISK_FULL) {
     wal_segment_name (1, recovery->name);
-    prepare (recovery, FS_RENAME)->target = WAL_NAME_MOVED;
-    submit (recovery, on_moved);
+    /* The empty segment 2, if one was removed, must not outlast segment 1. */
+    (void)prepare (recovery, FS_SYNC_DIRECTORY);
+    submit (recovery, on_ready_to_move);
   } else {
     fail_opening (recovery,
                   raft_fail (&recovery->detail, status, "%s: %s failed: %s",
@@ -342,23 +351,11 @@ static void on_empty_closed (struct fs_request *request) {
   }
 }
 
-static int check_retired (struct wal_recovery *recovery) {
-  const struct wal_contents *contents = &recovery->wal->contents;
-  return contents->retired_by == 0
-           ? RAFT_OK
-           : raft_fail (&recovery->detail, RAFT_EROLLED_BACK,
-                        "the directory is an older copy: member %llu knows "
-                        "batch %llu, which it lacks; replace this member by "
-                        "one with a new id and a new directory",
-                        (unsigned long long)contents->retired_by,
-                        (unsigned long long)contents->retired_batch);
-}
-
 static void all_replayed (struct wal_recovery *recovery) {
   struct wal *wal = recovery->wal;
   int status = wal_replay_end (&recovery->replay);
   if (status == RAFT_OK) {
-    status = check_retired (recovery);
+    status = wal_contents_check_retired (&wal->contents, &recovery->detail);
   }
   raft_buffer_free (&recovery->bytes); /* the repair uses only 'kept' */
   if (status != RAFT_OK) {
