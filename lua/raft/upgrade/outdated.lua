@@ -21,6 +21,7 @@ local GAINS = {
     "%q of a table is an error on LuaJIT",
     "a client's empty object takes a class",
   },
+  [6] = {},
 }
 
 --- Names the semantics of a member's machine and the cure, if they are old.
