@@ -16,6 +16,7 @@
 **   halt (message)         lets a machine without the sandbox halt itself
 **   lacks (message)        halts because this member lacks the machine's code
 **   asks (semantics)       ends the loading of a file that needs others
+**   take (steps)           counts steps, if raft.atomic does
 **   xpcall (fn, handler, ...)  an xpcall that passes arguments on Lua 5.1
 **   functions (host, libraries)  makes the functions of sandbox/sandbox.h
 **
@@ -248,6 +249,12 @@ static int host_asks (lua_State *L) {
   return raise_halted (L, self);
 }
 
+static int host_take (lua_State *L) {
+  machine_steps_take (L, &self_of (L)->steps,
+                      (uint64_t)luaL_checknumber (L, 1));
+  return 0;
+}
+
 static int host_functions (lua_State *L) {
   lua_settop (L, SANDBOX_LIBRARIES);
   lua_newtable (L);
@@ -256,6 +263,7 @@ static int host_functions (lua_State *L) {
   machine_sandbox_add_size (L, self_of (L));
   machine_sandbox_add_guards (L, self_of (L));
   machine_sandbox_add_text (L, self_of (L));
+  machine_sandbox_add_pack (L, self_of (L));
   return 1;
 }
 
@@ -304,6 +312,7 @@ void machine_host_push (lua_State *L, struct lua_machine *self) {
   set_function (L, self, "halt", host_halt);
   set_function (L, self, "lacks", host_lacks);
   set_function (L, self, "asks", host_asks);
+  set_function (L, self, "take", host_take);
   set_function (L, self, "may_print", machine_may_print);
   set_function (L, self, "print", machine_print);
   set_function (L, self, "log_error", machine_log_error);

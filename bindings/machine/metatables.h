@@ -9,6 +9,7 @@
 
 /* The number of fields that the sandbox forbids in a metatable. */
 #define MACHINE_REFUSED_COUNT 3
+#define MACHINE_REFUSED_MODE 2 /* the place of __mode among them, from 0 */
 
 RAFT_HIDDEN_BEGIN
 

@@ -88,7 +88,7 @@ static int map_newindex (lua_State *L) {
   return 0;
 }
 
-static void push_map_metatable (lua_State *L) {
+void binding_value_push_marker (lua_State *L) {
   luaL_checkstack (L, 3, MAP_NAME);
   if (luaL_newmetatable (L, MAP_NAME)) {
     lua_pushcfunction (L, map_newindex);
@@ -121,12 +121,12 @@ static int map_call (lua_State *L) {
     return 1; /* only an empty map could be mistaken for an array */
   }
   if (lua_getmetatable (L, 1)) {
-    push_map_metatable (L);
+    binding_value_push_marker (L);
     if (!lua_rawequal (L, -1, -2)) {
       return luaL_argerror (L, 1, "a table without metatable expected");
     }
   } else {
-    push_map_metatable (L);
+    binding_value_push_marker (L);
     lua_setmetatable (L, 1);
   }
   lua_settop (L, 1);
@@ -190,7 +190,7 @@ static int decode_map (struct decoder *decoder, uint32_t count,
   uint32_t i;
   lua_createtable (decoder->L, 0, (int)count);
   if (count == 0) {
-    push_map_metatable (decoder->L);
+    binding_value_push_marker (decoder->L);
     lua_setmetatable (decoder->L, -2);
   }
   for (i = 0; i < count; i++) {

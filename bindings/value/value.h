@@ -55,6 +55,8 @@ bool binding_value_is_null (lua_State *L, int index);
 /* Whether the table at 'index' was marked with raft.map, or comes from
 ** Neovim's vim.empty_dict. */
 bool binding_value_is_map (lua_State *L, int index);
+/* Pushes the metatable that raft.map gives an empty table. */
+void binding_value_push_marker (lua_State *L);
 
 /* Appends the encoding of the value at 'index' to 'out'. Metatables other than
 ** that of raft.map are ignored. The stack stays unchanged, and after an error

@@ -9,6 +9,8 @@
 
 #include "bindings/machine/atomic/unit.h"
 
+#include <string.h>
+
 #include "bindings/machine/call/call.h"
 #include "bindings/machine/common/slots.h"
 #include "bindings/machine/encode/answer.h"
@@ -30,6 +32,23 @@ static void shift_back (lua_State *L, int list, int first, int last) {
   }
 }
 
+/* Returns whether a record of a field would make tables weak. From revision 6
+** on, setmetatable removes __mode for good. */
+static bool restores_mode (lua_State *L, int at) {
+  bool is_metatable;
+  if (lua_type (L, at + 1) != LUA_TSTRING || lua_isnil (L, at + 2)
+      || strcmp (lua_tostring (L, at + 1), "__mode") != 0
+      || machine_of (L)->semantics < 6) {
+    return false;
+  }
+  machine_push_slots (L);
+  lua_rawgeti (L, -1, MACHINE_SLOT_METATABLES);
+  lua_pushvalue (L, at);
+  is_metatable = lua_istable (L, -2) && binding_raw_get (L, at + 4);
+  lua_settop (L, at + 2);
+  return is_metatable;
+}
+
 /* Undoes the record (journal.h) that begins at the stack index 'at'. */
 static void undo_record (lua_State *L, int at) {
   int type = lua_type (L, at);
@@ -43,6 +62,10 @@ static void undo_record (lua_State *L, int at) {
   } else if (lua_isnil (L, at + 1)) {
     lua_setmetatable (L, at);
   } else {
+    if (restores_mode (L, at)) {
+      lua_pushnil (L);
+      lua_replace (L, at + 2);
+    }
     lua_rawset (L, at);
   }
 }

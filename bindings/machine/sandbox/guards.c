@@ -89,7 +89,7 @@ static void add_call (lua_State *L, const char *name, lua_CFunction function) {
 /* The upvalues of setmetatable. The names of the refused fields follow. */
 #define IN_USE lua_upvalueindex (1)    /* host.metatables */
 #define PROTECTED lua_upvalueindex (2) /* "__metatable" */
-#define REPLACES_MARKER lua_upvalueindex (3) /* that of raft.map */
+#define REVISION lua_upvalueindex (3)
 #define SETTING_MACHINE lua_upvalueindex (4)
 #define REFUSED(i) lua_upvalueindex (5 + (i))
 
@@ -108,7 +108,15 @@ static bool push_field (lua_State *L, int table, int name) {
 
 static void admit_metatable (lua_State *L) {
   for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
-    if (push_field (L, 2, REFUSED (i))) {
+    if (!push_field (L, 2, REFUSED (i))) {
+      continue;
+    } else if (i == MACHINE_REFUSED_MODE && lua_tointeger (L, REVISION) >= 6) {
+      /* This takes no steps, since a query or a restart decides whether a
+      ** member's metatable still has the field. */
+      lua_pushvalue (L, REFUSED (i));
+      lua_pushnil (L);
+      lua_rawset (L, 2);
+    } else {
       (void)luaL_error (L, "a metatable with %s is not in the sandbox: %s, "
                            "which differs between members",
                         lua_tostring (L, REFUSED (i)), REASONS[i]);
@@ -121,6 +129,24 @@ static void admit_metatable (lua_State *L) {
   }
 }
 
+/* getmetatable shows the marker of raft.map as its name, which a deep copy
+** passes on. If the second argument is that name, replaces it by the metatable
+** that raft.map would give the first. */
+static bool admit_marker (lua_State *L) {
+  lua_pushliteral (L, "raft.map");
+  if (lua_tointeger (L, REVISION) < 6 || !lua_rawequal (L, 2, -1)) {
+    return false;
+  }
+  lua_pushnil (L);
+  if (lua_next (L, 1) == 0) {
+    binding_value_push_marker (L);
+  } else {
+    lua_pushnil (L);
+  }
+  lua_replace (L, 2);
+  return true;
+}
+
 static int guard_setmetatable (lua_State *L) {
   int type;
   lua_settop (L, 2);
@@ -130,12 +156,12 @@ static int guard_setmetatable (lua_State *L) {
                           "got %s)", luaL_typename (L, 1));
   } else if (type == LUA_TTABLE) {
     admit_metatable (L);
-  } else if (type != LUA_TNIL) {
+  } else if (type != LUA_TNIL && !admit_marker (L)) {
     return luaL_error (L, "bad argument #2 to 'setmetatable' (nil or table "
                           "expected)");
   }
   if (lua_getmetatable (L, 1) && push_field (L, lua_gettop (L), PROTECTED)
-      && !(lua_toboolean (L, REPLACES_MARKER) && binding_value_is_map (L, 1))) {
+      && !(lua_tointeger (L, REVISION) >= 5 && binding_value_is_map (L, 1))) {
     return luaL_error (L, "cannot change a protected metatable");
   }
   lua_settop (L, 2);
@@ -156,6 +182,17 @@ static int guard_rawset (lua_State *L) {
   }
   lua_settop (L, 3);
   lua_rawset (L, 1);
+  return 1;
+}
+
+/* A rawget that sees the contents of a read-only table, as it would in Lua.
+** Upvalue 1 is SANDBOX_LIBRARIES. */
+static int guard_rawget (lua_State *L) {
+  luaL_checktype (L, 1, LUA_TTABLE);
+  luaL_checkany (L, 2);
+  if (!push_field (L, 1, 2) && push_field (L, lua_upvalueindex (1), 1)) {
+    (void)push_field (L, lua_gettop (L), 2);
+  }
   return 1;
 }
 
@@ -228,7 +265,7 @@ void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
 #endif
   lua_getfield (L, SANDBOX_HOST, "metatables");
   lua_pushliteral (L, "__metatable");
-  lua_pushboolean (L, unmarks);
+  lua_pushinteger (L, sandbox_revision (L));
   lua_pushlightuserdata (L, self);
   machine_push_refused (L);
   lua_pushcclosure (L, guard_setmetatable, 4 + MACHINE_REFUSED_COUNT);
@@ -237,4 +274,7 @@ void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
   lua_pushlightuserdata (L, self);
   lua_pushcclosure (L, unmarks ? unmarking_rawset : guard_rawset, 2);
   lua_setfield (L, SANDBOX_MADE, "rawset");
+  lua_pushvalue (L, SANDBOX_LIBRARIES);
+  lua_pushcclosure (L, guard_rawget, 1);
+  lua_setfield (L, SANDBOX_MADE, "rawget");
 }

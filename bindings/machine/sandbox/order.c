@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "bindings/machine/common/halt.h"
 #include "bindings/machine/compact/value.h"
+#include "bindings/machine/sandbox/iterator.h"
 #include "bindings/machine/sandbox/keys.h"
 #include "bindings/machine/sandbox/sandbox.h"
 #include "bindings/value/value.h"
@@ -28,6 +29,7 @@ struct order {
   struct raft_buffer *scratch; /* of struct sandbox_key; Lua owns it */
   int walks;                   /* how many there are in WALKS */
   bool unsigns_zero;
+  lua_CFunction compact_next;  /* from revision 6 on */
 };
 
 /* ---- sorting the keys of the table at stack index 1 -------------------- */
@@ -211,76 +213,23 @@ static int order_is_empty (lua_State *L) {
 
 /* ---- pairs ------------------------------------------------------------- */
 
-/* The upvalues of an iterator. Any after these are its keys. */
-#define STEP_TABLE lua_upvalueindex (1)
-#define STEP_DONE lua_upvalueindex (2)  /* how many keys it has passed */
-#define STEP_COUNT lua_upvalueindex (3)
-#define STEP_UPVALUES 3
-
-enum step_keys { KEYS_COUNTED, KEYS_AS_UPVALUES, KEYS_IN_LIST };
-
-/* Pushes the value of the key on top of the stack, or pops that key if it has
-** been removed from the table. Returns whether it is still there. */
-static bool push_value (lua_State *L, int table) {
-  lua_pushvalue (L, -1);
-  if (!binding_raw_get (L, table)) {
-    lua_pop (L, 2);
-    return false;
-  }
-  return true;
-}
-
-static inline int step (lua_State *L, enum step_keys keys) {
-  int at = (int)lua_tointeger (L, STEP_DONE);
-  int count = (int)lua_tointeger (L, STEP_COUNT);
-  bool is_found = false;
-  while (!is_found && at < count) {
-    at++;
-    if (keys == KEYS_COUNTED) {
-      lua_pushinteger (L, at);
-    } else if (keys == KEYS_AS_UPVALUES) {
-      lua_pushvalue (L, lua_upvalueindex (STEP_UPVALUES + at));
-    } else {
-      lua_rawgeti (L, lua_upvalueindex (STEP_UPVALUES + 1), at);
-    }
-    is_found = push_value (L, STEP_TABLE);
-  }
-  lua_pushinteger (L, at);
-  lua_replace (L, STEP_DONE);
-  if (!is_found) {
-    lua_pushnil (L);
-  }
-  return is_found ? 2 : 1;
-}
-
-static int step_counted (lua_State *L) {
-  return step (L, KEYS_COUNTED);
-}
-
-static int step_upvalues (lua_State *L) {
-  return step (L, KEYS_AS_UPVALUES);
-}
-
-static int step_list (lua_State *L) {
-  return step (L, KEYS_IN_LIST);
-}
-
 static void push_iterator (lua_State *L, struct order *order) {
   struct sorted sorted = sort_keys (L, order);
   lua_pushvalue (L, 1);
   lua_pushinteger (L, 0);
   lua_pushinteger (L, (lua_Integer)sorted.count);
   if (sorted.keys == NULL) {
-    lua_pushcclosure (L, step_counted, STEP_UPVALUES);
+    lua_pushcclosure (L, sandbox_step_counted, STEP_UPVALUES);
   } else if (sorted.count <= UPVALUE_KEYS
              && lua_checkstack (L, (int)sorted.count + 2)) {
     for (size_t at = 0; at < sorted.count; at++) {
       push_key (L, &sorted, at);
     }
-    lua_pushcclosure (L, step_upvalues, STEP_UPVALUES + (int)sorted.count);
+    lua_pushcclosure (L, sandbox_step_upvalues,
+                      STEP_UPVALUES + (int)sorted.count);
   } else {
     push_list (L, order, &sorted);
-    lua_pushcclosure (L, step_list, STEP_UPVALUES + 1);
+    lua_pushcclosure (L, sandbox_step_list, STEP_UPVALUES + 1);
   }
 }
 
@@ -294,6 +243,11 @@ static int order_pairs (lua_State *L) {
       machine_steps_take (L, &order->machine->steps, 1); /* it may be pairs */
       lua_pushvalue (L, 1);
       lua_call (L, 1, 3);
+      if (order->compact_next != NULL
+          && lua_tocfunction (L, 3) == order->compact_next) {
+        lua_getfield (L, LUA_REGISTRYINDEX, SANDBOX_NEXT); /* for tables too */
+        lua_replace (L, 3);
+      }
       return 3;
     }
   }
@@ -399,7 +353,7 @@ static int next_after (lua_State *L, struct order *order) {
   int at = resume_walk (L, order), walk = lua_gettop (L);
   for (lua_rawgeti (L, walk, ++at); !lua_isnil (L, -1);
        lua_rawgeti (L, walk, ++at)) {
-    if (push_value (L, 1)) {
+    if (sandbox_push_value (L, 1)) {
       lua_pushinteger (L, at);
       lua_rawseti (L, walk, 0);
       return 2;
@@ -441,12 +395,14 @@ static int next_first (lua_State *L, struct order *order) {
   if (count > LARGE_KEYS && order->machine->given->notes != NULL) {
     note_scan (L, &order->machine->scan, count);
   }
-  return count > 0 && push_value (L, 1) ? 2 : 1;
+  return count > 0 && sandbox_push_value (L, 1) ? 2 : 1;
 }
 
 static int order_next (lua_State *L) {
   struct order *order = lua_touserdata (L, ORDER);
-  if (call_compact (L, "next", LUA_MULTRET)) {
+  if (order->compact_next != NULL && machine_compact_test (L, 1) != NULL) {
+    return order->compact_next (L);
+  } else if (call_compact (L, "next", LUA_MULTRET)) {
     return lua_gettop (L);
   }
   check_table (L, "next");
@@ -466,7 +422,7 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
   lua_getfield (L, -1, BINDING_COMPACT);
   lua_remove (L, -2);
-  *order = (struct order){ self, binding_buffer_push (L), 0, false };
+  *order = (struct order){ self, binding_buffer_push (L), 0, false, NULL };
   order->unsigns_zero = sandbox_revision (L) >= 5;
   for (const luaL_Reg *one = functions; one->name != NULL; one++) {
     for (int i = 0; i < upvalues; i++) {
@@ -474,6 +430,12 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self) {
     }
     lua_pushcclosure (L, one->func, upvalues);
     lua_setfield (L, SANDBOX_MADE, one->name);
+  }
+  if (sandbox_revision (L) >= 6) {
+    lua_getfield (L, -2, "next"); /* of the module raft.compact */
+    order->compact_next = lua_tocfunction (L, -1);
+    lua_getfield (L, SANDBOX_MADE, "next");
+    lua_setfield (L, LUA_REGISTRYINDEX, SANDBOX_NEXT);
   }
   lua_settop (L, SANDBOX_MADE);
 }

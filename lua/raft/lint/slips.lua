@@ -148,7 +148,8 @@ end
 local function files_of(handle)
   local stored, files, unread = version.decode(handle:code()), {}, {}
   for module, text in pairs(stored.sources) do
-    if module ~= "raft.kv" and not code.is_library(module) then
+    if module ~= "raft.kv" and not code.is_library(module)
+       and not (stored.installed and stored.installed[module]) then
       local name = module:gsub("%.", "/") .. ".lua"
       local file = { syntax = parser.read(text),
         name = module == "" and stored.name or name }

@@ -23,6 +23,7 @@ local string_match = string.match
 ---@field semantics integer the revision of the sandbox, see semantics.lua
 ---@field ticks true? the file has asked for signals; only after semantics 3
 ---@field atomic integer? the limit of steps, if it requires raft.atomic
+---@field installed table<string, true>? the modules that come from lua_modules
 
 --- The sources of a machine that is being loaded.
 ---@class raft.machine.Origin
@@ -32,6 +33,8 @@ local string_match = string.match
 ---@field semantics integer
 ---@field has_signals boolean the machine may use ticks and waiting queries
 ---@field atomic integer? as in raft.machine.Code
+---@field installed table<string, true> likewise, as far as they have been read
+---@field uses_rocks boolean? 'read' searches lua_modules
 ---@field kv string? for local files: the module that stands for raft.kv
 ---@field path string the path of the machine's main file, for error messages
 ---@field beside string? search path for the modules that the machine requires
@@ -40,10 +43,10 @@ local string_match = string.match
 
 -- Finds the file of a module that the machine requires.
 ---@param name string
----@param beside string
+---@param origin raft.machine.Origin
 ---@return string? path
 ---@return string message the error message, if 'path' is nil
-local function find_required(name, beside)
+local function find_required(name, origin)
   if string_match(name, "^raft%.") then
     return nil, "'" .. name .. "' is no module for machines; see"
       .. " docs/reference/machines.md"
@@ -51,7 +54,15 @@ local function find_required(name, beside)
     return nil, "expected the name of a module beside the machine, got '"
       .. name .. "'"
   end
-  local path, tried = files.search(name, beside)
+  local path, tried = files.search(name, assert(origin.beside))
+  if not path and origin.uses_rocks then
+    local found, problem = require("raft.machine.rocks").find(name, origin.path)
+    if found then
+      path, origin.installed[name] = found, true
+    elseif problem then
+      return nil, "'" .. name .. "' " .. problem
+    end
+  end
   return path, "'" .. name .. "' is not beside the machine, and a machine"
     .. " loads nothing else; looked for " .. (tried or "")
 end
@@ -83,8 +94,15 @@ function code.from_files(options, templates, kv)
     or options.sandbox and semantics.NEWEST or semantics.DEFAULT
   kv = kv or options.unversioned and files.UNVERSIONED_KV[number] or "raft.kv"
   local name = string_match(path, "[^/]*$")
-  local beside = files.beside(options.machine, path)
-  local function read(module_name)
+  local origin = {
+    name = name, path = path, beside = files.beside(options.machine, path),
+    module = not files.is_path(options.machine) and options.machine or nil,
+    sandbox = options.sandbox, semantics = number, kv = kv,
+    has_signals = number == semantics.SIGNALS, installed = {},
+    -- A log without a version must replay with the modules that it always had.
+    uses_rocks = options.sandbox and (number >= 6 or not options.unversioned),
+  }
+  function origin.read(module_name)
     if module_name == "raft.kv" then
       return files.installed(kv, templates), "raft/kv.lua"
     elseif options.sandbox and code.is_library(module_name) then
@@ -94,7 +112,7 @@ function code.from_files(options, templates, kv)
     end
     local found, why = path, nil ---@type string?, any
     if module_name ~= "" then
-      found, why = find_required(module_name, beside)
+      found, why = find_required(module_name, origin)
     end
     if not found then
       return nil, why
@@ -108,12 +126,7 @@ function code.from_files(options, templates, kv)
     end
     return text, found
   end
-  return {
-    name = name, path = path, beside = beside, read = read,
-    module = not files.is_path(options.machine) and options.machine or nil,
-    sandbox = options.sandbox, semantics = number, kv = kv,
-    has_signals = number == semantics.SIGNALS,
-  }
+  return origin
 end
 
 ---@param stored any
@@ -159,6 +172,8 @@ local function repaired(host, options, templates)
     stored.semantics
   origin.has_signals = semantics.has_signals(stored)
   origin.atomic = stored.atomic
+  origin.uses_rocks = stored.sandbox
+    and (stored.semantics >= 6 or stored.installed ~= nil)
   if not has_library(stored) then
     return origin
   end
@@ -204,6 +219,7 @@ function code.from_version(host, options, templates)
     name = stored.name, module = stored.module, path = path, beside = beside,
     sandbox = stored.sandbox, semantics = stored.semantics,
     has_signals = semantics.has_signals(stored), atomic = stored.atomic,
+    installed = stored.installed or {},
     read = function(name)
       if not texts[name] then
         return nil, "'" .. name .. "' is not part of this version"
@@ -236,7 +252,8 @@ function code.describe(loader, options, is_renewed)
   end
   local stored = { name = origin.name, module = origin.module,
     sources = sources, options = options, sandbox = origin.sandbox,
-    atomic = origin.atomic }
+    atomic = origin.atomic,
+    installed = next(origin.installed) and origin.installed }
   semantics.set(stored --[[@as raft.machine.Code]], number, origin.has_signals)
   local ok, bytes = loader.host.encode(stored)
   return ok and bytes or error("machine: " .. bytes, 0)

@@ -22,6 +22,17 @@ files.KV_MODULES = { "raft.machine.kv_1", "raft.machine.kv_2", "raft.kv" }
 -- number of the file's semantics. Each number must keep its text.
 files.UNVERSIONED_KV = { "raft.machine.kv_1", "raft.kv" }
 
+--- Returns whether a file or a directory can be opened.
+---@param path string
+---@return boolean
+function files.exists(path)
+  local file = io_open(path, "rb")
+  if file then
+    file:close()
+  end
+  return file ~= nil
+end
+
 --- Looks for a module's file in a search path such as "./?.lua;./?/init.lua".
 ---@param name string
 ---@param templates string
@@ -33,9 +44,7 @@ function files.search(name, templates)
   for template in string_gmatch(templates, "[^;]+") do
     local path = string_gsub(template, "%?", (string_gsub(file_name, "%%",
       "%%%%")))
-    local file = io_open(path, "rb")
-    if file then
-      file:close()
+    if files.exists(path) then
       return path
     end
     tried[#tried + 1] = path

@@ -29,6 +29,7 @@ local string_sub, table_concat = string.sub, table.concat
 ---@field templates string the member's original package.path
 ---@field sources table<string, string> loaded source code, by module name
 ---@field loaded table<string, any>? results of require in the sandbox
+---@field preload table<string, function>? its package.preload
 ---@field is_stored boolean the code is a version from the log
 ---@field sandbox table? the result of sandbox.new
 ---@field wants_atomic boolean? a file has required raft.atomic
@@ -102,7 +103,7 @@ end
 local function load_source(loader, module_name, source, path)
   loader.sources[module_name] = source
   if not string_match(module_name == "" and loader.origin.module or module_name,
-    "^raft%.") then
+    "^raft%.") and not loader.origin.installed[module_name] then
     loader.host.count_file(loading.chunk_of(loader, module_name), source,
       loader.is_stored and "" or path)
   end
@@ -147,19 +148,44 @@ local function has_semantics(loader, name)
     and (origin.has_signals or not asked.has_signals)
 end
 
+-- Returns the function that makes a module, or nil and a message.
+---@param loader raft.machine.Loader
+---@param name string
+---@return function?, string?
+local function find_module(loader, name)
+  if loader.frozen then
+    local advice = "require it at the top of the file"
+    if loader.origin.semantics >= 6 then
+      advice = advice .. ' of the machine: require "' .. name .. '"'
+    end
+    return nil, "'" .. name .. "' was not loaded when the machine was; "
+      .. advice
+  elseif name == "" then
+    return nil, "expected the name of a module, got ''"
+  elseif type(loader.preload[name]) == "function" then
+    return loader.preload[name]
+  end
+  local source, path = loader.origin.read(name)
+  if not source then
+    return nil, path
+  end
+  return function()
+    return load_source(loader, name, source, path)(name)
+  end
+end
+
 -- Returns the sandbox's replacement for require.
 local function new_require(loader)
-  local loaded, LOADING = loader.loaded, {}
+  local loaded, has_begun = loader.loaded, {}
   return function(name)
     if type(name) ~= "string" then
       error("bad argument #1 to 'require' (string expected, got "
         .. type(name) .. ")", 2)
     end
-    local value = loaded[name]
-    if value == LOADING then
+    if loaded[name] ~= nil then
+      return loaded[name]
+    elseif has_begun[name] then
       error("require: '" .. name .. "' requires itself", 2)
-    elseif value ~= nil then
-      return value
     elseif has_semantics(loader, name) then
       return true
     elseif name == "raft.atomic" and not (loader.frozen or loader.is_stored)
@@ -169,24 +195,22 @@ local function new_require(loader)
     elseif name == "raft.atomic" and not loader.frozen then
       error("require: a repair cannot add raft.atomic, which would change what"
         .. " earlier commands did; upgrade to it afterwards", 2)
-    elseif loader.frozen then
-      error("require: '" .. name .. "' was not loaded when the machine was;"
-        .. " require it at the top of the file", 2)
     end
-    local source, path = nil, "expected the name of a module, got ''"
-    if name ~= "" then
-      source, path = loader.origin.read(name)
+    local make, problem = find_module(loader, name)
+    if not make then
+      local package = loader.sandbox.package
+      return package and package.standard(loader, name)
+        or error("require: " .. problem, 2)
     end
-    if not source then
-      error("require: " .. path, 2)
+    has_begun[name] = true
+    local value = make(name)
+    has_begun[name] = nil
+    if value ~= nil then
+      loaded[name] = value
+    elseif loaded[name] == nil then
+      loaded[name] = true
     end
-    loaded[name] = LOADING
-    value = load_source(loader, name, source, path)(name)
-    if value == nil then
-      value = true
-    end
-    loaded[name] = value
-    return value
+    return loaded[name]
   end
 end
 
@@ -262,11 +286,12 @@ end
 -- Gives the sandbox a require that has loaded no file yet.
 local function reset_modules(loader)
   local made = loader.sandbox
-  loader.sources, loader.loaded = {}, {
+  loader.sources, loader.preload, loader.loaded = {}, {}, {
     raft = made.globals.raft, ["raft.ordered"] = made.ordered,
+    ["raft.atomic"] = made.globals.raft.atomic,
   }
   made.globals.require = new_require(loader)
-  if loader.origin.atomic then
+  if loader.origin.atomic and not loader.loaded["raft.atomic"] then
     require("raft.machine.atomic").install(loader)
   end
 end
@@ -293,10 +318,17 @@ local function run_main(loader)
   local ok, result = sandbox.globals.pcall(chunk, origin.module or origin.name)
   if loader.wants_atomic and not origin.atomic then
     origin.atomic = require("raft.machine.atomic").DEFAULT_LIMIT
+    if sandbox.package then
+      sandbox.package.remove(loader) -- begin as the stored version will
+    end
     reset_modules(loader)
     return run_main(loader)
   elseif ok then
     return result
+  elseif sandbox.hint and sandbox.package then -- it may need that global
+    reset_modules(loader)
+    sandbox.package.install(loader)
+    return run_main(loader)
   elseif sandbox.hint and type(result) == "string" then
     refuse(result, "; ", sandbox.hint)
   end

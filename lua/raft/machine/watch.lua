@@ -26,6 +26,7 @@ local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
 local BRIEF_CHECKS = { "undos", "errors", "invariants" } -- for lint's search
 
 local error_text = require "raft.machine.error_text"
+local loading = require "raft.machine.loading"
 local private = require "raft.machine.private"
 
 local getinfo, getmetatable = debug.getinfo, debug.getmetatable
@@ -33,6 +34,7 @@ local format, sub = string.format, string.sub
 
 local TEXT_BYTES = 400
 local SHOWN_BYTES = 120
+local IS_STYLE = { hole = true, scan = true } -- kinds of warnings
 local NO_CALL = {}
 local LIBRARY = "raft/service/"
 
@@ -98,6 +100,16 @@ function Watcher.place_of(defined)
   end
 end
 
+local function is_installed(file)
+  local links = debug.getregistry()["raft.links"]
+  for name in next, links and links.loader.origin.installed or {} do
+    if loading.chunk_of(links.loader, name) == "@" .. file then
+      return true
+    end
+  end
+  return false
+end
+
 --- Notes a warning. Those of one kind at one line are the same warning, and the
 --- first text is kept.
 ---@param warning raft.watch.Warning
@@ -108,6 +120,8 @@ function Watcher:warn(warning)
     if file and sub(file, 1, #LIBRARY) == LIBRARY then
       file, line = nil, nil -- such as on_tick, which is no place to look
     end
+  elseif IS_STYLE[warning.kind] and is_installed(file) then
+    return -- a library may look at any table, and its user cannot change it
   end
   local record = { kind = warning.kind, text = cut(warning.text, TEXT_BYTES),
     file = file, line = line, traceback = warning.traceback,

@@ -15,11 +15,31 @@ local classes = {
   MAY_BE_PLAIN = "state._service.topics.counters",
 }
 
+-- Returns the metatable of a class's objects. In the library middleclass that
+-- is another table, and each object has its class in a field. No snapshot can
+-- hold that field, so the objects inherit it instead.
+local function metatable_of(class)
+  local meta, static = rawget(class, "__instanceDict"), rawget(class, "static")
+  local allocate = type(static) == "table" and static.allocate
+  if type(meta) ~= "table" or not allocate then
+    return class
+  end
+  rawset(meta, "class", class)
+  function static.allocate(made, ...)
+    local object = allocate(made, ...)
+    if rawequal(made, class) then
+      rawset(object, "class", nil)
+    end
+    return object
+  end
+  return meta
+end
+
 --- Names a class, so that the objects which have it as their metatable keep it
 --- in snapshots and upgrades. Call it at the top of a file.
 ---@generic T: table
 ---@param name string snapshots store this name, so keep it
----@param class T the metatable
+---@param class T the metatable, or a class of middleclass
 ---@return T class the same table
 function classes.add(name, class)
   if type(name) ~= "string" or type(class) ~= "table" then
@@ -30,15 +50,15 @@ function classes.add(name, class)
       .. " init or in a handler", 2)
   end
   require "raft.semantics_4"
-  local other = classes.by_name[name]
-  if other and not rawequal(other, class) then
+  local meta, other = metatable_of(class), classes.by_name[name]
+  if other and not rawequal(other, meta) then
     error("service.class: two classes have the name " .. name, 2)
-  elseif (classes.names[class] or name) ~= name then
+  elseif (classes.names[meta] or name) ~= name then
     error("service.class: the class " .. name .. " already has the name "
-      .. classes.names[class], 2)
+      .. classes.names[meta], 2)
   end
-  setmetatable({}, class) -- from now on the sandbox checks its fields
-  classes.by_name[name], classes.names[class] = class, name
+  setmetatable({}, meta) -- from now on the sandbox checks its fields
+  classes.by_name[name], classes.names[meta] = meta, name
   return class
 end
 

@@ -21,7 +21,11 @@ local GAINS = {
     "%q of a table is an error on LuaJIT",
     "a client's empty object takes a class",
   },
-  [6] = {},
+  [6] = {
+    "the iterator of pairs obeys its arguments",
+    "libraries can use package, __mode, os.date and string.pack",
+    "raft.atomic bounds patterns, large results and deep stacks",
+  },
 }
 
 --- Names the semantics of a member's machine and the cure, if they are old.

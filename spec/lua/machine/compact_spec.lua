@@ -31,8 +31,8 @@ describe("a compact map", function()
   end
 
   it("is not mistaken for another value by its iterator", function()
-    for _, other in ipairs { "raft.null", "{}", "1" } do
-      assert.matches("raft.compact expected",
+    for _, other in ipairs { "raft.null", "1" } do
+      assert.matches("table expected",
         run("return pairs(map)(" .. other .. ")"))
     end
   end)

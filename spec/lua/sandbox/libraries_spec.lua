@@ -34,7 +34,7 @@ describe("a name that the sandbox lacks", function()
 
   it("is named if a file fails for the lack of package", function()
     assert.matches("^machine: FILE:1: .*; package is not in the sandbox",
-      (select(2, workshop.open "return _G.package.config")))
+      (select(2, workshop.open("return _G.package.config", { semantics = 5 }))))
     assert.equal("machine: FILE:1: mine",
       (select(2, workshop.open "error 'mine'")))
   end)

@@ -3,9 +3,11 @@
 -- luaraft dev, in a project of luaraft new.
 
 local Cluster = require "spec.real.cluster"
+local Project = require "spec.lua.libraries.project"
 local Runner = require "spec.real.dev.runner"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
 describe("luaraft dev #long", function ()
@@ -65,6 +67,20 @@ describe("luaraft dev #long", function ()
     dev:type ":reset"
     assert.equal('["one",8]', dev:type "word")
     assert.equal("null", dev:type "owner A3")
+  end)
+
+  it("runs the manual's Penlight through a killed leader", function ()
+    Project.new(dir):install "pl"
+    Runner.save(seats, input.read("docs/libraries.md"):match "```lua\n(.-)```")
+    local dev = start()
+    assert.equal('"rice tea"', dev:type 'add "tea, rice"')
+    assert.matches("killed", dev:type ":kill leader")
+    assert.equal('"milk rice tea"', dev:type "add milk")
+    assert.equal(0, dev:count "with the state kept")
+    Runner.edit(dir .. "/" .. Project.SHARE .. "pl/List.lua",
+      "\nreturn List\n", "\nList.join = List.len\nreturn List\n")
+    dev:expect "version 2 runs"
+    assert.equal("4", dev:type "add salt")
   end)
 
   it("refuses a migrate that would convert at every save", function ()

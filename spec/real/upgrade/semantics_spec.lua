@@ -74,13 +74,13 @@ describe("the newest semantics #once", function ()
       return (select(2, cluster:luaraft("status --to %s %s",
         cluster.addresses[1], flag)))
     end
-    local CURE = "version 1 has semantics 2; luaraft upgrade brings 5"
+    local CURE = "version 1 has semantics 2; luaraft upgrade brings 6"
     cluster:await_log(1, CURE)
     assert.matches(CURE, status "")
     assert.matches(CURE .. ".*raft.is_empty.*keeps floats", status "--long")
     assert(raft.admin(cluster:dir_of(1))
       :upgrade { machine = "raft.kv", backup = false })
-    assert.equal(5, semantics_of(cluster))
+    assert.equal(6, semantics_of(cluster))
     assert.not_matches("semantics", status "--long")
   end)
 
@@ -93,7 +93,7 @@ describe("the newest semantics #once", function ()
     client:close()
     assert.is_true(select(2, cluster:ready()).machine_version_deferred)
     cluster:start(3)
-    assert.equal(5, semantics_of(cluster))
+    assert.equal(6, semantics_of(cluster))
   end)
 
   it("are not awaited by a timer of init", function ()

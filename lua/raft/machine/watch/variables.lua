@@ -121,7 +121,8 @@ local function change_of(watcher, variable)
     end
   end
   for key in watcher.host.next, variable.copy do
-    if rawget(variable.value, key) == nil then
+    if rawget(variable.value, key) == nil
+       and key ~= "__mode" then -- setmetatable removes that field
       return true, nil, key
     end
   end

@@ -6,6 +6,7 @@
 local core = require "raft.core"
 local files = require "raft.machine.files"
 local input = require "raft.support.input"
+local rocks = require "raft.machine.rocks"
 local version = require "raft.upgrade.version"
 
 ---@class raft.dev.Source
@@ -155,7 +156,8 @@ function Source:load(in_force)
   self.texts = { [self.path] = sources[""] }
   for name, text in pairs(sources) do
     if name ~= "" and not name:find "^raft%." then
-      self.texts[files.search(name, beside) or name] = text
+      local path = files.search(name, beside) or rocks.find(name, self.path)
+      self.texts[path or name] = text
     end
   end
   for path in pairs(self.texts) do

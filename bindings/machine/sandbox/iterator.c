@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT
+**
+** iterator.c - see iterator.h.
+**
+** A file may keep an iterator, which a query then moves on one member only. So
+** in a call with a table, the position only saves a search. Neither the result
+** nor the steps depend on it. */
+
+#include "bindings/machine/sandbox/iterator.h"
+
+#include "bindings/machine/call/call.h"
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/inside.h"
+#include "bindings/machine/sandbox/keys.h"
+
+#define STEP_TABLE lua_upvalueindex (1)
+#define STEP_DONE lua_upvalueindex (2) /* how many keys it has passed */
+#define STEP_COUNT lua_upvalueindex (3)
+
+enum step_keys { KEYS_COUNTED, KEYS_AS_UPVALUES, KEYS_IN_LIST };
+
+static inline void push_key (lua_State *L, enum step_keys keys, int at) {
+  if (keys == KEYS_COUNTED) {
+    lua_pushinteger (L, at);
+  } else if (keys == KEYS_AS_UPVALUES) {
+    lua_pushvalue (L, lua_upvalueindex (STEP_UPVALUES + at));
+  } else {
+    lua_rawgeti (L, lua_upvalueindex (STEP_UPVALUES + 1), at);
+  }
+}
+
+static bool obeys_arguments (lua_State *L) {
+  bool obeys;
+  lua_getfield (L, LUA_REGISTRYINDEX, SANDBOX_NEXT);
+  obeys = !lua_isnil (L, -1);
+  lua_pop (L, 1);
+  return obeys;
+}
+
+/* Returns whether the second argument is the key at the position 'at'. */
+static inline bool is_at (lua_State *L, enum step_keys keys, int at) {
+  bool is_equal;
+  if (at == 0) {
+    return lua_isnoneornil (L, 2);
+  } else if (keys == KEYS_AS_UPVALUES) {
+    return lua_rawequal (L, 2, lua_upvalueindex (STEP_UPVALUES + at));
+  }
+  push_key (L, keys, at);
+  is_equal = lua_gettop (L) > 2 && lua_rawequal (L, 2, -1);
+  lua_pop (L, 1);
+  return is_equal;
+}
+
+/* Returns how many keys are not after the second argument. */
+static int find_position (lua_State *L, enum step_keys keys) {
+  struct sandbox_key after, key;
+  int low = 0, high = (int)lua_tointeger (L, STEP_COUNT);
+  if (lua_isnoneornil (L, 2)) {
+    return 0;
+  } else if (!sandbox_key_read (L, 2, &after)) {
+    return luaL_error (L, "invalid key to 'next'");
+  }
+  while (low < high) {
+    int middle = low + (high - low) / 2;
+    push_key (L, keys, middle + 1);
+    (void)sandbox_key_read (L, -1, &key);
+    if (sandbox_key_less (&after, &key)) {
+      high = middle;
+    } else {
+      low = middle + 1;
+    }
+    lua_pop (L, 1);
+  }
+  return low;
+}
+
+/* Returns the first pair after the position 'start' that is still there. */
+static inline int advance (lua_State *L, enum step_keys keys, int start,
+                           bool has_table) {
+  int at = start, count = (int)lua_tointeger (L, STEP_COUNT);
+  bool is_found = false;
+  while (!is_found && at < count) {
+    push_key (L, keys, ++at);
+    is_found = sandbox_push_value (L, STEP_TABLE);
+  }
+  /* To empty a table by its first key passes the removed keys ever again. */
+  if (start == 0 && at > 1 && has_table && obeys_arguments (L)) {
+    machine_steps_take (L, &machine_of (L)->steps, (uint64_t)at - 1);
+  }
+  lua_pushinteger (L, at);
+  lua_replace (L, STEP_DONE);
+  if (!is_found) {
+    lua_pushnil (L);
+  }
+  return is_found ? 2 : 1;
+}
+
+static int call_next (lua_State *L) {
+  lua_settop (L, 2);
+  lua_getfield (L, LUA_REGISTRYINDEX, SANDBOX_NEXT);
+  lua_insert (L, 1);
+  lua_call (L, 2, LUA_MULTRET);
+  return lua_gettop (L);
+}
+
+static inline int step (lua_State *L, enum step_keys keys) {
+  int at = (int)lua_tointeger (L, STEP_DONE);
+  bool has_table = lua_rawequal (L, 1, STEP_TABLE);
+  if (has_table) {
+    if (!is_at (L, keys, at) && obeys_arguments (L)) {
+      at = find_position (L, keys);
+    }
+  } else if ((lua_istable (L, 1) || machine_compact_test (L, 1) != NULL)
+             && obeys_arguments (L)) {
+    return call_next (L);
+  }
+  return advance (L, keys, at, has_table);
+}
+
+int sandbox_step_counted (lua_State *L) {
+  return step (L, KEYS_COUNTED);
+}
+
+int sandbox_step_upvalues (lua_State *L) {
+  return step (L, KEYS_AS_UPVALUES);
+}
+
+int sandbox_step_list (lua_State *L) {
+  return step (L, KEYS_IN_LIST);
+}

@@ -1,0 +1,125 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Real libraries give the same results inside and outside the sandbox.
+
+local Project = require "spec.lua.libraries.project"
+local helper = require "spec.support.helper"
+local lint = require "raft.lint"
+local raft = require "raft"
+
+-- Each is a module, whose function changes a state and returns an answer.
+local USES = {}
+
+USES.pl = [[
+local List, Set = require "pl.List", require "pl.Set"
+local class, pretty = require "pl.class", require "pl.pretty"
+local stringx, tablex = require "pl.stringx", require "pl.tablex"
+pretty.write {} -- fills a cache
+local Sum = class()
+function Sum:_init() self.total = 0 end
+function Sum:add(n) self.total = self.total + n return self.total end
+local Twice = class(Sum)
+function Twice:add(n) return Sum.add(self, 2 * n) end
+return { classes = { List = List, Twice = Twice }, run = function(state, item)
+  state.words, state.sum = state.words or List(), state.sum or Twice()
+  state.words:extend(stringx.split(stringx.strip(item.text))):sort()
+  return { tostring(state.words:map(string.upper):slice(1, 9)),
+    state.sum:add(item.count), state.sum:is_a(Sum), Set.len(Set(state.words)),
+    tablex.deepcompare(tablex.deepcopy(item), item), tablex.size(item),
+    pretty.write(item.list, "") }
+end }]]
+
+USES["dkjson.lua"] = [[
+local json = require "dkjson"
+return { run = function(state, item)
+  local before = json.decode(state.text or "0")
+  state.text = json.encode(item, { keyorder = { "text", "list", "count" } })
+  return { state.text, before }
+end }]]
+
+USES["inspect.lua"] = [[
+local inspect = require "inspect"
+return { run = function(state, item)
+  local before = state.item
+  state.item = item
+  return inspect { before, item, again = item, [9] = true }
+end }]]
+
+USES["MessagePack.lua"] = [[
+local pack = require "MessagePack"
+return { run = function(state, item)
+  local before = pack.unpack(state.bytes or "\0")
+  state.bytes = pack.pack { item.text, item.list, item.count + 0.25 }
+  return { state.bytes, before }
+end }]]
+
+local SERVICE = [[
+require "raft.atomic"
+local service, use = require "raft.service", require "use"
+for name, class in pairs(use.classes or {}) do service.class(name, class) end
+local S = service.new()
+function S:init() self.held = {} end
+function S.command:run(item, fails)
+  local answer = use.run(self.held, item)
+  if fails then self:refuse("no", "too late") end
+  return answer
+end
+function S.commands(random)
+  return { "run", { text = "", count = random(9), list = { 1 } },
+    random(3) == 1 }
+end
+return S]]
+
+local function new_item(random)
+  local words = random:list(1, 4, function()
+    return random:pick { "tea", " rice ", '"q"', "é", "a\tb" }
+  end)
+  return { text = table.concat(words, " "), count = random:integer(-9e4, 9e4),
+    list = random:list(1, 20, function() return random:integer(-300, 9e4) end) }
+end
+
+for _, name in ipairs { "pl", "dkjson.lua", "inspect.lua", "MessagePack.lua" }
+do
+  describe("Debian's " .. name .. " #slow", function()
+    local project, path
+    lazy_setup(function()
+      project = Project.new()
+      project:install(name)
+      project:put("use.lua", USES[name])
+      path = project:put("main.lua", SERVICE)
+    end)
+    lazy_teardown(function() project:remove() end)
+
+    if name == "MessagePack.lua" and Project.LUA == "5.1" then
+      it("is refused where it reads bytecode", function()
+        assert.error_matches(function() raft.unit(path) end, "string.dump")
+      end)
+      return
+    end
+
+    it("answers as in Lua, across rollbacks and restores", function()
+      local search = package.path
+      finally(function() package.path = search end)
+      package.path = project.dir .. "/" .. Project.SHARE .. "?.lua;" .. search
+      local outside, state = dofile(project.dir .. "/use.lua"), {}
+      local unit, random = raft.unit(path, { strict = true }), helper.random(1)
+      for round = 1, 12 do
+        local item = new_item(random)
+        assert.same({ true, outside.run(state, item) },
+          { unit:propose { "run", item } })
+        assert.equal("no", (select(3,
+          unit:propose { "run", new_item(random), true })))
+        if round % 4 == 0 then
+          unit:restart()
+        end
+      end
+      unit:close()
+    end)
+
+    it("passes a strict lint #long", function()
+      local report = lint.run { machine = path, strict = true, commands = 30,
+        time = "5min" }
+      assert.same({ true, {} }, { report.ok, report.warnings, report.finding })
+    end)
+  end)
+end

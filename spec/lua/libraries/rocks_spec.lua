@@ -1,0 +1,123 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Modules from a project's lua_modules.
+
+local Project = require "spec.lua.libraries.project"
+local probe = require "raft.probe"
+local version = require "raft.upgrade.version"
+local workshop = require "spec.support.workshop"
+
+local SHARE = Project.SHARE
+local OPTIONAL = "local lib = pcall(require, 'lib')\n"
+
+describe("lua_modules", function()
+  local project
+  before_each(function()
+    project = Project.new()
+    project:put(SHARE .. "lib/init.lua", "return 'installed'")
+  end)
+  after_each(function() project:remove() end)
+
+  local function main(top, name)
+    return project:put(name or "main.lua",
+      workshop.around("return lib", top or "local lib = require 'lib'\n"))
+  end
+
+  -- Returns the machine's answer, or why it does not load.
+  local function answer(options)
+    local machine, message = probe.machine_open(options)
+    if not machine then
+      return message
+    end
+    local value = machine:apply { {} }[1].value
+    machine:close()
+    return value
+  end
+
+  it("gives way to a file beside the machine", function()
+    assert.equal("installed", answer { machine = main() })
+    project:put("lib.lua", "return 'own'")
+    assert.equal("own", answer { machine = main() })
+  end)
+
+  it("is found above the machine, within its repository", function()
+    local path = main(nil, "src/shop/main.lua")
+    assert.equal("installed", answer { machine = path })
+    project:put("src/.git", "")
+    assert.matches("'lib' is not beside", answer { machine = path })
+  end)
+
+  it("is stored in the version, also for members of 1.1.0", function()
+    local code = version.collect({ machine = main() }, { semantics = 5 })
+    local stored = version.decode(code)
+    assert.same({ 5, "return 'installed'", { lib = true } },
+      { stored.semantics, stored.sources.lib, stored.installed })
+  end)
+
+  it("changes nothing for a log without a version", function()
+    assert.is_false(answer { machine = main(OPTIONAL), unversioned = true })
+    assert.is_true(answer { machine = main(OPTIONAL) })
+    assert.equal("installed", answer { machine = main(), unversioned = true })
+  end)
+
+  it("is not searched without the sandbox", function()
+    assert.is_false(answer { machine = main(OPTIONAL), sandbox = false })
+  end)
+
+  it("replaces no standard library, as a file of the machine does", function()
+    local top = "local lib = require 'math' == math\n"
+    project:put(SHARE .. "math.lua", "return 1")
+    assert.is_true(answer { machine = main(top) })
+    project:put("math.lua", "return 1")
+    assert.is_false(answer { machine = main(top) })
+  end)
+
+  it("says why a module cannot be loaded", function()
+    project:put("lua_modules/lib/lua/" .. Project.LUA .. "/cjson.so", "")
+    project:put("lua_modules/share/lua/5.2/other.lua", "")
+    for name, why in pairs { cjson = "is a module in C",
+      ["cjson.safe"] = "is a module in C",
+      other = "is installed for Lua 5.2, .* %-%-lua%-version " .. Project.LUA,
+      dkjson = "is neither beside the machine nor in .*lua_modules; run" } do
+      assert.matches(why, answer { machine = main("require '" .. name .. "'") })
+    end
+  end)
+
+  it("names the line to add for a module that is required late", function()
+    local path = project:put("main.lua", workshop.around "require 'lib'")
+    assert.matches('at the top of the file of the machine: require "lib"$',
+      answer { machine = path })
+  end)
+
+  it("counts for the warning cache, but not for style or coverage #slow",
+  function()
+    local library = [[
+      local seen = {}
+      return function(key)
+        seen[key] = true
+        for _ in ipairs { 1, nil, 3 } do end
+        if key == 0 then
+          return undefined
+        end
+      end]]
+    local path = project:put("main.lua", [[
+      require "raft.atomic"
+      local S, lib = require("raft.service").new(), require "lib"
+      function S.command:run() lib "a" end
+      return S]])
+    local function lint()
+      local report = require("raft.lint").run { machine = path, commands = 50,
+        time = "5min" }
+      local kinds = {}
+      for _, warning in ipairs(report.warnings) do
+        kinds[warning.kind] = true
+      end
+      return { kinds, #report.coverage.files }
+    end
+    project:put(SHARE .. "lib.lua", library)
+    assert.same({ { cache = true }, 1 }, lint())
+    project:put("lib.lua", library)
+    assert.same({ { cache = true, undeclared = true, hole = true }, 2 },
+      lint())
+  end)
+end)
