@@ -277,8 +277,12 @@ function chainOf(peer, authorities) {
 }
 
 /** OpenSSL ends a chain at an intermediate only if that is marked as trusted.
+ *  A root needs no mark, and Bun cannot read one.
  *  @param {X509Certificate} authority */
 function asAnchor(authority) {
+  const isRoot = authority.subject === authority.issuer
+    && authority.verify(authority.publicKey);
+  if (isRoot) return authority.toString();
   const { raw, keyUsage } = authority, serverAuth = "1.3.6.1.5.5.7.3.1";
   if (keyUsage && !keyUsage.includes(serverAuth)) return authority.toString();
   const forServers = Buffer.from("300c300a06082b06010505070301", "hex");
@@ -671,10 +675,10 @@ class Members {
     let path = `${call.path}?timeout=${duration(timeout)}`;
     if (call.parameters) path += call.parameters;
     if (wait > 0) path += `&wait=${duration(wait)}`;
-    /** @type {any} a list is quicker than a map */
-    const headers = ["Host", address, "Content-Type", "application/json",
-      "Content-Length", String(Buffer.byteLength(body))];
-    if (key) headers.push("Idempotency-Key", `"${key}"`);
+    /** @type {Record<string, string>} tracing libraries would damage a list */
+    const headers = { "Host": address, "Content-Type": "application/json",
+      "Content-Length": String(Buffer.byteLength(body)) };
+    if (key) headers["Idempotency-Key"] = `"${key}"`;
     const request = http.request({ host: pool.host, port: pool.port, path,
       method: "POST", agent: pool, headers });
     return new Promise((settle) => {

@@ -369,7 +369,11 @@ class _Tls:
         raise ssl.SSLCertVerificationError(1, problem)
 
 
-_cached_tls = functools.lru_cache(16)(_Tls)
+@functools.lru_cache(16)
+def _cached_tls(path: Path, own: bytes, ca: bytes, crl: bytes,
+                _context_class: object) -> _Tls:
+    """gevent replaces the class, and earlier contexts then no longer work."""
+    return _Tls(path, own, ca, crl)
 
 
 def _read_tls(path: Path) -> _Tls:
@@ -386,7 +390,7 @@ def _read_tls(path: Path) -> _Tls:
         if b"BEGIN X509 CRL" not in crl:
             raise ssl.SSLError(1, f"{path.parent}: revoked.crl has no list")
     with _tls_guard:
-        return _cached_tls(path, own, ca, crl)
+        return _cached_tls(path, own, ca, crl, ssl.SSLContext)
 
 
 # ---- requests --------------------------------------------------------------
@@ -429,6 +433,7 @@ class _Link:
                  sock: socket.socket) -> None:
         self.address, self.peer, self.has_others = address, peer, has_others
         self.sock, self.pid = sock, os.getpid()
+        self.socket_class = socket.socket
         self.host = address.encode("idna").decode()
         with _guard:
             _inherited.add(self)
@@ -474,7 +479,8 @@ class _Link:
         raise OSError("cancelled")
 
     def is_usable(self) -> bool:
-        if self.pid == os.getpid():
+        # A socket from before gevent's patch would block all greenlets.
+        if self.pid == os.getpid() and self.socket_class is socket.socket:
             with contextlib.suppress(OSError):
                 self.sock.setblocking(False)
                 try:

@@ -6,9 +6,17 @@
 import { once } from "node:events";
 import fs from "node:fs";
 import https from "node:https";
+import nodeTls from "node:tls";
 import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
 
+// Bun ignores a certificate that is marked as trusted.
+const { createSecureContext } = nodeTls;
+const likeBun = (given) => createSecureContext({ ...given,
+  ca: given.ca?.filter((pem) => !pem.includes("TRUSTED CERTIFICATE")) });
+
 for (const tls of process.argv.slice(2)) {
+  nodeTls.createSecureContext =
+    tls.endsWith("_on_bun") ? likeBun : createSecureContext;
   const [cert, key] = ["crt", "key"]
     .map((ending) => fs.readFileSync(`${tls}/member.${ending}`));
   const server = https.createServer({ cert, key },

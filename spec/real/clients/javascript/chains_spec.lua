@@ -31,6 +31,7 @@ local CASES = {
   pss = { "denied", sends = "twin-member.crt twin.crt", lists = "twin" },
   rsa = { "trusted", sends = "twin-member.crt twin.crt", lists = "root-none" },
   other_signature = { "trusted", lists = "twin" },
+  root_on_bun = { "trusted" },
   cut_list = { "denied", lists = "cut" },
   future_authority = { "denied", ca = "future" },
   revoked_behind_expired = { "denied", lists = "root-issuer",

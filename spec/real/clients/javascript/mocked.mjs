@@ -88,6 +88,14 @@ const cases = {
     assert.equal(Buffer.from(seen[0].key, "latin1").toString(), "ü€");
   },
 
+  async traced() {
+    const { request } = http; // OpenTelemetry makes this copy
+    http.request = (given) =>
+      request({ ...given, headers: { ...given.headers } });
+    const client = await connect(({ key, answer }) => answer(key), 20000);
+    assert.equal(await client.propose(["add"], { key: "k" }), "k");
+  },
+
   async abandon() {
     const stop = new AbortController();
     const client = await connect(({ verb, answer }) =>

@@ -12,6 +12,7 @@ local CASES = {
   { "series", "shares a few key series among the calls of a process" },
   { "clock", "numbers keys by the clock, which tells its clones apart" },
   { "text", "sends a user's key in UTF-8" },
+  { "traced", "works while a tracing library copies its headers" },
   { "abandon", "abandons a series after an unknown outcome" },
   { "again", "takes a new key after a failure, and frees no result in doubt" },
   { "ticket", "repeats a waiting command from the attempt in doubt" },

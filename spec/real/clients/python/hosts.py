@@ -273,6 +273,25 @@ def handshake():
     in_child(lambda: not inside.is_set() and rows() == 0)
 
 
+def patched_socket():
+    client.propose(["set", NAME, 1])
+    socket.socket = type("Patched", (socket.socket,), {})
+    client.propose(["set", NAME, 2])
+    assert [type(link.sock) for link in client._members.idle] == [socket.socket]
+
+
+def patched_ssl():
+    """gevent does this after 'client' was made, under gunicorn --preload."""
+    class Patched(ssl.SSLContext):
+        minimum_version = verify_flags = 0  # their setters would recurse
+        verify_mode = None
+        wrap_socket = ssl.SSLContext.wrap_socket
+
+    del ssl.SSLContext.wrap_socket
+    ssl.SSLContext = Patched
+    client.propose(["set", NAME, 1])
+
+
 def forged_list():
     path = pathlib.Path(os.environ["LUARAFT_TLS"], "revoked.crl")
     rows()

@@ -18,6 +18,7 @@ local CASES = {
   { "cloned_series", "gives clones of a process different keys" },
   { "subclass", "serves a subclass that was written for 1.0.0" },
   { "late_import", "can be imported while the interpreter exits" },
+  { "patched_socket", "reuses no connection from before a patch by gevent" },
   { "own_series", "does not use its parent's keys" },
   { "taken_mutex", "works after a fork while a thread had its mutex" },
   { "inherited_blocks", "gives nothing back that its parent holds" },
@@ -39,6 +40,7 @@ local CASES = {
 
 local TLS_CASES = {
   { "handshake", "does not fork while OpenSSL works on a handshake" },
+  { "patched_ssl", "connects after gevent has replaced the class for TLS" },
   { "forged_list", "refuses a revocation list with a wrong signature" },
 }
 
