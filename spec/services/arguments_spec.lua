@@ -173,6 +173,15 @@ describe("a further argument", function()
     assert.is_false(rig:ask("lease.lives", id))
   end)
 
+  it("shortens no lease if it is a number below a millisecond", function()
+    for ttl, expected in pairs { [0.2] = S, [30] = S, [999] = S, [0] = 0,
+      [1000] = 1000, ["30us"] = 30 } do
+      local id = rig:run("lease.grant", "1s")
+      assert.is_true(rig:run("lease.renew", id, ttl))
+      assert.equal(expected, rig:ask("lease.get", id).ttl)
+    end
+  end)
+
   it("may come from a user's handler by accident", function()
     rig = Rig.new(ALL .. [[function S.command:forget(key)
       return self.command.delete(self, key:gsub(" ", ""))

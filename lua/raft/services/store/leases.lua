@@ -17,6 +17,8 @@ local leases = {
 
 -- A tick ends up to 1,000 leases, so each of them removes one key at once.
 local KEYS_AT_EXPIRY = 1
+-- A smaller bare number in a renewal was hardly meant as microseconds.
+local MILLISECOND = 1000
 
 local function lease_of(self, id)
   return service.map(self, leases.MAP)[service.text(id, "lease")]
@@ -73,13 +75,17 @@ function leases.renew(self, id, ttl)
      and not units.read(ttl, units.DURATIONS) then
     ttl = nil -- the argument is for a user's handler or guard
   end
+  local is_stray = type(ttl) == "number" and ttl > 0 and ttl < MILLISECOND
   ttl = ttl and service.duration(ttl)
   local lease = lease_of(self, id)
   if not lease then
     return false
   end
   local granted = lease.granted or lease.ttl
-  start(self, id, ttl or math.max(lease.ttl, granted), granted)
+  if not ttl or is_stray then
+    ttl = math.max(ttl or 0, lease.ttl, granted)
+  end
+  start(self, id, ttl, granted)
   return true
 end
 
