@@ -60,6 +60,9 @@ spec:
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
+          # Keep it equal to replicas. With fewer nodes a pod then stays
+          # Pending, and never shares a node with another member.
+          minDomains: 3
           whenUnsatisfiable: DoNotSchedule
           labelSelector:
             matchLabels: {app.kubernetes.io/name: luaraft}

@@ -16,6 +16,8 @@ assert (pod["metadata"]["labels"] == peers["spec"]["selector"]
         == members["spec"]["selector"]["matchLabels"])
 assert members["spec"]["serviceName"] == peers["metadata"]["name"]
 assert 2 * budget["spec"]["maxUnavailable"] < members["spec"]["replicas"]
+spread = pod["spec"]["topologySpreadConstraints"][0]
+assert spread["minDomains"] == members["spec"]["replicas"]
 ports = {port["name"]: port["containerPort"] for port in container["ports"]}
 probes = [container[kind + "Probe"]["httpGet"]
           for kind in ("startup", "liveness", "readiness")]
