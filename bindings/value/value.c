@@ -142,6 +142,7 @@ struct decoder {
   uint64_t elements; /* total element count declared by the containers so far */
   enum wire_value_type type; /* type of the value decoded last */
   bool keeps_floats;
+  struct binding_strings *strings;
 };
 
 static int decode_value (struct decoder *decoder, unsigned depth);
@@ -256,7 +257,12 @@ static int decode_value (struct decoder *decoder, unsigned depth) {
                         (unsigned long long)value.number);
     case WIRE_DOUBLE: return push_double (decoder, value.real);
     case WIRE_STRING:
-      lua_pushlstring (L, (const char *)value.data, value.count);
+      if (decoder->strings != NULL) {
+        decoder->strings->push (L, decoder->strings, (const char *)value.data,
+                                value.count);
+      } else {
+        lua_pushlstring (L, (const char *)value.data, value.count);
+      }
       return RAFT_OK;
     case WIRE_ARRAY:
     case WIRE_MAP: return decode_container (decoder, &value, depth);
@@ -264,10 +270,11 @@ static int decode_value (struct decoder *decoder, unsigned depth) {
   return RAFT_EMALFORMED;
 }
 
-static int decode_whole (lua_State *L, const uint8_t *data, size_t size,
-                         bool keeps_floats, struct raft_detail *detail) {
+int binding_value_restore (lua_State *L, const uint8_t *data, size_t size,
+                           bool keeps_floats, struct binding_strings *strings,
+                           struct raft_detail *detail) {
   struct decoder decoder
-    = { L, { data, size, 0 }, detail, 0, WIRE_NIL, keeps_floats };
+    = { L, { data, size, 0 }, detail, 0, WIRE_NIL, keeps_floats, strings };
   int top = lua_gettop (L);
   int status;
   luaL_checkstack (L, LEVEL_SLOTS, "value");
@@ -284,12 +291,7 @@ static int decode_whole (lua_State *L, const uint8_t *data, size_t size,
 
 int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
                           struct raft_detail *detail) {
-  return decode_whole (L, data, size, false, detail);
-}
-
-int binding_value_decode_floats (lua_State *L, const uint8_t *data, size_t size,
-                                 struct raft_detail *detail) {
-  return decode_whole (L, data, size, true, detail);
+  return binding_value_restore (L, data, size, false, NULL, detail);
 }
 
 /* ---- functions for Lua ------------------------------------------------- */

@@ -37,6 +37,12 @@ struct binding_compact {
                  struct raft_buffer *out);
 };
 
+/* Makes the strings of a decoded value, in place of lua_pushlstring. */
+struct binding_strings {
+  void (*push) (lua_State *L, struct binding_strings *self, const char *text,
+                size_t size);
+};
+
 RAFT_HIDDEN_BEGIN
 
 /* Adds the value 'null' and the functions 'map', 'encode' and 'decode' to the
@@ -84,9 +90,11 @@ void binding_value_explain (lua_State *L, int index,
 ** this Lua cannot represent exactly (RAFT_ENOT_REPRESENTABLE). */
 int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
                           struct raft_detail *detail);
-/* Like binding_value_decode, but a float stays a float even if it is whole. */
-int binding_value_decode_floats (lua_State *L, const uint8_t *data, size_t size,
-                                 struct raft_detail *detail);
+/* Like binding_value_decode, for a snapshot. With 'keeps_floats', a float stays
+** a float even if it is whole. 'strings' may be NULL. */
+int binding_value_restore (lua_State *L, const uint8_t *data, size_t size,
+                           bool keeps_floats, struct binding_strings *strings,
+                           struct raft_detail *detail);
 
 /* Pushes a userdata with an empty buffer and returns the buffer. Garbage
 ** collection of the userdata frees the buffer. */

@@ -7,6 +7,7 @@
 #include "bindings/machine/compact/value.h"
 #include "bindings/machine/encode/format.h"
 #include "bindings/machine/links/links.h"
+#include "bindings/machine/links/repeats.h"
 #include "bindings/value/value.h"
 
 struct decoder {
@@ -15,6 +16,7 @@ struct decoder {
   struct wire_cursor cursor;
   int shared; /* stack index of the shared tables that have ended, by number */
   int shared_count;
+  struct machine_repeats repeats;
   int link;   /* stack index of Links.link; then its object, then 'way' */
 };
 
@@ -55,13 +57,13 @@ void machine_links_unfold_image (lua_State *L, struct lua_machine *self) {
 }
 
 void machine_links_push_plain (lua_State *L, const struct lua_machine *self,
-                               struct wire_view bytes) {
+                               struct wire_view bytes,
+                               struct binding_strings *strings) {
   struct raft_detail detail;
   int status;
   detail.text[0] = '\0';
-  status = self->links.keeps_floats
-             ? binding_value_decode_floats (L, bytes.data, bytes.size, &detail)
-             : binding_value_decode (L, bytes.data, bytes.size, &detail);
+  status = binding_value_restore (L, bytes.data, bytes.size,
+                                  self->links.keeps_floats, strings, &detail);
   if (status != RAFT_OK) {
     refuse (L, detail.text);
   }
@@ -77,14 +79,15 @@ void machine_compact_decode (lua_State *L, struct machine_compact *shared,
   lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
   lua_getfield (L, -1, BINDING_COMPACT);
   lua_getfield (L, -1, "new");
-  machine_links_push_plain (L, shared->machine, table);
+  machine_links_push_plain (L, shared->machine, table, NULL);
   lua_call (L, 1, 1);
   lua_replace (L, -3);
   lua_pop (L, 1);
 }
 
 static void push_plain (struct decoder *decoder, struct wire_view bytes) {
-  machine_links_push_plain (decoder->L, decoder->self, bytes);
+  machine_links_push_plain (decoder->L, decoder->self, bytes,
+                            &decoder->repeats.strings);
 }
 
 /* Pushes the next value as a compact map. Returns false, and moves nothing, if
@@ -221,8 +224,10 @@ void machine_links_decode (lua_State *L, struct lua_machine *self) {
   machine_links_push_method (L, "link");
   lua_pushstring (L, !self->links.is_converting ? "restore"
                      : self->has_migrate ? "migrate" : "upgrade");
+  machine_repeats_begin (L, &decoder.repeats, &self->image);
   lua_pushvalue (L, pattern);
   decode (&decoder, 0);
+  machine_repeats_end (L, &decoder.repeats);
   check (&decoder, decoder.cursor.at == decoder.cursor.size);
   lua_replace (L, pattern);
   lua_settop (L, pattern);

@@ -17,6 +17,7 @@
 #include "bindings/machine/compact/value.h"
 #include "bindings/machine/encode/format.h"
 #include "bindings/machine/links/links.h"
+#include "bindings/machine/links/repeats.h"
 #include "bindings/machine/memory/collector.h"
 #include "bindings/value/value.h"
 
@@ -50,7 +51,10 @@ void machine_push_image (lua_State *L, struct lua_machine *self) {
     lua_pushcclosure (L, next_piece, 1);
   } else {
     struct wire_view value = { self->image.data + 1, self->image.size - 1 };
-    machine_links_push_plain (L, self, value);
+    struct machine_repeats repeats;
+    machine_repeats_begin (L, &repeats, &self->image);
+    machine_links_push_plain (L, self, value, &repeats.strings);
+    machine_repeats_end (L, &repeats);
   }
 }
 
@@ -65,7 +69,7 @@ static struct wire_view next_value (struct wire_cursor *cursor) {
 ** a compact map too. The result replaces the pattern. The bytes must satisfy
 ** machine_compact_can_decode. */
 static void decode (lua_State *L, struct machine_compact *shared,
-                    struct wire_view bytes) {
+                    struct wire_view bytes, struct binding_strings *strings) {
   struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
   struct wire_value head;
   int pattern = lua_gettop (L);
@@ -80,11 +84,11 @@ static void decode (lua_State *L, struct machine_compact *shared,
     for (uint32_t index = 1; index <= head.count; index++) {
       lua_pushinteger (L, index);
       if (head.type == WIRE_MAP) {
-        decode (L, shared, next_value (&cursor)); /* the key */
+        decode (L, shared, next_value (&cursor), strings); /* the key */
       }
       lua_pushvalue (L, -1);
       lua_rawget (L, pattern);
-      decode (L, shared, next_value (&cursor));
+      decode (L, shared, next_value (&cursor), strings);
       if (lua_isnil (L, -1)) {
         lua_pop (L, 1);
         binding_value_push_null (L);
@@ -92,7 +96,7 @@ static void decode (lua_State *L, struct machine_compact *shared,
       lua_rawset (L, -3);
     }
   } else {
-    machine_links_push_plain (L, shared->machine, bytes);
+    machine_links_push_plain (L, shared->machine, bytes, strings);
   }
   lua_replace (L, pattern);
 }
@@ -122,6 +126,7 @@ static void push_pattern (lua_State *L, struct lua_machine *self) {
 }
 
 void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
+  struct machine_repeats repeats;
   struct wire_view bytes;
   if (self->compact.bytes > 0) {
     machine_collect (L, self); /* frees the old instance's maps */
@@ -139,8 +144,10 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
     machine_push_image (L, self);
     return;
   }
+  machine_repeats_begin (L, &repeats, &self->image);
   push_pattern (L, self);
-  decode (L, &self->compact, bytes);
+  decode (L, &self->compact, bytes, &repeats.strings);
+  machine_repeats_end (L, &repeats);
 }
 
 void machine_body_restore (lua_State *L, struct machine_job *job) {

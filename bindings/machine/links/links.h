@@ -14,6 +14,7 @@
 #include "bindings/machine/encode/copy.h"
 #include "port/report.h"
 
+struct binding_strings;
 struct lua_machine;
 struct machine_compact;
 
@@ -65,9 +66,10 @@ int machine_links_encode (lua_State *L, struct lua_machine *self,
 
 /* ---- decode.c ---------------------------------------------------------- */
 
-/* Pushes a part of self->image that has no marks. */
+/* Pushes a part of self->image that has no marks. 'strings' may be NULL. */
 void machine_links_push_plain (lua_State *L, const struct lua_machine *self,
-                               struct wire_view bytes);
+                               struct wire_view bytes,
+                               struct binding_strings *strings);
 /* Pushes a compact map for a table that machine_compact_can_decode accepts. */
 void machine_compact_decode (lua_State *L, struct machine_compact *shared,
                              struct wire_view table);

@@ -301,7 +301,7 @@ static void begin_links (lua_State *L, const struct machine_upgrade *upgrade) {
     lua_pushlstring (L, (const char *)graph.data, graph.size);
     lua_pushinteger (L, (lua_Integer)upgrade->from->semantics);
     if (wire_cursor_value (&cursor, &places) == RAFT_OK) {
-      machine_links_push_plain (L, upgrade->to, places);
+      machine_links_push_plain (L, upgrade->to, places, NULL);
     } else {
       lua_pushnil (L);
     }
