@@ -23,20 +23,22 @@
 
 /* Enough for several texts of the library. Further ones are not kept. */
 #define CHUNKS_MAX 512
-#define USERS_CHUNKS_MAX (CHUNKS_MAX / 2) /* users' files leave the rest free */
 #define SOURCE_BYTES_MAX (64 * 1024)
+/* Rewritten files. Enough for several versions of RAFT_VERSION_BYTES. */
+#define RECENT_MAX 1024
+#define RECENT_BYTES_MAX (32 * 1024 * 1024)
 
 struct source {
   const char *name, *text;
   size_t size;
   const char *package_path; /* of the rewriter; NULL: the source is compiled */
-  bool is_installed;        /* it is one of our modules, whatever its name */
+  lua_Integer revision;     /* of the sandbox, for the rewriter */
 };
 
 struct chunk {
   struct raft_buffer bytes; /* the text, the name with its 0, the result */
   size_t name_at, code_at;
-  bool is_rewritten;
+  lua_Integer revision;
 };
 
 /* Each element is set once, so neither threads nor forks need a lock. */
@@ -71,7 +73,8 @@ static int run_rewriter (lua_State *L) {
   lua_call (L, 1, 1);
   lua_getfield (L, -1, "source");
   lua_pushlstring (L, job->source->text, job->source->size);
-  lua_call (L, 1, 1);
+  lua_pushinteger (L, job->source->revision);
+  lua_call (L, 2, 1);
   text = lua_tolstring (L, -1, &size);
   if (raft_buffer_append (job->out, text, size) != RAFT_OK) {
     return lua_error (L);
@@ -120,7 +123,7 @@ static struct chunk *new_chunk (const struct source *source) {
     return NULL;
   }
   raft_buffer_init (&chunk->bytes, &raft_memory_plain);
-  chunk->is_rewritten = source->package_path != NULL;
+  chunk->revision = source->revision;
   chunk->name_at = source->size;
   chunk->code_at = source->size + name_size;
   if (raft_buffer_append (&chunk->bytes, source->text, source->size) != RAFT_OK
@@ -134,19 +137,16 @@ static struct chunk *new_chunk (const struct source *source) {
 
 static bool is_of (const struct chunk *chunk, const struct source *source) {
   const char *bytes = (const char *)chunk->bytes.data;
-  return chunk->name_at == source->size
-         && chunk->is_rewritten == (source->package_path != NULL)
+  return chunk->name_at == source->size && chunk->revision == source->revision
          && strcmp (bytes + chunk->name_at, source->name) == 0
          && memcmp (bytes, source->text, source->size) == 0;
 }
 
 static const struct chunk *chunk_of (const struct source *source) {
-  bool is_ours
-    = source->is_installed || strncmp (source->name, "@raft/", 6) == 0;
   if (atomic_load (&compiled_chunks[0]) == NULL) {
     real_keep_module_loaded (); /* unloading it would leak the chunks */
   }
-  for (size_t at = 0; at < (is_ours ? CHUNKS_MAX : USERS_CHUNKS_MAX); at++) {
+  for (size_t at = 0; at < CHUNKS_MAX; at++) {
     struct chunk *found = atomic_load (&compiled_chunks[at]);
     if (found == NULL) {
       struct chunk *made = new_chunk (source);
@@ -191,7 +191,7 @@ static bool read_chunk (const char *path, const char *name,
   }
   text = malloc (SOURCE_BYTES_MAX);
   if (text != NULL) {
-    struct source source = { .name = name, .text = text, .is_installed = true };
+    struct source source = { .name = name, .text = text };
     source.size = fread (text, 1, SOURCE_BYTES_MAX, file);
     *chunk = feof (file) ? bytecode_of (&source) : NULL;
   }
@@ -250,23 +250,75 @@ int machine_compiled (lua_State *L) {
   return 1;
 }
 
+/* ---- rewritten files --------------------------------------------------- */
+
+/* The least recently used file comes first. No thread waits for the flag, which
+** a fork may leave set for ever: a thread that finds it set skips the cache. */
+static struct {
+  atomic_flag is_busy;
+  struct chunk *chunks[RECENT_MAX];
+  size_t count, bytes;
+} recent = { .is_busy = ATOMIC_FLAG_INIT };
+
+static struct chunk *remove_recent (size_t at) {
+  struct chunk *chunk = recent.chunks[at];
+  recent.count--;
+  recent.bytes -= chunk->bytes.size;
+  memmove (recent.chunks + at, recent.chunks + at + 1,
+           (recent.count - at) * sizeof (struct chunk *));
+  return chunk;
+}
+
+/* The caller owns the result, which may be NULL. */
+static struct chunk *take_rewritten (const struct source *source) {
+  struct chunk *chunk = NULL;
+  if (!atomic_flag_test_and_set (&recent.is_busy)) {
+    for (size_t at = recent.count; at > 0 && chunk == NULL; at--) {
+      if (is_of (recent.chunks[at - 1], source)) {
+        chunk = remove_recent (at - 1);
+      }
+    }
+    atomic_flag_clear (&recent.is_busy);
+  }
+  return chunk != NULL ? chunk : new_chunk (source);
+}
+
+static void keep_rewritten (struct chunk *chunk) {
+  if (atomic_flag_test_and_set (&recent.is_busy)) {
+    free_chunk (chunk);
+    return;
+  }
+  if (recent.count == 0) {
+    real_keep_module_loaded ();
+  }
+  while (recent.count == RECENT_MAX || recent.bytes > RECENT_BYTES_MAX) {
+    free_chunk (remove_recent (0));
+  }
+  recent.chunks[recent.count++] = chunk;
+  recent.bytes += chunk->bytes.size;
+  atomic_flag_clear (&recent.is_busy);
+}
+
 int machine_rewritten (lua_State *L) {
   struct source source = { .name = luaL_checkstring (L, 2),
-                           .package_path = luaL_checkstring (L, 3) };
+                           .package_path = luaL_checkstring (L, 3),
+                           .revision = luaL_checkinteger (L, 4) };
   struct raft_buffer *text = binding_buffer_push (L);
-  const struct chunk *chunk;
+  struct chunk *chunk;
+  int status;
   source.text = luaL_checklstring (L, 1, &source.size);
-  if (source.text[0] == LUA_SIGNATURE[0]) {
+  chunk = source.text[0] != LUA_SIGNATURE[0] ? take_rewritten (&source) : NULL;
+  if (chunk == NULL) {
     return 0;
   }
-  chunk = source.size <= SOURCE_BYTES_MAX ? chunk_of (&source) : NULL;
-  if (chunk != NULL) {
-    lua_pushlstring (L, (const char *)chunk->bytes.data + chunk->code_at,
-                     chunk->bytes.size - chunk->code_at);
-  } else if (append_code (&source, text)) {
-    lua_pushlstring (L, (const char *)text->data, text->size);
-  } else {
+  /* A copy, because an error of lua_pushlstring would leak the chunk. */
+  status = raft_buffer_append (text, chunk->bytes.data + chunk->code_at,
+                               chunk->bytes.size - chunk->code_at);
+  keep_rewritten (chunk);
+  if (status != RAFT_OK) {
     return 0;
   }
+  lua_pushlstring (L, (const char *)text->data, text->size);
+  raft_buffer_free (text);
   return 1;
 }

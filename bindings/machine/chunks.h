@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** chunks.h - compiles each of luaraft's own Lua files once in a process, and
-** rewrites each file of an atomic machine once.
+** caches the rewritten files of atomic machines.
 **
 ** A simulation opens thousands of machines, and each loads the sandbox and the
 ** service library. The bytecode stays in memory: it is never stored or sent. */
@@ -21,8 +21,9 @@ void machine_push_searcher (lua_State *L);
 /* The Lua function compiled (source, name, env) -> function. It returns nothing
 ** if the caller must compile the source itself, as after a syntax error. */
 int machine_compiled (lua_State *L);
-/* The Lua function rewritten (source, name, package_path) -> the source for an
-** atomic machine. It returns nothing if the caller must rewrite the source. */
+/* The Lua function rewritten (source, name, package_path, revision) -> the
+** source for an atomic machine. It returns nothing if the caller must rewrite
+** the source. */
 int machine_rewritten (lua_State *L);
 
 RAFT_HIDDEN_END

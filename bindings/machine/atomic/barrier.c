@@ -12,7 +12,6 @@
 
 #include <string.h>
 
-#include "base/panic.h"
 #include "bindings/machine/atomic/atomic.h"
 #include "bindings/machine/inside.h"
 
@@ -33,7 +32,9 @@ static void on_upvalue (lua_State *L, struct lua_machine *self) {
   (void)lua_getinfo (L, "f", &caller);
   do {
     name = lua_getupvalue (L, 3, ++number);
-    raft_assert (name != NULL);
+    if (name == NULL) {
+      return; /* revision 5 takes the local 'arg' of Lua 5.1 for an upvalue */
+    }
     lua_pop (L, 1);
   } while (strcmp (name, wanted) != 0);
   lua_pushinteger (L, number);

@@ -113,13 +113,13 @@ local function replace_compile(loader, in_c)
     if name == UNCOUNTED then
       return compile_file(source, name)
     end
-    local text = host.rewritten(source, name, loader.templates)
+    local text = host.rewritten(source, name, loader.templates, host.semantics)
     if not text then
       local chunk, message = compile(source, name, env)
       if not chunk then
         return nil, message
       end
-      text = rewrite.source(source)
+      text = rewrite.source(source, host.semantics)
     end
     return bind(in_c, env, compile_file(text, name))
   end
@@ -141,14 +141,15 @@ local function compile_text(source, name, env)
 end
 
 -- The sandbox's load is frozen, and compiles with guard.compile.
-local function replace_load(in_c)
+local function replace_load(in_c, revision)
   rawset(guard, "compile", function(source, name, env)
     in_c.take(LOAD_STEPS + LOAD_STEPS_PER_BYTE * #source)
     local chunk, message = compile_text(source, name, env)
     if not chunk then
       return nil, message
     end
-    return bind(in_c, env, compile_text(rewrite.source(source), name, env))
+    local text = rewrite.source(source, revision)
+    return bind(in_c, env, compile_text(text, name, env))
   end)
 end
 
@@ -198,7 +199,7 @@ function atomic.install(loader)
   replace_functions(made, in_c)
   replace_coroutines(made.content[made.globals.coroutine], in_c)
   replace_compile(loader, in_c)
-  replace_load(in_c)
+  replace_load(in_c, loader.host.semantics)
   loader.loaded["raft.atomic"] = new_module(loader, in_c)
   made.content[made.globals.raft].atomic = loader.loaded["raft.atomic"]
   loader.start_units = in_c.start

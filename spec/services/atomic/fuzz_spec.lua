@@ -7,6 +7,7 @@ local input = require "raft.support.input"
 local parser = require "raft.machine.syntax.parser"
 local programs = require "spec.services.atomic.programs"
 local rewrite = require "raft.machine.atomic.rewrite"
+local semantics = require "raft.machine.semantics"
 local shell = require "raft.support.shell"
 local tokens = require "raft.machine.tokens"
 
@@ -18,7 +19,7 @@ local function lines_of(text)
 end
 
 local function check_rewritten(text, label)
-  local rewritten = rewrite.source(text)
+  local rewritten = rewrite.source(text, semantics.NEWEST)
   assert.is_nil(select(2, compile(rewritten)) or nil, label)
   assert.equal(lines_of(text .. "\n"), lines_of(rewritten), label)
 end

@@ -96,10 +96,48 @@ describe("an atomic machine has Lua's own result for", function()
     "return type(load 'return _atomic' ())", "return select(2, load 'x = ')",
     "local n = 1 local function g() n = 2 return 7 end self.held[n] = g()"
       .. " return self.held",
+    "local s = 1 .. 'a'\n(rawset)(self, 's', s) return self.s",
+    "self.s = 1 .. 'a'\n(self).t = { self.s } return self.t",
+    "repeat until 1 .. 2\n(rawset)(self, 's', 1) return self.s",
+    "return load 'local s = 1 .. 2 (type)(s) return s' ()",
+    "local arg local function f(...) arg = { ... } return arg end return f(1)",
+    "arg = 1", "return load('return arg', '=', 't', { arg = 1 })()",
   } do
     it(body, function()
       assert.same(result_of(body, "local up "),
         (result_of(body, 'require "raft.atomic" local up ')))
     end)
   end
+end)
+
+describe("the rewriting of a stored version", function()
+  local function stored(semantics, body, top)
+    return Rig.of(assert(core.machine_open({ unversioned = true },
+      version.encode { name = "main.lua", sandbox = true, atomic = 10000,
+        semantics = semantics, sources = { [""] = workshop.around(body, top) },
+      }, 1)))
+  end
+
+  it("follows its revision, also if the text is cached", function()
+    local body = "local s = 1 .. 'a' (type)(s) return s"
+    for _, text in ipairs { body, ("return load(%q)()"):format(body) } do
+      assert.equal("1a", (stored(6, text):run()))
+      assert.matches("to call a string", (select(2, stored(5, text):run())))
+    end
+  end)
+
+  it("survives the local 'arg' of Lua 5.1 under revision 5", function()
+    assert.same({ 1 }, (stored(5, "return f(1)",
+      "local arg local function f(...) arg = { ... } return arg end "):run()))
+  end)
+
+  it("rolls back the local 'arg' of Lua 5.1", function()
+    local rig = stored(6, "return swap(command[1])", ([[
+      local swap = (function(%s) arg = 1 return function(new)
+        if new then arg = new error "no" end return arg end end)()
+    ]]):format(_VERSION == "Lua 5.1" and not rawget(_G, "jit") and "..."
+      or "arg"))
+    assert.is_nil((rig:run(2)))
+    assert.equal(1, (rig:run()))
+  end)
 end)

@@ -22,6 +22,7 @@ local concat, insert = table.concat, table.insert
 
 local HAS_ENV = _VERSION ~= "Lua 5.1" -- globals are fields of _ENV
 local IS_LUAJIT = rawget(_G, "jit") ~= nil
+local HAS_ARG = not HAS_ENV and not IS_LUAJIT -- '...' declares a local 'arg'
 -- For a new table or function. If they were free, a loop that chains them would
 -- run out of memory before it runs out of steps.
 local OBJECT_STEPS = 4
@@ -187,6 +188,24 @@ end
 
 -- ---- files ------------------------------------------------------------------
 
+-- A statement that begins with "(" would call the result of B(s .. "text").
+local function separate_statements(draft, joins)
+  for _, joined in ipairs(joins) do
+    if draft.tokens[joined.last + 1].kind == "(" then
+      prepend(draft, joined.last + 1, ";")
+    end
+  end
+end
+
+-- The function around the file has a local 'arg', which hides the global one.
+local function reveal_global_arg(draft, names)
+  for _, node in ipairs(names) do
+    if node.name == "arg" and node.scope == "global" then
+      draft.texts[node.first] = draft.globals .. ".arg"
+    end
+  end
+end
+
 local function join(draft, source)
   local pieces, at = {}, 1
   for i, token in ipairs(draft.tokens) do
@@ -199,15 +218,20 @@ end
 --- Returns the source of a chunk that takes the barrier and the table of the
 --- globals, and returns the function that 'source' compiles to.
 ---@param source string it must compile
+---@param revision integer of the sandbox
 ---@return string
-function rewrite.source(source)
-  local syntax, barrier = parser.parse(source), unused_name(source)
+function rewrite.source(source, revision)
+  local has_arg = HAS_ARG and revision >= 6
+  local syntax, barrier = parser.parse(source, has_arg), unused_name(source)
   ---@type raft.atomic.Draft
   local draft = { tokens = syntax.tokens, texts = {}, barrier = barrier,
     globals = HAS_ENV and "_ENV" or barrier .. "_globals" }
   local step = barrier .. "();"
   for i, token in ipairs(draft.tokens) do
     draft.texts[i] = sub(source, token.first, token.last)
+  end
+  if has_arg then
+    reveal_global_arg(draft, syntax.names)
   end
   for _, at in ipairs(syntax.bodies) do
     append(draft, at, step)
@@ -225,6 +249,9 @@ function rewrite.source(source)
   for _, maker in ipairs(syntax.makers) do
     prepend(draft, maker.first, format("%s(true,%d);", barrier,
       OBJECT_STEPS * maker.objects + maker.fields))
+  end
+  if revision >= 6 then
+    separate_statements(draft, syntax.joins)
   end
   -- Lua 5.1 gives a function the table 'arg' unless that function uses '...'.
   return format("local %s,%s=... return function(...) do local _=... end %s",

@@ -63,6 +63,7 @@ local set_of = require("raft.support.list").set_of
 
 ---@class raft.syntax.Parser: raft.syntax.Syntax
 ---@field at integer
+---@field has_arg boolean? see parser.parse
 ---@field scope table variables by name; its element 1 is the outer scope
 ---@field depth integer of functions
 ---@field within raft.syntax.Function?
@@ -113,7 +114,7 @@ function Parser:find(name)
 end
 
 function Parser:declare(name)
-  self.scope[name] = { depth = self.depth }
+  self.scope[name] = { depth = self.depth, at = self.at - 1 }
   return { kind = "name", name = name, variable = self.scope[name] }
 end
 
@@ -224,12 +225,14 @@ function Parser:function_body(is_method, line)
   self.depth = self.depth + 1
   self.maker.objects = self.maker.objects + 1
   if is_method then
-    self:declare "self"
+    self:declare("self").variable.is_parameter = true
   end
   self:expect "("
   while not self:accept ")" do
-    if not (self:accept "," or self:accept "...") then
-      self:declare(self:expect("name").text)
+    if self.has_arg and self:accept "..." then
+      self:declare "arg"
+    elseif not (self:accept "," or self:accept "...") then
+      self:declare(self:expect("name").text).variable.is_parameter = true
     end
   end
   self:begin_body()

@@ -200,11 +200,13 @@ end
 
 --- Raises an error if the file has syntax of a newer Lua.
 ---@param text string Lua source
+---@param has_arg boolean? '...' declares the local 'arg', as in Lua 5.1
 ---@return raft.syntax.Syntax
-function parser.parse(text)
+function parser.parse(text, has_arg)
   local self = setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
     depth = 0, names = {}, calls = {}, assignments = {}, writes = {},
     bodies = {}, jumps = {}, joins = {}, makers = {}, spans = {} }, Parser)
+  self.has_arg = has_arg
   self:statements()
   self:expect "eof"
   return self
