@@ -245,7 +245,10 @@ function lint.run(given)
     drive.watchers:note(slips.find(drive.handles[1]))
   end
   local searched = ran and maybe_search(drive, given) or nil
-  local warned, raised = drive.watchers:conclude(drive.finding)
+  local warned, raised, guesses = drive.watchers:conclude(drive.finding)
+  for _, remark in ipairs(guesses) do
+    remarks[#remarks + 1] = remark
+  end
   drive:close()
   commands:close()
   if not ran then

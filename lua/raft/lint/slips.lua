@@ -141,6 +141,52 @@ local function check_copies(syntax, warn)
   end
 end
 
+-- ---- powers -----------------------------------------------------------------
+
+local function integer_of(token)
+  local number = tonumber(token.source or "")
+  return number and number % 1 == 0 and number
+end
+
+-- Returns whether the operand at list[at] shows a fraction or a division.
+local function has_fraction(list, at)
+  local depth = 0
+  repeat
+    local token = list[at]
+    if token.kind == "/" or token.source and not integer_of(token) then
+      return true
+    elseif token.kind == "(" then
+      depth = depth + 1
+    elseif token.kind == ")" then
+      depth = depth - 1
+    end
+    at = at + 1
+  until depth == 0 and token.kind ~= "-"
+  return false
+end
+
+-- Hosts agree on a power that needs no rounding. list[at] is the operator.
+local function is_exact(list, at)
+  local base, exponent = integer_of(list[at - 1]), integer_of(list[at + 1])
+  if base == 2 then
+    return not has_fraction(list, at + 1)
+  end
+  return base and exponent and base ^ exponent <= 2 ^ 53
+    and list[at + 2].kind ~= "^"
+end
+
+local function check_powers(list, warn)
+  local last_line
+  for at, token in ipairs(list) do
+    if token.kind == "^" and token.line ~= last_line and not is_exact(list, at)
+    then
+      last_line = token.line
+      warn("power", token.line, "x ^ y may be rounded differently on another"
+        .. " processor or C library; multiply in a loop, or use math.sqrt")
+    end
+  end
+end
+
 -- ---- all files --------------------------------------------------------------
 
 -- Returns the user's files, whether the machine is a service, and the files
@@ -169,12 +215,13 @@ function slips.find(handle)
   for _, file in ipairs(files) do
     local function warn(kind, line, text)
       notes[#notes + 1] = { kind = kind, text = text, file = file.name,
-        line = line, count = 0,
+        line = line, count = 0, is_guess = kind == "power",
         key = ("%s %s:%d %s"):format(kind, file.name, line, text) }
     end
     check_globals(file.syntax, warn)
     check_colons(file.syntax, methods, warn)
     check_copies(file.syntax, warn)
+    check_powers(file.syntax.tokens, warn)
   end
   for _, file in ipairs(unread) do
     notes[#notes + 1] = { kind = "unwatched", file = file.name, line = 1,

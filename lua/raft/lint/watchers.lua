@@ -46,6 +46,7 @@ end
 ---@param finding table? has ended the tests before all handlers had a chance
 ---@return raft.Warning[]
 ---@return integer raised the first instance's commands with a Lua error
+---@return { place: string, text: string }[] remarks
 function Watchers:conclude(finding)
   local notes, raised = {}, 0
   for i, handle in ipairs(self.handles) do
@@ -57,11 +58,11 @@ function Watchers:conclude(finding)
   end
   warnings.merge(notes, self.notes)
   if not finding then
-    return warnings.of_all(notes, true), raised
+    return warnings.of_all(notes, true), raised, warnings.remarks(notes)
   elseif finding.kind == "diverges" then
     warnings.blame_suspects(notes)
   end
-  return warnings.of(notes), raised
+  return warnings.of(notes), raised, warnings.remarks(notes)
 end
 
 return Watchers

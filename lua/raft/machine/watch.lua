@@ -57,6 +57,7 @@ local LIBRARY = "raft/service/"
 ---@field subject string? tells apart warnings of one kind at one line
 ---@field is_anywhere boolean? it is the same warning at any line
 ---@field is_once boolean? it describes a state, so it is not counted
+---@field is_guess boolean? correct code can cause it, so it is only a remark
 
 ---@class raft.watch.Watcher
 ---@field host table the functions of bindings/machine/host.c and watcher.c
@@ -115,6 +116,9 @@ function Watcher:warn(warning)
       warning.subject or "") }
   if warning.is_anywhere then
     record.key = warning.kind .. " " .. warning.subject
+  end
+  if warning.is_guess then
+    record.key, record.is_guess = "guess " .. record.key, true
   end
   if call.kind == "command" or call.kind == "tick" then
     record.index = call.index

@@ -5,7 +5,8 @@
 --
 -- A note is a warning, or has the kind "calls" and counts the calls of one
 -- handler that ended in one way, or is a "suspect" (watch/variables.lua). Notes
--- are plain values, so that worker processes can send them as JSON.
+-- are plain values, so that worker processes can send them as JSON. A warning
+-- with 'is_guess' is only a remark, which fails no test.
 
 local printable = require "raft.support.printable"
 local stderr = require "raft.support.warnings"
@@ -71,10 +72,24 @@ end
 function warnings.of(notes)
   local list = {}
   for _, note in ipairs(notes) do
-    if not NO_WARNINGS[note.kind] then
+    if not NO_WARNINGS[note.kind] and not note.is_guess then
       local warning = printable_copy(note)
       warning.count = math.max(note.count, 1) -- 0: it is about a state
       list[#list + 1] = warning
+    end
+  end
+  return list
+end
+
+--- Returns the remarks among some notes.
+---@param notes table[]
+---@return { place: string, text: string }[]
+function warnings.remarks(notes)
+  local list = {}
+  for _, note in ipairs(notes) do
+    if note.is_guess then
+      local place = ("%s:%d"):format(note.file or "?", note.line or 0)
+      list[#list + 1] = printable_copy { place = place, text = note.text }
     end
   end
   return list
@@ -87,6 +102,8 @@ function warnings.blame_suspects(notes)
   for _, note in ipairs(notes) do
     if note.kind == "suspect" then
       note.kind, note.key = "variable", "blamed " .. note.key
+    elseif note.kind == "hole" and note.is_guess then
+      note.is_guess, note.key = nil, "blamed " .. note.key
     end
   end
 end
@@ -299,6 +316,14 @@ end
 ---@param list raft.Warning[]
 function warnings.write(list)
   each_shown(list, stderr.once)
+end
+
+--- Like warnings.write, for the remarks among some notes.
+---@param notes table[]
+function warnings.write_remarks(notes)
+  for _, remark in ipairs(warnings.remarks(notes)) do
+    stderr.once(remark.place .. ": " .. remark.text, nil, "remark")
+  end
 end
 
 --- Describes the failure of a run that has more warnings than it may have.

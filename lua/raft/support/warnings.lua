@@ -13,10 +13,12 @@ local is_muted = false
 --- Writes a warning, unless this process has written the same one before.
 ---@param text string
 ---@param details string? further lines, which are printable
-function warnings.once(text, details)
+---@param label string? default "warning"
+function warnings.once(text, details, label)
   if not is_muted and not is_written[text] then
     is_written[text] = true
-    io.stderr:write("warning: ", printable.line(text), "\n", details or "")
+    io.stderr:write(label or "warning", ": ", printable.line(text), "\n",
+      details or "")
   end
 end
 

@@ -72,6 +72,11 @@ function Findings:mistakes(failure)
     end
     self.counts[warning.key] = warning.count
   end
+  for _, note in ipairs(notes) do
+    if note.is_guess and not self.is_allowed[note.kind] then
+      warnings.write_remarks { note }
+    end
+  end
   if texts[1] then
     return table.concat(texts, "\n")
   end

@@ -37,7 +37,8 @@ end
 local LOST = {
   { "a.frozen = true", "copy.frozen" },
   { "a.n = nil", "copy.n" },
-  { "a.n = a.n + 1 return a.n", "copy.n" },
+  { "a.n = a.n + 1", "copy.n" },
+  { "if a and a.n > 0 then a.n = 0 end", "copy.n" },
   { 'table.insert(a.tags, "y")', "copy.tags[2]" },
   { "a.tags[1] = nil", "copy.tags[1]" },
   { "a.n = 2 return a.tags", "copy.n" },
@@ -45,6 +46,17 @@ local LOST = {
   { "a.n = 2 self.map.a = find(self)", "copy.n" },
   { "for _, one in pairs(self.map) do one.n = 2 end", "copy.n" },
   { 'self:after("1s", "lose")', "copy.n" },
+}
+
+-- The command may have changed its copy only to compute something.
+local SCRATCH = {
+  "a.n = a.n + 1 return a.n",
+  "a.tags[2] = 'a' table.sort(a.tags) self.least = a.tags[1]",
+  "self.last = table.remove(a.tags)",
+  "local function f(r) r.n = 2 return r.n end self.n = f(a)",
+  "while a.n < 3 do self.n = a.n a.n = a.n + 1 end",
+  "local all = { a } a.n = 2 return all[1].n",
+  "local function f() return a.n end a.n = 2 return f()",
 }
 
 local KEPT = {
@@ -84,7 +96,7 @@ for _, head in ipairs { "", 'require "raft.atomic" ' } do
       assert(result.status == "ok" or result.value:find "^refused")
       machine:wait()
       assert.equal("ok", (machine.handle:query({ "look" }, { index = 3 })))
-      return losses(machine.handle)
+      return losses(machine.handle), machine:remarks()
     end
 
     for _, case in ipairs(LOST) do
@@ -95,9 +107,17 @@ for _, head in ipairs { "", 'require "raft.atomic" ' } do
       end)
     end
 
+    for _, body in ipairs(SCRATCH) do
+      it("gets only a remark after " .. body, function ()
+        local found, remarks = losses_of(body)
+        assert.same({}, found)
+        assert.matches("never stored the copy", remarks[1].text)
+      end)
+    end
+
     for _, body in ipairs(KEPT) do
       it("is no mistake in " .. body, function ()
-        assert.same({}, losses_of(body))
+        assert.same({ {}, {} }, { losses_of(body) })
       end)
     end
 
@@ -140,6 +160,20 @@ describe("the search for lost writes", function ()
     assert.equal(unwatched.machine:status().instructions,
       machine.handle:status().instructions)
     assert.equal(1, losses(machine.handle)[1].count)
+  end)
+
+  it("lets a strict lint pass with remarks #slow", function ()
+    local path = workshop.write(watched.service [[
+      function S:init() self.bids = service.compact { tea = { 3, 1, 2 } } end
+      local function median(list) table.sort(list) return list[2] end
+      function S.command:settle() return median(self.bids.tea) ^ 3 end
+      function S.commands() return { "settle" } end]])
+    local report = require("raft.lint").run { machine = path, strict = true,
+      commands = 20 }
+    os.remove(path)
+    assert.is_true(report.ok)
+    assert.matches("never stored", report.remarks[#report.remarks - 1].text)
+    assert.matches("^x ^ y", report.remarks[#report.remarks].text)
   end)
 
   it("fails only a strict unit test", function ()

@@ -4,7 +4,7 @@
 
 local watched = require "spec.lua.watch.watched"
 
--- Returns the warnings about a command that follows the making of a hole.
+-- Returns the warnings and remarks about a command after a hole was made.
 local function warnings_of(body)
   local machine = watched.open(watched.service([[
     local Sized = require("raft.service").class("Sized", { __len = type })
@@ -15,7 +15,7 @@ local function warnings_of(body)
       ]] .. body .. "\nend"), { instructions = 1000000 })
   machine:propose "leave"
   assert.equal("ok", machine:propose("use", "a").status)
-  return machine:lines()
+  return machine:lines(), machine:remarks()
 end
 
 describe("a list of the state with a hole", function()
@@ -31,6 +31,17 @@ describe("a list of the state with a hole", function()
     end)
   end
 
+  for _, body in ipairs { "if not id then return #seats end",
+    "return id or #seats", "return not id and #seats",
+    "for _ = 1, 0 do unpack(seats) end", "seats[2] = 2 return #seats",
+    "repeat seats = {} until #seats" } do
+    it("gets only a remark at: " .. body, function()
+      local lines, remarks = warnings_of(body)
+      assert.same({}, lines)
+      assert.matches("may get state.rooms.a", remarks[1].text)
+    end)
+  end
+
   it("is reported at table.insert", function()
     assert.matches("^6: table.insert got a list with a nil",
       warnings_of("table.insert(seats, 4)")[1])
@@ -40,13 +51,13 @@ describe("a list of the state with a hole", function()
     "return '#seats'", "table.unpack(seats, 1, 3)", "return #self.rooms",
     "return table.concat(seats, ' ', 1, 1)",
     "seats.aa = {}\nreturn #seats[id .. id]",
-    "local function sort(seats) end",
+    "local function sort(seats) end", "local function f() return #seats end",
     "local function sort() end\nsort(seats)",
     "local maps = { concat = next }\nmaps.concat(seats)",
     "setmetatable(seats, Sized)\nreturn #seats",
     "for i = 1, #self.whole do self.whole[i] = nil end" } do
     it("is harmless at: " .. body, function()
-      assert.same({}, warnings_of(body))
+      assert.same({ {}, {} }, { warnings_of(body) })
     end)
   end
 end)

@@ -67,6 +67,14 @@ describe("lint", function()
     assert.equal("unwatched", kinds_of "return key")
   end)
 
+  it("remarks on a power that may need rounding", function()
+    for _, power in ipairs { "key ^ 3", "10 ^ key", "10 ^ -2", "10 ^ 23",
+      "1.1 ^ 2", "2 ^ 0.5", "2 ^ -(key / 7)", "key ^ 2 + key ^ 3" } do
+      assert.equal("power", kinds_of("return " .. power), power)
+    end
+    assert.equal("", kinds_of "return 10 ^ 6, 2 ^ 64, 2 ^ (key - 1) / 3, '^'")
+  end)
+
   it("knows a method from a function", function()
     local method = "function S:help() end"
     assert.equal("colon", kinds_of("self.help(key)", method))

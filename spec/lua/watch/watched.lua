@@ -42,6 +42,10 @@ function Watched:warnings()
   return warnings.of(self.handle:notes())
 end
 
+function Watched:remarks()
+  return warnings.remarks(self.handle:notes())
+end
+
 --- Returns each warning as "LINE: text xCOUNT".
 function Watched:lines()
   local lines = {}

@@ -7,8 +7,12 @@
 -- around the field is in the answer, in the plain state, or among the values
 -- written to compact maps, which include the events. Tables are known
 -- by their contents, because most of these are copies again.
+--
+-- No hook sees whether the call has read its change, as in a sorted scratch
+-- copy. So a loss is a guess unless the source shows that nothing reads it.
 
 local Survey = require "raft.machine.watch.survey"
+local loading = require "raft.machine.loading"
 
 local copies = {}
 
@@ -99,7 +103,35 @@ end
 local CULPRITS = { command = "a command", tick = "a timer",
   upgrade = "migrate" }
 
-local function warn(watcher, call, items)
+-- Returns the unread stores of the user's files, each with its 'place'.
+local function find_stores()
+  local found, links = {}, debug.getregistry()["raft.links"]
+  local stores = require "raft.machine.syntax.stores"
+  for name, source in next, links and links.loader.sources or {} do
+    local syntax = not string.find(name, "^raft%.")
+      and require("raft.machine.syntax.parser").read(source)
+    local file = string.sub(loading.chunk_of(links.loader, name), 2)
+    for _, store in ipairs(syntax and stores.unread(syntax) or {}) do
+      found[#found + 1] = { name = store.name,
+        place = string.format(" %s:%d,", file, store.line) }
+    end
+  end
+  return found
+end
+
+-- Returns whether an unread store has changed this field of this copy.
+local function is_certain(unread, item)
+  local places = item.traceback .. ","
+  for _, store in ipairs(unread) do
+    if string.find(places, store.place, 1, true) and (not store.name
+       or string.find(item.path .. ".", "%." .. store.name .. "[.[]")) then
+      return true
+    end
+  end
+  return false
+end
+
+local function warn(watcher, call, items, unread)
   local is_told = {}
   for _, item in ipairs(items) do
     if not is_told[item.traceback] then
@@ -107,6 +139,7 @@ local function warn(watcher, call, items)
       watcher:warn { kind = "lost_write", file = item.file, line = item.line,
         traceback = item.traceback, subject = item.traceback,
         is_once = call.kind == "upgrade",
+        is_guess = not is_certain(unread, item),
         text = string.format("%s got a copy of a stored value here, changed"
           .. " copy%s, and never stored the copy",
           call.name and "the command " .. call.name or CULPRITS[call.kind],
@@ -118,7 +151,7 @@ end
 ---@param watcher raft.watch.Watcher
 ---@return table check
 function copies.new(watcher)
-  local host, survey = watcher.host, Survey.new(watcher)
+  local host, survey, unread = watcher.host, Survey.new(watcher), nil
   local function after(instance, call)
     local items, has_raised = host.take_copies()
     -- Whoever refuses, also by the answer false, means to drop the changes.
@@ -138,7 +171,11 @@ function copies.new(watcher)
     items = with_losses(watcher, used, items)
     if items[1] and survey:take(call.handler or call.kind, instance) then
       add_tables(host, used, instance, true)
-      warn(watcher, call, with_losses(watcher, used, items))
+      items = with_losses(watcher, used, items)
+      if items[1] then
+        unread = unread or find_stores()
+        warn(watcher, call, items, unread)
+      end
     end
   end
   return { after = after, replaced = after }

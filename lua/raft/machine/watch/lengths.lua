@@ -6,6 +6,7 @@
 -- A table with a hole is often a harmless map of ids, and no hook sees the
 -- operator #. So while the state has such a table, this check stops before each
 -- line with an operand such as self.rooms[id].seats, and looks at its value.
+-- If the line may skip the operand, or change it first, the finding is a guess.
 
 local loading = require "raft.machine.loading"
 local walk = require "raft.machine.links.walk"
@@ -21,11 +22,17 @@ local MISSES_MAX = 10 -- an operand is given up after so many other lists
 
 -- These functions take the length, unless they get more arguments than this.
 local ARGUMENTS = { concat = 3, rawlen = 1, sort = 2, unpack = 2 }
+local BRANCHES = { ["and"] = true, ["or"] = true, ["then"] = true,
+  ["else"] = true, ["do"] = true, ["until"] = true }
 
 ---@class raft.watch.Operand
 ---@field user string "#", or the name of a function
 ---@field chunk string
+---@field source string of its file
+---@field at integer the number of its first token
 ---@field line integer
+---@field defined integer? linedefined of its function, once it is located
+---@field is_certain boolean? its line always begins by evaluating it
 ---@field variable string
 ---@field steps { key: any, variable: string? }[]
 ---@field misses integer how often its list with a hole was not in the state
@@ -87,7 +94,7 @@ local function read_operand(list, at)
   if steps and (user == "#"
                 or count_arguments(list, after) <= ARGUMENTS[user]) then
     return { user = user, line = list[at].line, variable = list[at].text,
-      steps = steps, misses = 0 }
+      steps = steps, misses = 0, at = at }
   end
   return nil
 end
@@ -101,7 +108,7 @@ local function find_operands(loader)
       for at = 4, #list do
         local operand = list[at].kind == "name" and read_operand(list, at)
         if operand then
-          operand.chunk = loading.chunk_of(loader, name)
+          operand.chunk, operand.source = loading.chunk_of(loader, name), source
           found[operand.line] = found[operand.line] or {}
           table.insert(found[operand.line], operand)
         end
@@ -109,6 +116,32 @@ local function find_operands(loader)
     end
   end
   return found
+end
+
+-- 'span' is the statement that has the operand at list[at].
+local function is_certain(list, span, at)
+  local is_first = list[span.first - 1].line < list[span.first].line
+    or span.first == span.block.first and list[span.first - 1].kind == ")"
+  for before = span.first, at do
+    if BRANCHES[list[before].kind] then
+      return false
+    end
+  end
+  return is_first
+end
+
+---@param operand raft.watch.Operand
+local function locate(operand)
+  local syntax = require("raft.machine.syntax.parser").read(operand.source)
+  if not syntax then
+    return
+  end
+  for _, span in ipairs(syntax.spans) do -- the innermost comes last
+    if span.within and span.first <= operand.at and operand.at <= span.last then
+      operand.defined = span.within.line
+      operand.is_certain = is_certain(syntax.tokens, span, operand.at)
+    end
+  end
 end
 
 -- ---- looking at them --------------------------------------------------------
@@ -169,20 +202,21 @@ end
 local function new_stop(check, operands)
   return function()
     for _, operand in ipairs(operands) do
-      local looks = check.looks[operand] or 0
+      local looks, running = check.looks[operand] or 0, getinfo(2, "S")
       if looks < LOOKS_PER_CALL and operand.misses < MISSES_MAX
-         and getinfo(2, "S").source == operand.chunk then
+         and running.source == operand.chunk then
         local variables, last = variables_at(2), nil
         local list = value_of(operand, variables)
-        if not rawequal(list, check.lists[operand])
-           and not is_lua_function(variables[operand.user]) then
+        local is_new = not rawequal(list, check.lists[operand])
+          or running.linedefined ~= check.functions[operand]
+        if is_new and not is_lua_function(variables[operand.user]) then
           last = key_after_hole(list)
         end
         check.looks[operand], check.lists[operand] = looks + 1, list
+        check.functions[operand] = running.linedefined
         if last then
-          check.looks[operand] = LOOKS_PER_CALL
-          table.insert(check.found,
-            { operand = operand, list = list, last = last })
+          table.insert(check.found, { operand = operand, list = list,
+            last = last, defined = running.linedefined })
         end
       end
     end
@@ -191,6 +225,9 @@ end
 
 local function report(watcher, instance, found)
   local operand = found.operand
+  if operand.misses >= MISSES_MAX then
+    return
+  end
   local path = walk.tables(instance, function(place)
     return rawequal(place.value, found.list) and walk.path(walk.keys_to(place))
   end)
@@ -198,12 +235,20 @@ local function report(watcher, instance, found)
     operand.misses = operand.misses + 1
     return
   end
+  if not operand.defined then
+    locate(operand)
+  end
+  if operand.defined and operand.defined ~= found.defined then
+    operand.misses = operand.misses + 1 -- another function shares the line
+    return
+  end
   operand.misses = MISSES_MAX
   watcher:warn { kind = "hole", file = string.sub(operand.chunk, 2),
-    line = operand.line, is_once = true, text = string.format("%s got %s, which"
-      .. " has a nil before item %.0f, so a restart may change its length; take"
-      .. " items out with table.remove, or store the length", operand.user,
-      path, found.last) }
+    line = operand.line, is_once = true, is_guess = not operand.is_certain,
+    text = string.format("%s %s %s, which has a nil before item %.0f, so a"
+      .. " restart may change its length; take items out with table.remove, or"
+      .. " store the length", operand.user,
+      operand.is_certain and "got" or "may get", path, found.last) }
 end
 
 ---@param watcher raft.watch.Watcher
@@ -220,7 +265,7 @@ function lengths.new(watcher)
         stops[line] = new_stop(check, operands)
       end
     end
-    check.looks, check.lists = {}, {}
+    check.looks, check.lists, check.functions = {}, {}, {}
     if next(stops) then
       watcher.host.watch_lines(stops)
     end

@@ -172,6 +172,7 @@ function check.run(scenario, given_options)
       seeds.first, seeds.last, excess))
   end
   warnings.write(list)
+  warnings.write_remarks(notes)
   return seeds.last - seeds.first + 1
 end
 

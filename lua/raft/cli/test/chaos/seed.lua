@@ -161,6 +161,7 @@ local function report(io, subject, one, given)
   end
   io.text(one.head)
   warnings.write(one.result.warning_details or {})
+  warnings.write_remarks(one.result.watched or {})
   for _, warning in ipairs(one.result.warning_details or {}) do
     given.all.warnings[warning.key] = true
   end

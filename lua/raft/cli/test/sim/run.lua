@@ -221,6 +221,7 @@ local function run_one(io, subject, given)
   end
   print_text(totals.summary(total, subject, core.now() - began))
   write_warnings(warnings_of(subject, total, failure), given.all)
+  machine_warnings.write_remarks(total.notes)
   if not failure then
     print_text(recording.remark(subject))
   end
