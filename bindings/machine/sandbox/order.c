@@ -23,6 +23,7 @@
 #define WALKS lua_upvalueindex (2)       /* sorted keys by table */
 #define PAIRS_NAME lua_upvalueindex (3)  /* "__pairs" */
 #define COMPACT lua_upvalueindex (4)     /* the module raft.compact */
+#define LIBRARIES lua_upvalueindex (6) /* SANDBOX_LIBRARIES */
 
 struct order {
   struct lua_machine *machine;
@@ -233,6 +234,21 @@ static void push_iterator (lua_State *L, struct order *order) {
   }
 }
 
+/* From revision 6 on, replaces a read-only table at index 1 by its contents,
+** which the machine must never get. Returns whether it did. */
+static bool maybe_open_library (lua_State *L, const struct order *order) {
+  if (order->compact_next == NULL) {
+    return false;
+  }
+  lua_pushvalue (L, 1);
+  if (!binding_raw_get (L, LIBRARIES)) {
+    lua_pop (L, 1);
+    return false;
+  }
+  lua_replace (L, 1);
+  return true;
+}
+
 static int order_pairs (lua_State *L) {
   struct order *order = lua_touserdata (L, ORDER);
   lua_settop (L, 1);
@@ -242,6 +258,12 @@ static int order_pairs (lua_State *L) {
     if (lua_toboolean (L, 3)) {
       machine_steps_take (L, &order->machine->steps, 1); /* it may be pairs */
       lua_pushvalue (L, 1);
+      if (maybe_open_library (L, order)) {
+        push_iterator (L, order);
+        lua_pushvalue (L, 4); /* the read-only table */
+        lua_pushnil (L);
+        return 3;
+      }
       lua_call (L, 1, 3);
       if (order->compact_next != NULL
           && lua_tocfunction (L, 3) == order->compact_next) {
@@ -406,6 +428,10 @@ static int order_next (lua_State *L) {
     return lua_gettop (L);
   }
   check_table (L, "next");
+  if (lua_getmetatable (L, 1)) {
+    lua_pop (L, 1);
+    (void)maybe_open_library (L, order);
+  }
   lua_settop (L, 2);
   return lua_isnil (L, 2) ? next_first (L, order) : next_after (L, order);
 }
@@ -415,7 +441,7 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self) {
     { "pairs", order_pairs }, { "next", order_next }, { "keys", order_keys },
     { "is_empty", order_is_empty }, { "forget", order_forget }, { NULL, NULL }
   };
-  const int first = SANDBOX_MADE + 1, upvalues = 5;
+  const int first = SANDBOX_MADE + 1, upvalues = 6;
   struct order *order = lua_newuserdata (L, sizeof *order);
   lua_newtable (L);
   lua_pushliteral (L, "__pairs");
@@ -423,6 +449,7 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, -1, BINDING_COMPACT);
   lua_remove (L, -2);
   *order = (struct order){ self, binding_buffer_push (L), 0, false, NULL };
+  lua_pushvalue (L, SANDBOX_LIBRARIES);
   order->unsigns_zero = sandbox_revision (L) >= 5;
   for (const luaL_Reg *one = functions; one->name != NULL; one++) {
     for (int i = 0; i < upvalues; i++) {
@@ -432,7 +459,7 @@ void machine_sandbox_add_order (lua_State *L, struct lua_machine *self) {
     lua_setfield (L, SANDBOX_MADE, one->name);
   }
   if (sandbox_revision (L) >= 6) {
-    lua_getfield (L, -2, "next"); /* of the module raft.compact */
+    lua_getfield (L, -3, "next"); /* of the module raft.compact */
     order->compact_next = lua_tocfunction (L, -1);
     lua_getfield (L, SANDBOX_MADE, "next");
     lua_setfield (L, LUA_REGISTRYINDEX, SANDBOX_NEXT);

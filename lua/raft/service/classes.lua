@@ -24,7 +24,8 @@ local function metatable_of(class)
   if type(meta) ~= "table" or not allocate then
     return class
   end
-  rawset(meta, "class", class)
+  -- A field of 'meta' itself would make the class look like an object.
+  setmetatable(meta, { __index = { class = class } })
   function static.allocate(made, ...)
     local object = allocate(made, ...)
     if rawequal(made, class) then

@@ -92,6 +92,23 @@ describe("the iterator of pairs", function()
   end)
 end)
 
+describe("a read-only table", function()
+  it("is walked by next and by any iterator", function()
+    assert.same({ "abs", "abs", "abs", "abs", "x" }, result [[
+      local step, state = pairs(math)
+      return { next(math), step(state), step(state), step(),
+        (step { x = 1 }) }]])
+    assert.is_true(result("return next(math) == nil", 5))
+  end)
+
+  it("cannot be changed through the results of pairs", function()
+    for _, name in ipairs { "_G", "string", "os", "package.loaded" } do
+      assert.matches("be changed", answers("require 'package' ",
+        "select(2, pairs(" .. name .. ")).x = 1 return 'set'", { 1 })[1])
+    end
+  end)
+end)
+
 describe("__mode", function()
   local TOP = "local WEAK = { __mode = 'k' } "
 
@@ -150,6 +167,7 @@ describe("a metatable", function()
       end
       function methods:is_dog() return self.class == Dog end
       require("raft.service").class("Dog", Dog)
+      assert(not rawget(methods, "class"), "Dog would seem to be an object")
       function S.command:buy() self.dog = Dog.static.allocate(Dog) end
       function S.question:is_dog() return self.dog:is_dog() end]])
     assert(unit:propose { "buy" })

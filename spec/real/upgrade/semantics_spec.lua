@@ -3,6 +3,7 @@
 -- Which revision of the sandbox real clusters get without asking.
 
 local Cluster = require "spec.real.cluster"
+local Project = require "spec.lua.libraries.project"
 local earlier = require "spec.support.earlier"
 local raft = require "raft"
 local request = require "raft.admin.request"
@@ -164,9 +165,15 @@ describe("the newest semantics #once", function ()
   end)
 
   -- Member 1 leads.
-  for old_id = 1, 2 do
-    it("are 4 while member " .. old_id .. " runs 1.0.0 #full", function ()
-      local old = earlier.build "93dc9ac4"
+  for _, case in ipairs {
+    { id = 1, release = "1.0.0", commit = "93dc9ac4", semantics = 4 },
+    { id = 2, release = "1.0.0", commit = "93dc9ac4", semantics = 4 },
+    { id = 1, release = "1.1.0", commit = "6fdb346d", semantics = 5 },
+    { id = 2, release = "1.1.0", commit = "6fdb346d", semantics = 5 },
+  } do
+    it(("are %d while member %d runs %s #full"):format(case.semantics, case.id,
+      case.release), function ()
+      local old, old_id = earlier.build(case.commit), case.id
       local cluster = Cluster.new { steady = true,
         member = { machine = "raft.kv" } }
       finally(function () cluster:close() end)
@@ -183,17 +190,35 @@ describe("the newest semantics #once", function ()
       old:start(cluster, old_id)
       cluster:start(3 - old_id)
       cluster:start(3)
-      assert.equal(4, semantics_of(cluster))
-      assert.equal(4, upgrade(1))
+      assert.equal(case.semantics, semantics_of(cluster))
+      assert.equal(case.semantics, upgrade(1))
       start { hold_features = true }
-      assert.equal(4, upgrade(2))
+      assert.equal(case.semantics, upgrade(2))
       cluster:kill(old_id)
       old:start(cluster, old_id)
-      assert.equal(4, upgrade(3))
+      assert.equal(case.semantics, upgrade(3))
       start()
-      assert.equal(5, upgrade(4))
+      assert.equal(6, upgrade(4))
     end)
   end
+
+  it("are 5 with lua_modules, which reach a member of 1.1.0 #full", function ()
+    local old = earlier.build "6fdb346d"
+    local cluster = new_cluster({}, workshop.around("print('got', found)",
+      "local found = pcall(require, 'lib') "))
+    Project.new(cluster.dir):put(Project.SHARE .. "lib.lua", "return 1")
+    old:start(cluster, 3)
+    cluster:start(1)
+    cluster:start(2)
+    assert.equal(5, semantics_of(cluster))
+    cluster:ready()
+    assert(raft.admin(cluster:dir_of(1)):upgrade { backup = false,
+      machine = workshop.write(workshop.around("print('got', lib)",
+        "local lib = require 'lib' "), cluster.dir .. "/next.lua") })
+    write(cluster)
+    cluster:await_log(3, "got 1")
+    assert.equal(5, semantics_of(cluster))
+  end)
 
   it("are not given beside a member of commit c24d013f #full", function ()
     local old = earlier.build "c24d013f"
