@@ -99,6 +99,7 @@
 ---@field backup_error string? why the upgrade went on without a backup
 ---@field emptied string[]? the machine's fields that have lost their contents
 ---@field losses table[]? as in a raft.upgrade.Report
+---@field library_semantics integer? as in a raft.upgrade.Report
 ---@field dropped_options string[]? as in a raft.upgrade.Report
 ---@field kept_fields string[]? as in a raft.upgrade.Report
 ---@field left_fields string[]? as in a raft.upgrade.Report

@@ -60,6 +60,8 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field losses { text: string, count: integer, is_doubt: true? }[]? shared
 --- tables that the conversion splits, and metatables and constants that it
 --- drops
+---@field library_semantics integer? the semantics of a version that uses
+--- lua_modules, if they are too old for some libraries
 ---@field dropped_options string[]? the options that the new version lacks
 ---@field kept_fields string[]? fields that 'init' takes from the options, and
 --- that keep their old values. See docs/upgrade.md#options.

@@ -169,13 +169,16 @@ end
 -- ---- results ----------------------------------------------------------------
 
 --- Adds 'dropped_options', 'kept_fields' and 'left_fields' to the result of an
---- upgrade or a dry run, unless they are empty.
+--- upgrade or a dry run, unless they are empty. Adds 'library_semantics' too.
 ---@param result table
 ---@param given table the options of the upgrade
 ---@param codes { old: string, new: string }
 ---@param state raft.upgrade.Fields? nil: the state is not at hand
 function settings.note(result, given, codes, state)
   local old, new = version.decode(codes.old), version.decode(codes.new)
+  if new.installed and new.semantics < 6 then
+    result.library_semantics = new.semantics
+  end
   local dropped = settings.dropped(old, new)
   if dropped[1] and given.machine_options ~= nil then
     result.dropped_options = dropped
@@ -205,6 +208,11 @@ function settings.warnings(result)
     texts[1] = ("the new version lacks the options %s, since --machine-options"
       .. " replaces all; --set-options keeps the others"):format(
       table.concat(result.dropped_options, ", "))
+  end
+  if result.library_semantics then
+    texts[#texts + 1] = ("the libraries of lua_modules get semantics %.0f,"
+      .. " under which some give wrong answers. Update luaraft on all members,"
+      .. " and upgrade again"):format(result.library_semantics)
   end
   if result.kept_fields then
     texts[#texts + 1] = ("the new init would make these fields differently, but"

@@ -4,6 +4,7 @@
 
 local Project = require "spec.lua.libraries.project"
 local probe = require "raft.probe"
+local settings = require "raft.upgrade.settings"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
@@ -24,8 +25,8 @@ describe("lua_modules", function()
   end
 
   -- Returns the machine's answer, or why it does not load.
-  local function answer(options)
-    local machine, message = probe.machine_open(options)
+  local function answer(...)
+    local machine, message = probe.machine_open(...)
     if not machine then
       return message
     end
@@ -52,6 +53,30 @@ describe("lua_modules", function()
     local stored = version.decode(code)
     assert.same({ 5, "return 'installed'", { lib = true } },
       { stored.semantics, stored.sources.lib, stored.installed })
+  end)
+
+  it("gets a warning from an upgrade under older semantics", function()
+    local function warning(path, semantics)
+      local result = {}
+      local code = version.collect({ machine = path },
+        { semantics = semantics })
+      settings.note(result, {}, { old = code, new = code })
+      return settings.warnings(result)[1]
+    end
+    assert.matches("get semantics 5", warning(main(), 5))
+    assert.is_nil(warning(main(), 6))
+    assert.is_nil(warning(main "", 5))
+  end)
+
+  it("is searched by a repair, unless 1.1.0 may have made the version",
+  function()
+    local function finds(top, semantics)
+      local code = version.collect({ machine = main(top) },
+        { semantics = semantics })
+      return answer({ machine = main(OPTIONAL), repairs = 1 }, code, 1)
+    end
+    assert.same({ true, true, false },
+      { finds("", 6), finds(OPTIONAL, 5), finds("", 5) })
   end)
 
   it("changes nothing for a log without a version", function()

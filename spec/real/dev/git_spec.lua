@@ -36,7 +36,7 @@ describe("git #slow", function ()
     run { "new", top }
     init(top .. "/any name")
     shell.run("cd %s; touch a.o a.key a.backup snapshot-%016d log-2.lua"
-      .. " log-moved", top, 7)
+      .. " log-moved; mkdir lua_modules; touch lua_modules/a.lua", top, 7)
     assert.equal(".busted .gitignore .luarc.json README.md"
       .. " log-2.lua scenarios/failover.lua seats.lua spec/seats_spec.lua",
       (taken():gsub("\n", " ")))

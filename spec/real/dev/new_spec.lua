@@ -38,6 +38,7 @@ describe("luaraft new", function ()
     assert.not_matches('"/[%w_]+/', input.read(dir .. "/.busted"))
     local _, editor = assert(json.decode(input.read(dir .. "/.luarc.json")))
     assert.equal("directory", (core.file_look(editor["workspace.library"][1])))
+    assert.matches("^lua_modules/share/lua/5", editor["workspace.library"][2])
   end)
 
   it("writes nothing if one of its files exists", function ()

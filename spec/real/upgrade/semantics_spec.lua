@@ -204,17 +204,21 @@ describe("the newest semantics #once", function ()
 
   it("are 5 with lua_modules, which reach a member of 1.1.0 #full", function ()
     local old = earlier.build "6fdb346d"
-    local cluster = new_cluster({}, workshop.around("print('got', found)",
-      "local found = pcall(require, 'lib') "))
+    local cluster = new_cluster({},
+      "pcall(require, 'lib')" .. SERVICE:format "")
     Project.new(cluster.dir):put(Project.SHARE .. "lib.lua", "return 1")
     old:start(cluster, 3)
     cluster:start(1)
     cluster:start(2)
     assert.equal(5, semantics_of(cluster))
     cluster:ready()
-    assert(raft.admin(cluster:dir_of(1)):upgrade { backup = false,
-      machine = workshop.write(workshop.around("print('got', lib)",
-        "local lib = require 'lib' "), cluster.dir .. "/next.lua") })
+    local code, printed = cluster:luaraft("upgrade --dir %s %s",
+      cluster:dir_of(1), workshop.write([[
+        local S, lib = require("raft.service").new(), require "lib"
+        function S.command:set() print("got", lib) end
+        return S]], cluster.dir .. "/next.lua"))
+    assert.equal(0, code, printed)
+    assert.matches("warning: the libraries .* get semantics 5", printed)
     write(cluster)
     cluster:await_log(3, "got 1")
     assert.equal(5, semantics_of(cluster))

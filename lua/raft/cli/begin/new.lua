@@ -43,6 +43,7 @@ local function settings()
   return {
     runtime = json.encode(rawget(_G, "jit") and "LuaJIT" or _VERSION),
     library = json.encode((files.path "library")),
+    rocks = json.encode("lua_modules/share/lua/" .. _VERSION:match "%d%.%d"),
   }
 end
 
@@ -51,7 +52,7 @@ end
 ---@return any ok
 ---@return string? message
 local function ignore(path)
-  local text = gitignore.KEYS .. gitignore.DATA .. "*.log\n"
+  local text = gitignore.KEYS .. gitignore.DATA .. "*.log\n/lua_modules/\n"
   if core.file_look(path) then
     local old, message = input.read(path)
     if not old then
