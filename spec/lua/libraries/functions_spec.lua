@@ -27,6 +27,22 @@ describe("package", function()
     assert.equal(expected, open(body, needs .. atomic)())
   end)
 
+  it("is not made by a call", function()
+    assert.is_true(open "pcall(require, 'package') return not package" ())
+  end)
+
+  it("is nil again when raft.atomic loads the file anew", function()
+    assert.is_true(open("return was_nil",
+      "local was_nil = not package require 'package' require 'raft.atomic' ")())
+  end)
+
+  it("lets a file load a module twice", function()
+    assert.equal(2, open("return count", [[
+      local count = 0
+      function package.preload.a() count = count + 1 end
+      require "a" package.loaded.a = nil require "a" ]])())
+  end)
+
   it("takes modules while the file loads, and nothing later", function()
     local call = open([[
       if command then package.loaded.c = 3 end
@@ -46,6 +62,12 @@ describe("os.date and os.time", function()
   it("carry fields that are out of range", function()
     assert.equal("2024-02-29 11:59:00 UTC", workshop.value [[os.date("%F %T %Z",
       os.time { year = 2025, month = "-9", day = 0, min = -1 } + 0.9)]])
+  end)
+
+  it("take steps for a long format", function()
+    assert.matches("^more than %d+ steps", open(
+      "raft.atomic.limit(500) return os.date(command, 0)",
+      "require 'raft.atomic' ")(("%c"):rep(100)))
   end)
 
   it("leave a table as it was after a rollback", function()

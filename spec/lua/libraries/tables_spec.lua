@@ -168,6 +168,8 @@ describe("a metatable", function()
       function methods:is_dog() return self.class == Dog end
       require("raft.service").class("Dog", Dog)
       assert(not rawget(methods, "class"), "Dog would seem to be an object")
+      local Unnamed = {} -- a subclass, which inherits 'allocate'
+      assert(Dog.static.allocate(Unnamed).class == Unnamed)
       function S.command:buy() self.dog = Dog.static.allocate(Dog) end
       function S.question:is_dog() return self.dog:is_dog() end]])
     assert(unit:propose { "buy" })

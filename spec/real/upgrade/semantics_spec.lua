@@ -212,7 +212,7 @@ describe("the newest semantics #once", function ()
     cluster:start(2)
     assert.equal(5, semantics_of(cluster))
     cluster:ready()
-    local code, printed = cluster:luaraft("upgrade --dir %s %s",
+    local code, _, printed = cluster:luaraft("upgrade --dir %s %s",
       cluster:dir_of(1), workshop.write([[
         local S, lib = require("raft.service").new(), require "lib"
         function S.command:set() print("got", lib) end
