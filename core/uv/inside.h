@@ -107,6 +107,7 @@ struct real_server {
   uv_timer_t sweep;
   uv_timer_t bound;               /* time limit for closing the server */
   struct real_loop_time loop_time;
+  raft_time awake_at, drains_until; /* pause.c */
   struct real_runner runner;
   struct real_buffered_clock clock;
   struct raft_tracer tracer;
@@ -227,6 +228,8 @@ void real_connections_close (struct real_server *server, bool finish);
 
 /* sweep.c: the callback of the timer 'sweep'. */
 void real_on_sweep (uv_timer_t *timer);
+/* pause.c: called in each iteration, before new commands enter the log. */
+void real_pause_check (struct real_server *server);
 
 RAFT_HIDDEN_END
 

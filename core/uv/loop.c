@@ -342,6 +342,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
   struct real_server *server = prepare->data;
   if (server->state == REAL_STATE_LISTENING
       || server->state == REAL_STATE_SERVING) {
+    real_pause_check (server);
     real_server_enter (server, call_flush, NULL);
   }
   act_on_notices (server);

@@ -6,6 +6,7 @@
 #include "replica/requests/requests.h"
 
 #include "replica/common/status_map.h"
+#include "replica/host.h"
 #include "replica/inside.h"
 #include "replica/replies/replies.h"
 #include "replica/requests/inside.h"
@@ -44,6 +45,15 @@ void replica_requests_fail (struct replica *replica) {
   replica_lanes_refuse (replica, RAFT_ECLOSED);
   replica_fail_calls (replica);
   replica_fail_reads (replica, RAFT_ECLOSED);
+}
+
+void replica_on_paused (struct replica *replica) {
+  replica_enter (replica);
+  if (replica_is_running (replica)) {
+    replica_lanes_refuse (replica, RAFT_EOVERLOADED);
+    replica_refuse_commands (replica, RAFT_EOVERLOADED, NULL);
+  }
+  replica_leave (replica);
 }
 
 bool replica_has_proposals (const struct replica *replica) {
