@@ -186,7 +186,7 @@ static void perform_one (struct replica *replica,
                                  effect->as.transfer.status);
       break;
     case RAFT_EFFECT_COMPACT:
-      replica_log_compact (replica, effect->as.compact.index);
+      replica_history_compact (replica, effect->as.compact.index);
       break;
     case RAFT_EFFECT_SNAPSHOT:
       replica_send_snapshot (replica, effect->as.snapshot.to,

@@ -7,11 +7,10 @@
 #include "replica/machine/machine.h"
 #include "replica/machine/replay.h"
 #include "replica/requests/cancel.h"
+#include "replica/requests/runaway.h"
 #include "replica/slow.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/top.h"
-
-#define GRACE_US RAFT_SECOND
 
 /* A query without a client may be about to end by itself. So it gets about as
 ** much time as the rebuild would cost. */
@@ -20,7 +19,7 @@ bool replica_should_cancel (const struct replica *replica,
                             raft_time ran_us) {
   raft_time limit = replica->options.limits.query_time_us;
   raft_time grace
-    = GRACE_US + replica_rebuild_bytes (replica) / REBUILT_BYTES_PER_US;
+    = replica_runaway_grace_us (replica) + replica_rebuild_us (replica);
   if (!replica_is_running (replica) || (limit != 0 && ran_us >= limit)) {
     return true;
   }
@@ -31,12 +30,6 @@ bool replica_is_spoiled (const struct replica *replica) {
   return replica_is_active (replica, ACTIVITY_SPOILED);
 }
 
-static void on_opened (struct replica *replica) {
-  if (replica_is_running (replica)) {
-    replica_replay_from (replica, 0, NULL);
-  }
-}
-
 bool replica_process_rebuild (struct replica *replica) {
   if (replica_snapshot_index (replica) > replica_applied (replica)) {
     return replica_replay_forgo (replica); /* it is being installed */
@@ -45,10 +38,6 @@ bool replica_process_rebuild (struct replica *replica) {
     return false;
   }
   replica_convert_reset (replica); /* opening drops a converted state */
-  if (replica_snapshot_index (replica) == 0) {
-    replica_replay_open (replica, raft_slice_borrowed (NULL, 0), on_opened);
-  } else {
-    replica_restore_and_replay (replica);
-  }
+  replica_restore_and_replay (replica);
   return true;
 }

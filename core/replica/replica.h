@@ -86,6 +86,7 @@ struct replica_options {
   /* Commands and queries are refused until the request "admit": the host is
   ** about to upgrade the machine (serve --upgrade). */
   bool awaits_upgrade;
+  bool keeps_history;           /* see snapshot/history.c */
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;

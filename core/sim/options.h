@@ -212,6 +212,8 @@
   X(settings, 1, "1 or 2",                                                     \
     "2: the features and defaults of a new real cluster; 1: earlier ones")     \
   X(format, 1, "1 or 2", "the newest stored format that members announce")     \
+  X(keeps_history, 0, "yes or no",                                             \
+    "members keep a third snapshot and its log, as real members do")           \
   X(features, 0, "set of bits",                                                \
     "features that members announce in addition to their own")                 \
   X(older, 0, "set of bits",                                                   \

@@ -2,6 +2,7 @@
 **
 ** sweep.c - the checks that a member runs every REAL_SWEEP_MS. */
 
+#include "replica/host.h"
 #include "replica/slow.h"
 #include "uv/inside.h"
 
@@ -43,10 +44,18 @@ static void check_running_call (struct real_server *server, void *argument) {
   }
 }
 
+static void report_space (struct real_server *server, void *argument) {
+  (void)argument;
+  if (server->disk.space.bytes > 0) {
+    replica_on_free_space (server->replica, server->disk.space.free_bytes);
+  }
+}
+
 void real_on_sweep (uv_timer_t *timer) {
   struct real_server *server = timer->data;
   if (server->state == REAL_STATE_SERVING) {
     real_disk_watch (&server->disk, on_directory_removed);
+    real_server_enter (server, report_space, NULL);
   }
   if (server->has_apply_thread) {
     real_server_enter (server, check_running_call, NULL);

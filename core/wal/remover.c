@@ -115,6 +115,19 @@ void wal_compact (struct wal *wal, raft_index index) {
   wal_writer_continue (wal);
 }
 
+struct wal_cut wal_cut_at (const struct wal *wal, raft_index index) {
+  struct wal_cut cut = { wal->contents.base_index, 0 };
+  for (size_t i = 0; i < wal->older_count; i++) {
+    raft_index last = wal_contents_last_in (&wal->contents, wal->oldest + i);
+    if (last > index && last > wal->compact_to) {
+      break;
+    }
+    cut.base = last;
+    cut.bytes += wal->older_bytes[i];
+  }
+  return cut;
+}
+
 /* ---- sizes of older segments -------------------------------------------- */
 
 int wal_remover_reserve (struct wal *wal) {

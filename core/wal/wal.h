@@ -278,6 +278,12 @@ raft_time wal_deadline (const struct wal *wal);
 
 void wal_get_status (const struct wal *wal, struct wal_status *status);
 struct wal_syncs wal_get_syncs (const struct wal *wal);
+/* Predicts the log's base after wal_compact, and the bytes that it frees. */
+struct wal_cut {
+  raft_index base;
+  uint64_t bytes;
+};
+struct wal_cut wal_cut_at (const struct wal *wal, raft_index index);
 /* Returns whether the disk is full. */
 bool wal_is_full (const struct wal *wal);
 

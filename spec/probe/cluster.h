@@ -65,6 +65,8 @@ struct cluster_member {
   raft_index held_index;
   uint64_t held_version;
   bool disk_held;
+  uint32_t command_us;    /* what the machine reports for each command */
+  bool keeps_history;     /* as real members do */
   bool holds_features;    /* starts as with --hold-features */
   bool replaces_state;    /* starts as with --replace-state */
   bool machine_held;

@@ -13,6 +13,7 @@
 #include "base/panic.h"
 #include "bindings/compat.h"
 #include "bindings/value/field.h"
+#include "replica/host.h"
 #include "replica/slow.h"
 #include "wire/upgrade.h"
 #include "wire/value.h"
@@ -312,6 +313,9 @@ static bool is_refused_as_spoiled (struct cluster_member *member,
   request->state.should_retry = operation == MACHINE_SNAPSHOT;
   request->status
     = operation == MACHINE_SNAPSHOT ? RAFT_EAPPLY_FAILED : RAFT_ENOMEM;
+  if (request->is_cancelled) {
+    request->status = RAFT_ECANCELLED;
+  }
   return true;
 }
 
@@ -343,6 +347,9 @@ void cluster_machine_perform (struct cluster_member *member,
       break;
     case MACHINE_APPLY:
       perform_apply (member, request);
+      for (size_t i = 0; i < request->entry_count; i++) {
+        request->results[i].took_ns = member->command_us * 1000;
+      }
       break;
     case MACHINE_QUERY:
       perform_query (member, request);
@@ -451,13 +458,34 @@ static int cluster_l_flush_late (lua_State *L) {
 }
 
 /* cluster:should_cancel (id, us) returns whether the member would cut off the
-** query that its held machine has got, after it has run for so long. */
+** query that its held machine has got, after it has run for so long. If so,
+** the query is cancelled. */
 static int cluster_l_should_cancel (lua_State *L) {
   const struct cluster_member *member = cluster_member_at (L, 2);
   raft_time ran_us = (raft_time)luaL_checknumber (L, 3);
-  lua_pushboolean (
-    L, replica_should_cancel (member->replica, member->requests[0], ran_us));
+  struct machine_request *query = member->requests[0];
+  query->is_cancelled = replica_should_cancel (member->replica, query, ran_us);
+  lua_pushboolean (L, query->is_cancelled);
   return 1;
+}
+
+static int cluster_l_set_command_us (lua_State *L) {
+  cluster_member_at (L, 2)->command_us = (uint32_t)luaL_checknumber (L, 3);
+  return 0;
+}
+
+static int cluster_l_keep_history (lua_State *L) {
+  cluster_member_at (L, 2)->keeps_history = true;
+  return 0;
+}
+
+static int cluster_l_report_space (lua_State *L) {
+  struct cluster_member *member = cluster_member_at (L, 2);
+  uint64_t bytes = (uint64_t)luaL_checknumber (L, 3);
+  struct raft_guard guard;
+  CLUSTER_CALL (member->cluster, guard,
+                replica_on_free_space (member->replica, bytes));
+  return 0;
 }
 
 static int cluster_l_skew (lua_State *L) {
@@ -539,6 +567,9 @@ void cluster_machine_add_methods (lua_State *L) {
     { "performed", cluster_l_performed },
     { "flush_late", cluster_l_flush_late },
     { "should_cancel", cluster_l_should_cancel },
+    { "set_command_us", cluster_l_set_command_us },
+    { "keep_history", cluster_l_keep_history },
+    { "report_space", cluster_l_report_space },
     { "skew", cluster_l_skew },
     { "set_image_hash", cluster_l_set_image_hash },
     { "set_copy_us", cluster_l_set_copy_us },

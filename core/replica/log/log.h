@@ -105,6 +105,10 @@ int replica_log_retire (struct replica *replica, raft_id member,
                         const struct wal_position *missing);
 /* Removes the segments that hold only entries up to 'index'. */
 void replica_log_compact (struct replica *replica, raft_index index);
+/* Predicts the outcome of that call. With index 0, it tells where the files
+** begin once earlier calls have taken effect. */
+struct wal_cut replica_log_cut_at (const struct replica *replica,
+                                   raft_index index);
 
 /* ---- append.c: entries ------------------------------------------------ */
 /* Reserves memory for additional entries in the cache. Errors: RAFT_ENOMEM. */

@@ -75,6 +75,11 @@ void replica_log_compact (struct replica *replica, raft_index index) {
   wal_compact (replica->log->wal, index);
 }
 
+struct wal_cut replica_log_cut_at (const struct replica *replica,
+                                   raft_index index) {
+  return wal_cut_at (replica->log->wal, index);
+}
+
 /* ---- write positions, which reveal outdated directories ---------------- */
 
 struct wal_position replica_log_position (const struct replica *replica) {

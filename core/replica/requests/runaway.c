@@ -9,7 +9,9 @@
 ** Rule: while it is remembered, an equal query fails without running. That does
 **       not hold if its client gave up, since the next one may wait longer.
 ** Rule: after a second runaway in that time, all queries pause for the lost
-**       time. So commands keep half of the machine's time. */
+**       time. So commands keep half of the machine's time.
+** Rule: each cut of an abandoned query gives the next one more time. A query
+**       that fills a cache at its first call would otherwise never succeed. */
 
 #include "replica/requests/runaway.h"
 
@@ -21,8 +23,27 @@
 #include "replica/requests/cancel.h"
 #include "replica/requests/inside.h"
 
-#define LOST_MAX_US (10 * RAFT_SECOND) /* more is not counted */
+#define LOST_MAX_US (10 * RAFT_SECOND) /* or the grace; more is not counted */
 #define REMEMBERED_TIMES 10
+#define CUTS_MAX 3
+#define CUTS_KEPT_US (3600 * RAFT_SECOND)
+
+static unsigned recent_cuts (const struct replica *replica) {
+  const struct replica_runaway *self = &replica->requests->runaway;
+  return replica->now - self->cut_at < CUTS_KEPT_US ? self->cuts : 0;
+}
+
+raft_time replica_runaway_grace_us (const struct replica *replica) {
+  static const raft_time seconds[CUTS_MAX + 1] = { 1, 8, 16, 32 };
+  return seconds[recent_cuts (replica)] * RAFT_SECOND;
+}
+
+static void count_cut (struct replica *replica) {
+  struct replica_runaway *self = &replica->requests->runaway;
+  unsigned cuts = recent_cuts (replica);
+  self->cuts = cuts < CUTS_MAX ? cuts + 1 : CUTS_MAX;
+  self->cut_at = replica->now;
+}
 
 /* An upgrade may have mended the query, so the code is part of the hash. */
 static uint64_t hash_of (const struct replica *replica,
@@ -51,6 +72,7 @@ static void remember (struct replica *replica, const struct replica_read *read,
     if (replica_is_given_up (replica, request)) {
       reason = ": its client has given up";
       self->hash = 0;
+      count_cut (replica);
     }
   }
   (void)raft_fail (&self->why, RAFT_OK, "%s%s", request->message, reason);
@@ -93,7 +115,9 @@ void replica_process_runaway (struct replica *replica) {
   if (self->forgets_at == RAFT_TIME_MAX
       && !replica_is_active (replica, ACTIVITY_SPOILED)) {
     raft_time lost = replica->now - self->began_at;
-    lost = lost < LOST_MAX_US ? lost : LOST_MAX_US;
+    raft_time grace = replica_runaway_grace_us (replica);
+    raft_time most = grace > LOST_MAX_US ? grace : LOST_MAX_US;
+    lost = lost < most ? lost : most;
     self->rests_until = self->is_repeated ? replica->now + lost : 0;
     self->forgets_at = replica->now + REMEMBERED_TIMES * lost;
   }

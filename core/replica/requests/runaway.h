@@ -15,6 +15,8 @@ struct replica_runaway {
   raft_time began_at;
   raft_time forgets_at;    /* RAFT_TIME_MAX until the machine is rebuilt */
   raft_time rests_until;
+  unsigned cuts;           /* of queries whose clients had given up */
+  raft_time cut_at;        /* the latest of those cuts */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -25,6 +27,8 @@ void replica_runaway_on_returned (struct replica *replica, uint32_t slot,
                                   const struct machine_request *request);
 /* Fails the query in 'slot' and returns true, if it has just run away. */
 bool replica_runaway_refuses (struct replica *replica, uint32_t slot);
+/* Returns how much longer than a rebuild an abandoned query may run. */
+raft_time replica_runaway_grace_us (const struct replica *replica);
 void replica_process_runaway (struct replica *replica);
 raft_time replica_rest_deadline (const struct replica *replica);
 

@@ -127,6 +127,9 @@ void replica_admin_open_snapshot (struct replica *replica,
     return;
   }
   index = snapshots->index <= highest ? snapshots->index : snapshots->previous;
+  if (index > highest) {
+    index = snapshots->history.index;
+  }
   if (index == 0 || index > highest) {
     replica_answer_error (replica, caller, RAFT_ENOT_FOUND,
                           "no snapshot is at or before this index");

@@ -19,11 +19,19 @@ static void on_swept (struct fs_request *request) {
 ** version 1 of the machine's code was logged between them. Starting from the
 ** older snapshot would replay entries from before that version, and the log
 ** does not say which code applied those entries. */
-static bool is_kept (const struct replica *replica, raft_index index) {
+raft_index replica_snapshot_previous (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
   raft_index version = replica_versions_since (replica);
+  if (snapshots->previous < version && version <= snapshots->index) {
+    return 0;
+  }
+  return snapshots->previous;
+}
+
+static bool keeps (struct replica *replica, raft_index index) {
   return index == replica->snapshots->index
-         || (index == replica->snapshots->previous
-             && (index >= version || replica->snapshots->index < version));
+         || index == replica_snapshot_previous (replica)
+         || replica_history_adopt (replica, index);
 }
 
 /* Returns whether a file is an abandoned, unfinished snapshot. The caller can
@@ -43,7 +51,7 @@ void replica_cleanup_next (struct replica *replica) {
     raft_index index = wal_snapshot_index (name);
     take->name_at += strlen (name) + 1;
     if (is_leftover (replica, name)
-        || (index != 0 && !is_kept (replica, index))) {
+        || (index != 0 && !keeps (replica, index))) {
       take->cleanup.operation = FS_REMOVE;
       take->cleanup.name = name;
       take->is_busy = true;

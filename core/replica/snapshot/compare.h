@@ -68,6 +68,8 @@ raft_time replica_marks_deadline (const struct replica *replica);
 ** last snapshot reach that size, the member takes a snapshot even without a
 ** SNAPSHOT entry. */
 uint64_t replica_marks_threshold (const struct replica *replica);
+/* Returns the bytes of entries between two regular snapshots. */
+uint64_t replica_marks_interval (const struct replica *replica);
 /* Returns whether a cluster-wide snapshot is due at the applied index. */
 bool replica_mark_is_due (const struct replica *replica);
 /* Called when the due snapshot has begun, or cannot be taken. */

@@ -15,6 +15,7 @@
 #include "replica/replies/replies.h"
 #include "replica/snapshot/backup.h"
 #include "replica/snapshot/compare.h"
+#include "replica/snapshot/history.h"
 #include "replica/snapshot/rate_limit.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/snapshot/take.h"
@@ -174,6 +175,8 @@ struct replica_snapshots {
   bool is_damaged;          /* the newest snapshot could not be read */
   uint64_t bytes;           /* content size of the newest snapshot */
   raft_time time;           /* time of the newest snapshot's last entry */
+  raft_time work_us;        /* replica_work_us at that entry */
+  struct replica_history history;
   struct replica_opening opening;
   struct replica_restore restore;
   struct replica_take take;
@@ -221,14 +224,15 @@ void replica_take_init (struct replica_take *take,
 void replica_take_claim (struct replica *replica);
 bool replica_process_take (struct replica *replica);
 raft_time replica_take_deadline (const struct replica *replica);
-/* Schedules the removal of old snapshot files, so that the two newest remain,
-** and of any unfinished snapshot file. */
+/* Schedules the removal of old snapshot files, and of an unfinished one. */
 void replica_take_cleanup (struct replica *replica);
 /* Called while the member closes. Returns false if a request is pending. */
 bool replica_take_close (struct replica *replica);
 void replica_take_free (struct replica *replica);
 
 /* ---- cleanup.c -------------------------------------------------------- */
+/* Returns the snapshot before the newest, or 0 if that is not kept. */
+raft_index replica_snapshot_previous (const struct replica *replica);
 void replica_cleanup_begin (struct replica *replica);
 void replica_cleanup_next (struct replica *replica);
 

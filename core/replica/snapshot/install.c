@@ -202,6 +202,7 @@ static void adopt (struct replica *replica) {
   replica_machine_hash_from (replica, index);
   replica->snapshots->take.log_bytes = 0;
   replica_interim_reset (replica);
+  replica->snapshots->work_us = replica_work_us (replica);
   replica->snapshots->take.error.text[0] = '\0';
   replica_mark_clear (replica);
   replica_compare_reset (replica);

@@ -12,7 +12,6 @@
 **       can always replay the log from the newest regular snapshot. */
 
 #include "replica/inside.h"
-#include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/versions.h"
 #include "replica/snapshot/inside.h"
@@ -93,6 +92,6 @@ void replica_interim_compact (struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   uint64_t retained = replica->options.limits.retained_entries;
   if (snapshots->opening.head.log_bytes > 0 && snapshots->index > retained) {
-    replica_log_compact (replica, snapshots->index - retained);
+    replica_history_compact (replica, snapshots->index - retained);
   }
 }

@@ -33,7 +33,7 @@ static bool uses_marks (const struct replica *replica) {
 /* The interval grows with the state (Diss. 5.1.2). With a fixed interval, a
 ** large state would be rewritten without a break, and those writes would delay
 ** the syncs of the log. */
-static uint64_t interval_of (const struct replica *replica) {
+uint64_t replica_marks_interval (const struct replica *replica) {
   const struct raft_limits *limits = &replica->options.limits;
   uint64_t share = replica->snapshots->bytes * limits->snapshot_percent / 100;
   return share > limits->snapshot_bytes ? share : limits->snapshot_bytes;
@@ -44,7 +44,7 @@ static uint64_t interval_of (const struct replica *replica) {
 ** the interval. Otherwise a member that skipped one SNAPSHOT entry would be
 ** busy with its own snapshot at every later SNAPSHOT entry too. */
 uint64_t replica_marks_threshold (const struct replica *replica) {
-  uint64_t interval = interval_of (replica);
+  uint64_t interval = replica_marks_interval (replica);
   if (replica_is_full (replica)) {
     return replica->options.limits.snapshot_bytes;
   }
@@ -56,7 +56,7 @@ uint64_t replica_marks_threshold (const struct replica *replica) {
 static bool has_to_propose (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   const struct replica_marks *marks = &snapshots->marks;
-  return (marks->is_wanted || marks->bytes >= interval_of (replica))
+  return (marks->is_wanted || marks->bytes >= replica_marks_interval (replica))
          && replica->role == RAFT_LEADER && marks->term != replica->term
          && snapshots->take.state == TAKE_IDLE && marks->due == 0
          && uses_marks (replica)

@@ -163,6 +163,9 @@ static void refuse (struct replica *replica, const char *why, int status) {
   replica_trace_text (replica, RAFT_TRACE_SNAPSHOT_FAILED,
                       replica->snapshots->receive.what.index,
                       (uint64_t)(int64_t)status, why);
+  if (status == RAFT_EDISK_FULL) {
+    (void)replica_history_give_up (replica);
+  }
   replica_receive_answer (replica, WIRE_SNAPSHOT_REFUSED);
 }
 

@@ -10,6 +10,7 @@
 
 #include "replica/common/activity.h"
 #include "replica/inside.h"
+#include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/replay.h"
 #include "replica/machine/start.h"
@@ -319,17 +320,58 @@ void replica_restore_machine (struct replica *replica,
   restore->restored = done;
 }
 
+static void on_base_restored (struct replica *replica, int status);
+
+static void on_empty_opened (struct replica *replica) {
+  if (replica_is_running (replica)) {
+    replica_replay_from (replica, 0, NULL);
+  }
+}
+
+static void rebuild_from (struct replica *replica, raft_index index) {
+  if (index == 0) {
+    replica_replay_open (replica, raft_slice_borrowed (NULL, 0),
+                         on_empty_opened);
+  } else {
+    replica_restore_start (replica, index, on_base_restored);
+  }
+}
+
+/* Like a start (choose.c), a rebuild does without a newest snapshot that is
+** damaged, or that is an interim one which the machine cannot restore. */
+static bool may_fall_back (const struct replica *replica, int status) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  raft_index previous = replica_snapshot_previous (replica);
+  if (previous < replica_log_cut_at (replica, 0).base) {
+    return false;
+  }
+  if (previous == 0 && replica_versions (replica)->current.number > 1) {
+    return false; /* only a start looks for version 1 in the log */
+  }
+  return snapshots->restore.is_machine_fault ? snapshots->is_interim
+                                             : status != RAFT_ENOMEM;
+}
+
 static void on_base_restored (struct replica *replica, int status) {
   struct replica_restore *restore = &replica->snapshots->restore;
-  if (status != RAFT_OK) {
+  raft_index index = wal_snapshot_index (restore->reader.name);
+  raft_index previous = replica_snapshot_previous (replica);
+  if (!replica_is_running (replica)) {
+    return;
+  }
+  if (status == RAFT_OK) {
+    replica_replay_from (replica, index, &restore->meta);
+  } else if (previous < index && may_fall_back (replica, status)) {
+    replica_trace_text (replica, RAFT_TRACE_SNAPSHOT_FAILED, index,
+                        (uint64_t)(int64_t)status, restore->detail.text);
+    rebuild_from (replica, previous);
+  } else {
     replica_stop (replica, status, restore->detail.text);
-  } else if (replica_is_running (replica)) {
-    replica_replay_from (replica, replica->snapshots->index, &restore->meta);
   }
 }
 
 void replica_restore_and_replay (struct replica *replica) {
-  replica_restore_start (replica, replica->snapshots->index, on_base_restored);
+  rebuild_from (replica, replica->snapshots->index);
 }
 
 void replica_restore_reuse (struct replica *replica,

@@ -80,8 +80,11 @@ raft_index replica_snapshot_index (const struct replica *replica) {
   return replica->snapshots->index;
 }
 
-uint64_t replica_rebuild_bytes (const struct replica *replica) {
-  return replica->snapshots->bytes + replica->snapshots->take.log_bytes;
+raft_time replica_rebuild_us (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  uint64_t bytes = snapshots->bytes + snapshots->take.log_bytes;
+  return bytes / REBUILT_BYTES_PER_US + replica_work_us (replica)
+         - snapshots->work_us;
 }
 
 void replica_snapshots_get_status (const struct replica *replica,

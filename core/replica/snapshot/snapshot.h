@@ -41,8 +41,8 @@ void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes);
 raft_index replica_snapshot_index (const struct replica *replica);
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status);
-/* Returns the size of the newest snapshot and of the entries applied since. */
-uint64_t replica_rebuild_bytes (const struct replica *replica);
+/* Estimates the time to restore the newest snapshot and to replay the log. */
+raft_time replica_rebuild_us (const struct replica *replica);
 void replica_snapshots_map (const struct replica *replica,
                             struct status_map *map);
 
@@ -74,8 +74,12 @@ void replica_take_failed (struct replica *replica, int status,
 void replica_restore_machine (struct replica *replica,
                               struct raft_slice versions,
                               void (*done) (struct replica *replica));
-/* Rebuilds a spoiled machine from the newest snapshot (machine/replay.h). */
+/* Rebuilds a spoiled machine from a snapshot and the log (machine/replay.h). */
 void replica_restore_and_replay (struct replica *replica);
+
+/* ---- history.c -------------------------------------------------------- */
+/* Removes the log's files up to 'index', except those kept as history. */
+void replica_history_compact (struct replica *replica, raft_index index);
 
 /* ---- backup.c --------------------------------------------------------- */
 /* Serves the request 'open_snapshot'. */

@@ -116,6 +116,9 @@ static void give_up (struct replica *replica) {
   }
   replica_trace_text (replica, RAFT_TRACE_SNAPSHOT_FAILED, take->index,
                       (uint64_t)(int64_t)take->failed, why);
+  if (take->failed == RAFT_EDISK_FULL && replica_history_give_up (replica)) {
+    take->request.state.should_retry = true;
+  }
   if (!take->request.state.should_retry) {
     replica_take_abandoned (replica, why);
   }
@@ -133,6 +136,13 @@ static bool is_due (const struct replica *replica) {
          || (replica_takes_snapshots (replica)
              && take->log_bytes >= replica->options.limits.snapshot_bytes
              && take->log_bytes >= replica_marks_threshold (replica));
+}
+
+static bool is_by_product (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  return snapshots->take.caller.connection == 0
+         && snapshots->take.log_bytes < replica_marks_interval (replica)
+         && (!replica_mark_is_due (replica) || snapshots->marks.is_required);
 }
 
 /* Fills in the snapshot's metadata. Uses the configuration at the applied
@@ -204,6 +214,7 @@ static bool process_encoding (struct replica *replica) {
     return false;
   }
   if (!take->is_interim) {
+    take->is_by_product = is_by_product (replica);
     take->log_bytes = 0;
   }
   put_head (replica);
@@ -432,6 +443,7 @@ static void process_named (struct replica *replica) {
   replica->snapshots->index = take->index;
   replica->snapshots->time = take->writer.head.time;
   replica->snapshots->bytes = take->writer.head.size;
+  replica->snapshots->work_us = take->saved_work_us;
   take->taken++;
   take->error.text[0] = '\0';
   take->state = TAKE_REPORTING;
@@ -469,6 +481,7 @@ static bool process_idle (struct replica *replica) {
   if (replica->snapshots->awaited > 0) {
     return false;
   }
+  replica_process_history (replica);
   if (take->is_cleanup_due) {
     replica_cleanup_begin (replica);
     return true;

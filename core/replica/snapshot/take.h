@@ -35,6 +35,7 @@ struct replica_take {
   bool is_busy;             /* a disk or machine request is pending */
   bool is_cleanup_due;
   bool is_interim;          /* only the machine's work has made it due */
+  bool is_by_product;       /* as of a backup: not meant to shorten the log */
   int status;               /* result of the last request */
   int failed;               /* why the snapshot failed */
   raft_index index;

@@ -188,7 +188,7 @@ describe("luaraft state", function ()
       for _ = 1, 4 do
         propose { "a", 1, ("x"):rep(12000) }
       end
-      indexes[round] = snapshot()
+      indexes[round] = select(2, assert(raft.admin(dir):snapshot())).index
     end
     propose { "a", 1 }
     stop()

@@ -180,6 +180,48 @@ describe("replica: a runaway query", function ()
     assert.is_true(made:should_cancel(leader, 1100 * MS))
   end)
 
+  local function assert_grace(seconds)
+    begin_runaway(leader)
+    made:hang_up(leader, 5)
+    assert.is_false(made:should_cancel(leader, seconds * SECOND))
+    assert.is_true(made:should_cancel(leader, seconds * SECOND + 100 * MS))
+    release(leader)
+  end
+
+  it("may run as long as the commands since the last good snapshot", function ()
+    open()
+    made:set_command_us(leader, SECOND)
+    harness.fill(made, leader, 2)
+    made:snapshot(leader)
+    harness.fill(made, leader, 3)
+    made:set_capacity(leader, 1)
+    made:snapshot(leader)
+    made:set_capacity(leader, 2 ^ 40)
+    assert.equal(1, status(leader).snapshots_failed)
+    assert_grace(1 + 3)
+  end)
+
+  it("gets more time after each cut, up to a bound, for an hour", function ()
+    open()
+    for _, seconds in ipairs { 1, 8, 16, 32, 32 } do
+      assert_grace(seconds)
+    end
+    made:flush_late(leader, 3600 * SECOND)
+    made:run(3 * SECOND)
+    assert_grace(1)
+  end)
+
+  it("does not stop a member whose newest snapshot is lost", function ()
+    open()
+    for _ = 1, 2 do
+      harness.fill(made, leader, 1)
+      made:snapshot(leader)
+    end
+    made:remove(leader, harness.snapshots(made, leader)[2])
+    run_away(leader)
+    assert_agreement()
+  end)
+
   it("is not run again for a while", function ()
     open()
     made:set_query_us(leader, 100 * MS)

@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT
+**
+** history.c - keeps the past that 'luaraft state' and dry runs replay.
+**
+** A replay needs a snapshot and all entries after it. Backups and upgrades take
+** snapshots at any time, which must not displace either.
+**
+** Rule: besides its two newest snapshots, a member keeps the oldest one that
+**       its log reaches. A log that begins with entry 1 needs none.
+** Rule: a snapshot that is a by-product removes none of the log's files, up to
+**       a bound. The engine compacts its own log as always.
+** Rule: the member does not need any of this, so it goes when space is short.
+** Nothing is stored: the names of the files say all after a restart. */
+
+#include "replica/common/activity.h"
+#include "replica/host.h"
+#include "replica/inside.h"
+#include "replica/log/log.h"
+#include "replica/machine/versions.h"
+#include "replica/snapshot/inside.h"
+
+/* Frequent backups postpone the snapshot that the log's size would cause. So
+** they may spare only this many intervals of log files. */
+#define SPARED_INTERVALS 2
+/* Space for this many snapshots and segments is enough. An upgrade takes a
+** snapshot, and then wants twice that size for its backup. */
+#define ROOM_FILES 4
+#define SHORT_US (60 * RAFT_SECOND) /* after the last sign of a shortage */
+
+static bool is_wanted (const struct replica *replica) {
+  return replica->options.keeps_history
+         && replica->now >= replica->snapshots->history.short_until;
+}
+
+static bool is_useful (const struct replica *replica, raft_index index) {
+  raft_index base = replica_log_cut_at (replica, 0).base;
+  return is_wanted (replica) && base > 0 && index >= base
+         && index >= replica_versions_since (replica)
+         && index < replica->snapshots->previous;
+}
+
+bool replica_history_adopt (struct replica *replica, raft_index index) {
+  struct replica_history *self = &replica->snapshots->history;
+  if (!is_useful (replica, self->index)) {
+    self->index = is_useful (replica, index) ? index : 0;
+  }
+  return index == self->index;
+}
+
+void replica_history_compact (struct replica *replica, raft_index index) {
+  const struct replica_take *take = &replica->snapshots->take;
+  uint64_t most = SPARED_INTERVALS * replica_marks_interval (replica);
+  if (!is_wanted (replica) || !take->is_by_product
+      || replica_log_cut_at (replica, index).bytes > most) {
+    replica_log_compact (replica, index);
+  }
+}
+
+/* ---- when disk space is short ------------------------------------------ */
+
+bool replica_history_give_up (struct replica *replica) {
+  struct replica_history *self = &replica->snapshots->history;
+  self->must_go = self->must_go || is_wanted (replica);
+  self->short_until = replica->now + SHORT_US;
+  return self->must_go && self->index != 0;
+}
+
+void replica_on_free_space (struct replica *replica, uint64_t bytes) {
+  if (bytes / ROOM_FILES
+      < replica->snapshots->bytes + replica->options.limits.segment_bytes) {
+    replica_enter (replica);
+    (void)replica_history_give_up (replica);
+    replica_leave (replica);
+  }
+}
+
+static void remove_spared_log (struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  uint64_t retained = replica->options.limits.retained_entries;
+  raft_index regular
+    = snapshots->is_interim ? snapshots->previous : snapshots->index;
+  struct raft_status status;
+  raft_get_status (replica->raft, &status);
+  if (regular > retained && regular - retained <= status.base
+      && !snapshots->is_damaged) {
+    replica_log_compact (replica, regular - retained);
+  }
+}
+
+/* A cleanup would delete a snapshot that is being installed, and a rebuild may
+** be reading the spared log. */
+void replica_process_history (struct replica *replica) {
+  struct replica_snapshots *snapshots = replica->snapshots;
+  if (replica_is_full (replica)) {
+    (void)replica_history_give_up (replica);
+  }
+  if (snapshots->history.must_go && snapshots->receive.state == RECEIVE_IDLE
+      && !replica_is_active (replica, ACTIVITY_REBUILD)) {
+    snapshots->history.must_go = false;
+    remove_spared_log (replica);
+    replica_take_cleanup (replica);
+  }
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT
+**
+** history.h - what a member keeps only for 'luaraft state' and dry runs. For
+** this directory only. */
+
+#ifndef RAFT_REPLICA_SNAPSHOT_HISTORY_H
+#define RAFT_REPLICA_SNAPSHOT_HISTORY_H
+
+#include "base/types.h"
+
+struct replica;
+
+struct replica_history {
+  raft_index index;      /* of the third snapshot; 0: none */
+  raft_time short_until; /* disk space counts as short before this time */
+  bool must_go;          /* space has become short, and nothing is freed yet */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns whether to keep this snapshot as the third. A cleanup offers those
+** that it would delete, oldest first. */
+bool replica_history_adopt (struct replica *replica, raft_index index);
+/* Called when disk space is short. Returns whether a snapshot will go. */
+bool replica_history_give_up (struct replica *replica);
+/* Frees the space, if that is due. Called while no snapshot is being taken. */
+void replica_process_history (struct replica *replica);
+
+RAFT_HIDDEN_END
+
+#endif
