@@ -502,6 +502,7 @@ static int inspect_snapshot (lua_State *L) {
     set_text (L, "contents",
               (struct wire_view){ box->contents->data, box->contents->size });
     raft_buffer_free (box->contents);
+    field_set_number (L, "log_bytes", head->log_bytes);
   }
   field_set_string (L, "name", box->reader.name);
   field_set_number (L, "index", index);

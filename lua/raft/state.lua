@@ -8,12 +8,14 @@
 -- after it. So a member only sends files, as for the dry run of an upgrade.
 
 local changes = require "raft.state.changes"
+local moment = require "raft.state.moment"
 local options = require "raft.support.options"
 local path = require "raft.state.path"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
 local replay = require "raft.state.replay"
 local source = require "raft.state.source"
+local time = require "raft.state.time"
 local version = require "raft.upgrade.version"
 
 ---@class raft.state
@@ -21,6 +23,7 @@ local state = {}
 
 local need = player.need
 
+local MILLISECOND = 1000
 local SHOWN_KEYS = 100 -- of a table that is cut
 local ATTEMPTS = 3 -- a member may remove files while they are read
 
@@ -31,11 +34,12 @@ local ATTEMPTS = 3 -- a member may remove files while they are read
 ---@field member integer? with 'to': the member whose log is read; default: the
 --- leader
 ---@field dir string? a member's directory
----@field backup string? only for raft.state.read: a backup, or "-" for standard
---- input
+---@field backup string? not for raft.state.changes: a backup, or "-" for
+--- standard input
 ---@field path string|any[]? a part of the state: "orders.17", or a list of
 --- keys; default: everything
----@field at integer? the last entry to apply; default: the latest
+---@field at integer|string? the last entry to apply, or a time such as
+--- "1h ago"; default: the latest
 ---@field fields boolean? reads the machine's fields in place of its snapshot;
 --- default false
 ---@field machine string? the machine's file, if the log lacks the code
@@ -43,8 +47,8 @@ local ATTEMPTS = 3 -- a member may remove files while they are read
 ---@field sandbox boolean? false lets that file run without the sandbox; default
 --- true
 ---@field memory string|integer? limit of the machine's memory; default "1GiB"
----@field from integer? only for raft.state.changes: the first entry; default:
---- the oldest
+---@field from integer|string? only for raft.state.changes: the first entry, or
+--- a time; default: the oldest
 ---@field on_progress fun(index: integer, last: integer)? gets the current and
 --- the last index, after each entry
 ---@field shown "cut"|"all"? not public: see state/shown.lua
@@ -64,9 +68,11 @@ local ATTEMPTS = 3 -- a member may remove files while they are read
 ---@field count integer? from raft.state.changes: the number of changes
 ---@field changes raft.state.Change[]? from raft.state.changes: the changes,
 --- unless 'fn' has received them
+---@field invariants raft.state.Invariant[]? from raft.state.check: the outcomes
+---@field broken integer? from raft.state.check: how many do not hold
 
 local READ = {
-  at = { "whole" },
+  at = { "any" },
   backup = { "path" },
   dir = { "path" },
   fields = { "boolean" },
@@ -82,13 +88,15 @@ local READ = {
   to = { "addresses" },
 }
 
-local CHANGES = { from = { "whole", min = 1 } }
+local CHANGES, CHECK = { from = { "any" } }, {}
 for name, row in pairs(READ) do
-  CHANGES[name] = row
+  CHANGES[name], CHECK[name] = row, row
 end
 CHANGES.backup = nil -- it has no log
+CHECK.path, CHECK.fields = nil, nil
 
--- Checks what the schema cannot, and parses the path.
+-- Checks what the schema cannot, and parses the path. Replaces 'at' and 'from'
+-- by a raft.state.Moment each.
 ---@return raft.state.Step[]
 local function steps_of(name, o)
   local steps, message = path.parse(o.path)
@@ -100,6 +108,14 @@ local function steps_of(name, o)
     error(name .. ": the options tls and member need the option to", 3)
   elseif not steps then
     error(name .. ": path: " .. message, 3)
+  end
+  for key, least in pairs { at = 0, from = 1 } do
+    if o[key] ~= nil then
+      o[key], message = moment.read(o[key], least)
+      if message then
+        error(("%s: %s: %s"):format(name, key, message), 3)
+      end
+    end
   end
   return steps
 end
@@ -129,7 +145,8 @@ local function add_remarks(run, o, steps, answer, cut)
     remark("entries after %.0f are not known to be committed: a leader may yet"
       .. " replace them", found.committed)
   end
-  if found.is_stale and not o.at then
+  if found.is_stale and (not o.at or o.at.time_us and index == found.present)
+  then
     remark("no leader confirms that this is the latest state%s", index
       < found.last and ("; the log goes on to entry %.0f"):format(found.last)
       or "")
@@ -171,11 +188,43 @@ local function replay_to(run, o, index, last)
   replay.advance(run, index, o.on_progress and function(entry)
     o.on_progress(entry.index, last)
   end)
+  local wanted = o.at and o.at.time_us
+  if wanted and run.time_us and run.time_us >= wanted + MILLISECOND then
+    need(nil, ("expected a time from %s on, which is how far the log reaches,"
+      .. " got %s"):format(time.text(run.time_us), time.text(wanted)),
+      "not_found")
+  end
+end
+
+-- Returns the entry that the option 'at' selects.
+local function last_entry(found, at)
+  local index = found.present
+  if at then
+    index = at.index or source.last_before(found, at.time_us + MILLISECOND)
+  end
+  check_reach(found, index, found.starts[1])
+  return index
+end
+
+-- Returns the entry that the option 'from' selects. A span of time may have no
+-- entries: then that is the one after 'last'.
+local function first_entry(found, from, last)
+  if not from then
+    return found.starts[1] + 1
+  end
+  local index, highest = from.index, last
+  if index then
+    check_reach(found, index, found.starts[1] + 1)
+  else
+    index, highest = source.last_before(found, from.time_us) + 1, last + 1
+  end
+  need(index <= highest or nil, ("expected a first entry up to the last one,"
+    .. " %.0f, got %.0f"):format(last, index), "invalid")
+  return index
 end
 
 local function read(run, o, steps)
-  local index = o.at or run.source.present
-  check_reach(run.source, index, run.source.starts[1])
+  local index = last_entry(run.source, o.at)
   replay_to(run, o, index, index)
   local answer = replay.look(run, version.encode { steps = steps,
     fields = o.fields, explains = true, as_shown = o.shown ~= nil,
@@ -187,15 +236,14 @@ local function read(run, o, steps)
 end
 
 local function list_changes(run, o, steps, fn)
-  local oldest, last = run.source.starts[1], o.at or run.source.present
-  local from = o.from or oldest + 1
-  check_reach(run.source, last, oldest)
-  if o.from then
-    check_reach(run.source, from, oldest + 1)
-    need(from <= last or nil, ("expected a first entry up to the last one,"
-      .. " %.0f, got %.0f"):format(last, from), "invalid")
-  end
+  local last = last_entry(run.source, o.at)
+  local from = first_entry(run.source, o.from, last)
   replay_to(run, o, from - 1, last)
+  local wanted = o.from and o.from.time_us
+  if wanted and run.time_us and run.time_us >= wanted then
+    table.insert(run.remarks, ("changes up to %s are missing: the log reaches"
+      .. " no further back"):format(time.text(run.time_us)))
+  end
   local count, cut = changes.each(run, o, steps, last, fn)
   local answer = replay.look(run, version.encode { steps = steps,
     fields = o.fields, explains = count == 0 })
@@ -203,6 +251,15 @@ local function list_changes(run, o, steps, fn)
   local result = result_of(run)
   result.from, result.count = from, count
   return result, answer.mistake
+end
+
+local function check(run, o)
+  local index = last_entry(run.source, o.at)
+  replay_to(run, o, index, index)
+  add_remarks(run, o, {}, {}, 0)
+  local result = result_of(run)
+  result.invariants, result.broken = replay.check(run)
+  return result
 end
 
 -- Calls body(run) with an open source, and cleans up whatever happens.
@@ -232,6 +289,17 @@ local function attempt(o, body)
   return nil, printable.line(result.message), result.code
 end
 
+local function with_retries(o, body)
+  local ok, result, code, detail
+  for _ = 1, ATTEMPTS do
+    ok, result, code, detail = attempt(o, body)
+    if code ~= "busy" then
+      break
+    end
+  end
+  return ok, result, code, detail
+end
+
 --- Returns the state, or the part of it at a path.
 --
 --   local ok, found = raft.state.read { dir = "data/1", path = "orders.17" }
@@ -246,16 +314,24 @@ end
 function state.read(given)
   local o = options.check("raft.state.read", given, READ)
   local steps = steps_of("raft.state.read", o)
-  local ok, result, code, detail
-  for _ = 1, ATTEMPTS do
-    ok, result, code, detail = attempt(o, function(run)
-      return read(run, o, steps)
-    end)
-    if code ~= "busy" then
-      break
-    end
-  end
-  return ok, result, code, detail
+  return with_retries(o, function(run)
+    return read(run, o, steps)
+  end)
+end
+
+--- Runs each invariant of a service once, on a copy of its state. The call also
+--- succeeds if an invariant is broken, so look at 'broken' in the result.
+---@param given raft.state.Options without 'path' and 'fields'
+---@return true?
+---@return raft.state.Result|string result on failure: the error message
+---@return string? code "not_found": there is no invariant, or no such entry
+function state.check(given)
+  local o = options.check("raft.state.check", given, CHECK)
+  steps_of("raft.state.check", o)
+  local ok, result, code = with_retries(o, function(run)
+    return check(run, o)
+  end)
+  return ok, result, code
 end
 
 --- Lists the entries that have changed the value at a path, oldest first.

@@ -138,26 +138,52 @@ end
 ---@param status table the member's status
 ---@return integer[]
 function Log:starts(status)
-  local starts, newest = {}, status.snapshot_index
+  local starts, index = {}, status.snapshot_index
   -- After a restart, the files reach further back than log_base.
-  local function reaches(index)
-    return index >= status.log_base or ask(self, "read_log", { index + 1 })
+  local function reaches(start)
+    return start >= status.log_base or ask(self, "read_log", { start + 1 })
+  end
+  while index > 0 and reaches(index) do
+    table.insert(starts, 1, index)
+    local earlier = ask(self, "open_snapshot", { index - 1 })
+    if not earlier then
+      break
+    end
+    index = earlier.index
+    ask(self, "backup_read", { index, PAST_THE_END })
   end
   if reaches(0) then
-    starts[1] = 0
+    table.insert(starts, 1, 0)
   end
-  if newest == 0 then
-    return starts
-  end
-  local previous = ask(self, "open_snapshot", { newest - 1 })
-  if previous then
-    ask(self, "backup_read", { previous.index, PAST_THE_END })
-  end
-  if previous and reaches(previous.index) then
-    starts[#starts + 1] = previous.index
-  end
-  starts[#starts + 1] = newest
   return starts
+end
+
+--- Returns the last entry whose time is before 'time_us', by bisection.
+---@param time_us number
+---@param low integer the lowest result
+---@return integer index
+function Log:last_before(time_us, low)
+  local high = self.log.last
+  while low < high do
+    local middle = math.ceil((low + high) / 2)
+    local entries = still_there(ask(self, "read_log", { middle }))
+    if core.survey_entry(entries[1]).time < time_us then
+      low = middle
+    else
+      high = middle - 1
+    end
+  end
+  return low
+end
+
+--- Extends the copy back to the member's next older snapshot.
+---@return integer? commands how many were added; nil: there is nothing older
+function Log:copy_earlier()
+  local start = self.log.base > 0 and copy_snapshot(self, self.log.base - 1)
+  if start then
+    return copy_entries(self, start)
+  end
+  return nil
 end
 
 --- Copies one of those snapshots, and the entries after it.
@@ -184,7 +210,7 @@ function remote_log.open(address, tls, folder, status)
 end
 
 --- Copies the member's newest snapshot and the entries after it into 'folder'.
---- If these have too few commands, the copy begins at the previous snapshot.
+--- If these have too few commands, the copy begins at an earlier snapshot.
 ---@param member raft.admin.Target
 ---@param folder string an empty directory for the files
 ---@param commands integer how many of the latest commands are wanted
@@ -194,8 +220,9 @@ function remote_log.copy(member, folder, commands)
   local self = remote_log.open(at.address, at.tls, folder,
     ask(at, "status", {}))
   local newest = still_there(copy_snapshot(self, self.log.last))
-  if copy_entries(self, newest) < commands and newest > 0 then
-    copy_entries(self, copy_snapshot(self, newest - 1) or newest)
+  local lacking = commands - copy_entries(self, newest)
+  while lacking > 0 do
+    lacking = lacking - (self:copy_earlier() or lacking)
   end
   return self
 end

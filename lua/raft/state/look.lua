@@ -5,6 +5,7 @@
 -- This runs in the machine's own Lua state (bindings/machine/requests/look.c),
 -- outside the sandbox, and changes nothing there.
 
+local invariants = require "raft.state.invariants"
 local path = require "raft.state.path"
 local private = require "raft.machine.private"
 local records = require "raft.state.records"
@@ -22,9 +23,13 @@ local NAMED_KEYS = 20 -- in the message about a wrong path
 ---@field limit integer? for the shown form: the most keys of a table
 ---@field is_stable boolean? leaves out what changes with every tick
 ---@field explains boolean? asks for 'mistake'
+---@field invariant "list"|integer? asks for 'invariants' in place of the state,
+--- or for the 'mistake' that one of them finds
+---@field time_us integer? for that invariant
 
 ---@class raft.state.Answer
----@field origin "snapshot"|"digest"|"fields" what stands for the state
+---@field invariants raft.state.Invariant[]?
+---@field origin "snapshot"|"digest"|"fields"? what stands for the state
 ---@field bytes string? the encoded value; nil: the path does not exist
 ---@field is_shown boolean? the value has the shown form, because that was asked
 --- for, or because the value cannot be encoded as it is
@@ -164,6 +169,12 @@ end
 ---@param is_sandboxed boolean
 ---@return raft.state.Answer
 function look.answer(host, instance, question, is_sandboxed)
+  local wanted = question.invariant
+  if type(wanted) == "number" then
+    return { mistake = invariants.check(instance, wanted, question.time_us) }
+  elseif wanted then
+    return { invariants = invariants.list(instance) }
+  end
   local state, origin = state_of(instance, question, is_sandboxed)
   local steps, answer = question.steps, { origin = origin }
   local function readable(along)

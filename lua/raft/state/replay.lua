@@ -12,6 +12,7 @@
 local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
+local printable = require "raft.support.printable"
 local version = require "raft.upgrade.version"
 
 local replay = {}
@@ -82,19 +83,8 @@ local function check_version(stored, options)
     .. " where those files are not", "exists")
 end
 
---- Restores the newest snapshot that is not after the entry 'index'. The caller
--- must call replay.close, also after a failure.
----@param self raft.state.Replay
----@param o raft.state.Options checked
----@param index integer
----@param last integer the last entry that will be applied
-function replay.start(self, o, index, last)
-  local source, start = self.source, 0
-  for _, one in ipairs(source.starts) do
-    if one <= index then
-      start = one
-    end
-  end
+local function start_at(self, o, start, last)
+  local source = self.source
   if source.copy_from then
     source.copy_from(start)
   end
@@ -115,6 +105,28 @@ function replay.start(self, o, index, last)
   if versions[1] and versions[#versions].vm ~= vm and last > start then
     table.insert(self.remarks, ("the code ran on %s and is replayed on %s,"
       .. " where values may differ"):format(versions[#versions].vm, vm))
+  end
+end
+
+--- Restores the newest usable snapshot that is not after the entry 'index'. The
+-- caller must call replay.close, also after a failure.
+---@param self raft.state.Replay
+---@param o raft.state.Options checked
+---@param index integer
+---@param last integer the last entry that will be applied
+function replay.start(self, o, index, last)
+  local starts = self.source.starts
+  for i = #starts, 1, -1 do
+    if starts[i] <= index then
+      local ok, raised = pcall(start_at, self, o, starts[i], last)
+      if ok then
+        return
+      elseif i == 1 or not (player.is_failure(raised) and raised.unusable) then
+        error(raised, 0)
+      end
+      table.insert(self.remarks, ("the snapshot of entry %.0f is left out: %s")
+        :format(starts[i], raised.message))
+    end
   end
 end
 
@@ -159,6 +171,32 @@ function replay.look(self, question)
       self.player.index), code)
   end
   return version.decode(bytes)
+end
+
+--- Calls each invariant, with limits of its own.
+---@param self raft.state.Replay
+---@return raft.state.Invariant[]
+---@return integer broken how many do not hold
+function replay.check(self)
+  local answer = replay.look(self, version.encode { invariant = "list" })
+  local list, broken = assert(answer.invariants), 0
+  need(list[1], ("expected a service that calls service.invariant, but the code"
+    .. " at entry %.0f has no invariant"):format(self.player.index),
+    "not_found")
+  for i, one in ipairs(list) do
+    local bytes, message = self.player.machine:look(version.encode {
+      invariant = i, time_us = self.time_us })
+    if bytes then
+      one.message = version.decode(bytes).mistake
+    else
+      one.message = "it could not be checked: " .. bare.reason(message)
+    end
+    one.holds = one.message == nil
+    if not one.holds then
+      one.message, broken = printable.line(one.message), broken + 1
+    end
+  end
+  return list, broken
 end
 
 --- Returns the value of an answer, or nil if its path does not exist.

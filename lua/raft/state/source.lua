@@ -206,6 +206,26 @@ function source.open(self, o)
   need(self.starts[1], "no snapshot reaches the log", "corrupt")
 end
 
+--- Returns the last entry whose time is before 'time_us', but at least the
+--- oldest start.
+---@param self raft.state.Source
+---@param time_us number
+---@return integer index
+function source.last_before(self, time_us)
+  local directory, index = self.directory, self.starts[1]
+  if self.copy_from then
+    ---@cast directory raft.admin.RemoteLog
+    return directory:last_before(time_us, index)
+  elseif index < self.present then
+    player.each(directory, index, self.present, function(entry)
+      if entry.time < time_us then
+        index = entry.index
+      end
+    end)
+  end
+  return index
+end
+
 ---@param self raft.state.Source
 function source.close(self)
   if self.directory and self.directory.survey then

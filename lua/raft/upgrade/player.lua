@@ -18,6 +18,8 @@ local NO_RESULTS = ("0"):rep(16) -- the hash of results before any command
 ---@class raft.upgrade.Failure
 ---@field message string
 ---@field code string
+---@field unusable integer? a snapshot in whose place a member would use an
+--- earlier one
 local Failure = {}
 
 ---@class raft.upgrade.Stored: raft.machine.BareVersion
@@ -60,6 +62,11 @@ function player.is_failure(raised)
 end
 
 local need = player.need
+
+local function raise_unusable(index, message, code)
+  error(setmetatable({ code = code, message = bare.reason(message),
+    unusable = index }, Failure), 0)
+end
 
 --- Takes a snapshot.
 ---@param machine raft.core.Machine
@@ -120,6 +127,23 @@ function player.starts(directory)
   return starts
 end
 
+--- Forgets the snapshot that has caused a failure, if a replay can do without.
+---@param directory raft.inspect.Directory|raft.admin.RemoteLog
+---@param raised any
+---@return boolean may_retry
+function player.fall_back(directory, raised)
+  for i, one in ipairs(directory.snapshots) do
+    if player.is_failure(raised) and one.index == raised.unusable then
+      table.remove(directory.snapshots, i)
+      if i == 1 and directory.copy_earlier then
+        directory:copy_earlier()
+      end
+      return player.starts(directory)[1] ~= nil
+    end
+  end
+  return false
+end
+
 --- Calls fn(entry) for the raw entries after the index 'after', up to 'last'.
 ---@param directory raft.inspect.Directory
 ---@param after integer
@@ -144,6 +168,7 @@ end
 ---@return string? state of the machine
 ---@return raft.upgrade.Stored?
 ---@return table? proposed the snapshot's last entry, if that is a VERSION entry
+---@return boolean? is_interim
 function player.snapshot(directory, index)
   local sessions = core.replay { cluster = directory.log.cluster }
   if index == 0 then
@@ -153,12 +178,16 @@ function player.snapshot(directory, index)
   if not file or file.index ~= index then
     file = directory.survey:snapshot(index, true, true)
   end
+  if file.code == "corrupt" then
+    raise_unusable(index, file.message, file.code)
+  end
   local state, versions, code = sessions:read(need(file.contents, file.message,
     file.code))
   need(state, ("%s: %s"):format(file.name, tostring(versions)), code)
   local current = versions.current
   return sessions, state,
-    current and player.stored(current.index, current.payload), versions.proposed
+    current and player.stored(current.index, current.payload),
+    versions.proposed, file.log_bytes > 0
 end
 
 ---@param options table
@@ -176,7 +205,8 @@ end
 --- contains its code
 ---@return raft.upgrade.Player
 function player.new(directory, index, options, first)
-  local sessions, state, stored, proposed = player.snapshot(directory, index)
+  local sessions, state, stored, proposed, is_interim =
+    player.snapshot(directory, index)
   local is_blank = state and not stored and sessions:hash() == NO_RESULTS
   stored = stored or first
   local machine = open(options, stored)
@@ -190,7 +220,11 @@ function player.new(directory, index, options, first)
       machine = open(options, stored)
     end
   elseif state then
-    need(machine:restore { state })
+    local ok, message, code = machine:restore { state }
+    if not ok then
+      machine:close()
+      raise_unusable(is_interim and index or nil, message, code)
+    end
   end
   if stored then
     sessions:limit(stored.limits)

@@ -376,6 +376,9 @@ function rehearsal.run_on(directory, given)
   for _, one in ipairs(run.players) do
     one.machine:close()
   end
+  if player.fall_back(directory, result) then
+    return rehearsal.run_on(directory, given)
+  end
   directory.survey:close()
   if is_done then
     return true, result

@@ -7,6 +7,7 @@ local command_line = require "spec.support.command_line"
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
 local raft = require "raft"
+local rehearsal = require "raft.upgrade.rehearsal"
 local remote_log = require "raft.admin.remote_log"
 local request = require "raft.admin.request"
 local workshop = require "spec.support.workshop"
@@ -189,6 +190,26 @@ describe("a member with interim snapshots #slow", function ()
       open()
       assert.equal(count + 1, need(client:propose "x"))
     end)
+
+    for _, base in ipairs { "the log", "a regular one" } do
+      it(("replays from %s if restore() %s"):format(base, name), function ()
+        serve(([[
+          function M:restore(n) self.count = n if n > 40 then %s end end
+          function M:query() %s end]]):format(mistake, FILL))
+        propose(40)
+        if base ~= "the log" then
+          snapshot()
+        end
+        work()
+        assert.equal("apply_failed", (select(3, client:query "q")))
+        assert.equal(count + 1, need(client:propose "x"))
+        local found = need(raft.state.read { dir = dir, memory = "8MiB" })
+        assert.equal(count + 1, found.value)
+        local new = { commands = 1, memory = 8 * 2 ^ 20,
+          machine = workshop.write(COUNTER:format "", folder .. "/new.lua") }
+        assert.equal(0, need(rehearsal.run(dir, new)).differing)
+      end)
+    end
   end
 
   it("goes on without them if snapshot() fills the memory", function ()

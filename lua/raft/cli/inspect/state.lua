@@ -17,8 +17,15 @@ local ADVICE = "; --from or a smaller PATH is faster, and so is --fields if"
 -- The keys of a change, in the order in which they are printed.
 local CHANGE_KEYS = { "index", "time", "kind", "version", "client", "session",
   "command", "error", "before", "after" }
+local INVARIANT_KEYS = { "name", "holds", "file", "line", "message" }
 
 local STOP = {} -- is raised when stdout accepts no more
+
+local function index_or_time(text)
+  local value = tonumber(text) or text
+  local ok, message = require("raft.state.moment").read(value, 1)
+  return ok and value, message
+end
 
 ---@class raft.cli.command.state: raft.cli.Command
 local command = {
@@ -33,12 +40,16 @@ local command = {
       implied = "the leader" },
     { "--backup FILE", "Instead of --dir: read a backup. `-` is stdin.",
       read = parsers.directory, label = "file" },
-    { "--at INDEX", "Show the state as it was after this entry. With --changes:"
-      .. " the last entry to look at.", read = parsers.number(),
+    { "--at WHEN", "Show the state after the entry with this index, or at a"
+      .. " time: `'1h ago'`, `2031-05-17T09:30Z`. With --changes: the last"
+      .. " entry to look at.", read = index_or_time,
       implied = "the latest entry" },
     { "--changes", "List the entries that changed PATH, one per line." },
-    { "--from INDEX", "With --changes: the first entry to look at.",
-      read = parsers.number(), implied = "as far back as the log reaches" },
+    { "--from WHEN", "With --changes: the first entry to look at, as an index"
+      .. " or a time.", read = index_or_time,
+      implied = "as far back as the log reaches" },
+    { "--check", "Run the service's invariants on the state. The exit code is 1"
+      .. " if one is broken." },
     { "--all", "Do not cut large tables." },
     { "--fields", "Show the machine's fields as they are, not what its"
       .. " `snapshot()` returns." },
@@ -66,6 +77,8 @@ function command.check(given)
     return mistake
   elseif given.from and not given.changes then
     return "--from needs --changes"
+  elseif given.check and (given.path or given.changes or given.fields) then
+    return "--check takes no PATH, --changes or --fields"
   elseif given.changes and given.backup then
     return "--changes needs --dir or --to, because a backup has no log"
   elseif (given.no_sandbox or given.machine_options) and not given.machine then
@@ -84,15 +97,21 @@ local function options_of(given)
     memory = given.memory, shown = given.all and "all" or "cut" }
 end
 
+-- Returns the members of a JSON object, in the order of 'keys'.
+local function parts_of(object, keys)
+  local text, parts = require "raft.state.text", {}
+  for _, key in ipairs(keys) do
+    if object[key] ~= nil then
+      parts[#parts + 1] = ('"%s":%s'):format(key, text.line(object[key]))
+    end
+  end
+  return parts
+end
+
 ---@param change raft.state.Change
 ---@return string
 local function change_line(change)
-  local text, parts = require "raft.state.text", {}
-  for _, key in ipairs(CHANGE_KEYS) do
-    if change[key] ~= nil then
-      parts[#parts + 1] = ('"%s":%s'):format(key, text.line(change[key]))
-    end
-  end
+  local parts = parts_of(change, CHANGE_KEYS)
   if not change.committed then
     parts[#parts + 1] = '"committed":false'
   end
@@ -139,7 +158,8 @@ local function summary(result, given)
   if given.backup then
     return ("the backup has the state after %s, and no log"):format(what)
   elseif result.from and result.from > result.index then
-    what = "no entries to look at before " .. what
+    what = ("no entries to look at %s %s"):format(
+      given.from and "after" or "before", what)
   elseif result.from then
     what = ("%d %s from entry %.0f to %s"):format(result.count,
       result.count == 1 and "change" or "changes", result.from, what)
@@ -161,9 +181,15 @@ function command.run(console, given, context)
     local wanted = options_of(given)
     local clear
     wanted.on_progress, clear = replaying.new(console, "state")
-    ok, result, code, detail = context.raft.state.read(wanted)
+    local read = context.raft.state[given.check and "check" or "read"]
+    ok, result, code, detail = read(wanted)
     clear()
-    if ok then
+    if ok and given.check then
+      for _, one in ipairs(result.invariants) do
+        console.out(("{%s}\n"):format(
+          table.concat(parts_of(one, INVARIANT_KEYS), ",")))
+      end
+    elseif ok then
       console.out(require("raft.state.text").indented(result.value) .. "\n")
     end
   end
@@ -174,7 +200,11 @@ function command.run(console, given, context)
       console.err("luaraft state: " .. remark .. "\n")
     end
   end
-  if ok then
+  if ok and given.check and result.broken > 0 then
+    console.err(("luaraft state: broken invariants: %d of %d\n"):format(
+      result.broken, #result.invariants))
+    return 1
+  elseif ok then
     return 0
   end
   return result and context:fail(result, code) or 1

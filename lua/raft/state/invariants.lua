@@ -1,0 +1,70 @@
+-- SPDX-License-Identifier: MIT
+--
+-- invariants.lua - calls the invariants of a service, for luaraft state
+-- --check. Like look.lua, this runs in the machine's own Lua state.
+
+local error_text = require "raft.machine.error_text"
+
+local invariants = {}
+
+---@class raft.state.Invariant
+---@field name string the name that service.invariant has got
+---@field file string the file that defines the invariant
+---@field line integer the line in that file
+---@field holds boolean false if it is broken, or has exceeded a limit
+---@field message string? why it does not hold
+
+local function all_of(instance)
+  local library = instance["service.library"]
+  if not library then
+    return {}
+  end
+  return library.invariants_of(getmetatable(instance))
+end
+
+-- Takes the results of pcall. The rule is that of machine/watch/invariants.lua.
+local function complaint(ok, ...)
+  local first, message = ...
+  if not ok then
+    return error_text.text(first, tostring)
+  elseif select("#", ...) == 0 or first == true then
+    return nil
+  elseif first then
+    return "expected true or no result, got "
+      .. error_text.text(first, tostring)
+  elseif message ~= nil then
+    return error_text.text(message, tostring)
+  end
+  return "it returned " .. tostring(first)
+end
+
+--- Returns the name, file and line of each invariant.
+---@param instance table the machine
+---@return raft.state.Invariant[]
+function invariants.list(instance)
+  local list = {}
+  for i, invariant in ipairs(all_of(instance)) do
+    local info = debug.getinfo(invariant.check, "S")
+    list[i] = { name = invariant.name, file = info.short_src,
+      line = info.linedefined }
+  end
+  return list
+end
+
+--- Calls one invariant of that list.
+---@param instance table
+---@param number integer
+---@param time_us integer? what self:time() returns
+---@return string? message nil: the invariant holds
+function invariants.check(instance, number, time_us)
+  local library = instance["service.library"]
+  local check = all_of(instance)[number].check
+  library.running.begin()
+  library.running.time, library.running.is_reading = time_us, true
+  if library.call_invariant then -- the library of an old version lacks it
+    return complaint(pcall(library.call_invariant, instance, check))
+  end
+  return complaint(pcall(check, instance))
+end
+
+return invariants
