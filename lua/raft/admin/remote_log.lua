@@ -176,14 +176,12 @@ function Log:last_before(time_us, low)
   return low
 end
 
---- Extends the copy back to the member's next older snapshot.
----@return integer? commands how many were added; nil: there is nothing older
+--- Extends the copy back to the member's next older snapshot, if it can.
 function Log:copy_earlier()
   local start = self.log.base > 0 and copy_snapshot(self, self.log.base - 1)
   if start then
-    return copy_entries(self, start)
+    copy_entries(self, start)
   end
-  return nil
 end
 
 --- Copies one of those snapshots, and the entries after it.
@@ -210,7 +208,7 @@ function remote_log.open(address, tls, folder, status)
 end
 
 --- Copies the member's newest snapshot and the entries after it into 'folder'.
---- If these have too few commands, the copy begins at an earlier snapshot.
+--- If these have too few commands, the copy begins at the previous snapshot.
 ---@param member raft.admin.Target
 ---@param folder string an empty directory for the files
 ---@param commands integer how many of the latest commands are wanted
@@ -220,9 +218,8 @@ function remote_log.copy(member, folder, commands)
   local self = remote_log.open(at.address, at.tls, folder,
     ask(at, "status", {}))
   local newest = still_there(copy_snapshot(self, self.log.last))
-  local lacking = commands - copy_entries(self, newest)
-  while lacking > 0 do
-    lacking = lacking - (self:copy_earlier() or lacking)
+  if copy_entries(self, newest) < commands then
+    self:copy_earlier()
   end
   return self
 end

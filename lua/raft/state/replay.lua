@@ -119,6 +119,7 @@ function replay.start(self, o, index, last)
   for i = #starts, 1, -1 do
     if starts[i] <= index then
       local ok, raised = pcall(start_at, self, o, starts[i], last)
+      ---@cast raised raft.upgrade.Failure
       if ok then
         return
       elseif i == 1 or not (player.is_failure(raised) and raised.unusable) then
