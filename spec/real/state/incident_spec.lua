@@ -155,7 +155,9 @@ describe("luaraft state after an incident #slow", function ()
       set(1)
       local found = need(raft.state.check { dir = dir, memory = "16MiB" })
       local list = found.invariants
-      assert.matches("could not be checked: .*limit", list[3].message)
+      if list[3].message ~= "not enough memory" then -- as LuaJIT can say
+        assert.matches("could not be checked: .*limit", list[3].message)
+      end
       assert.same(
         { 4, "no", "it returned nil", "expected true or no result, got 3" },
         { found.broken, list[4].message, list[5].message, list[6].message })
