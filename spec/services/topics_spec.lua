@@ -115,7 +115,37 @@ describe("the events of a service", function()
     end
   end)
 
+  it("stay when an upgrade raises a limit after a burst", function()
+    local rig = Rig.new(CHAT)
+    say(rig, "a", 10200)
+    rig.time = rig.time + 11 * 1000 * 1000
+    say(rig, "a", 1)
+    rig:upgrade(CHAT, { bytes = "1GiB" })
+    assert.same({ a = 10101 }, rig:ask "stored")
+  end)
+
+  it("of a burst in 93dc9ac4 stay beyond the share #slow", function()
+    local rig = first_library.rig(CHAT, { bytes = "8MiB" }, "93dc9ac4")
+    say(rig, "a", 70, LARGE)
+    rig:upgrade(CHAT, { bytes = "8MiB" }, 5)
+    say(rig, "b", 1)
+    assert.same({ a = 70, b = 1 }, rig:ask "stored")
+  end)
+
   for commit, semantics in pairs { c24d013f = 3, ["93dc9ac4"] = 4 } do
+    it("of " .. commit .. " keep the default of keep.bytes", function()
+      local options = { bytes = "4MiB", keep = { events = 5000 } }
+      local rig = first_library.rig(CHAT, options, commit)
+      say(rig, "a", 6, 250000)
+      rig:upgrade(CHAT, options, 5)
+      rig = restarted(rig, options)
+      rig:upgrade(CHAT, options)
+      say(rig, "a", 1, LARGE)
+      assert.same({ a = 7 }, rig:ask "stored")
+      rig:upgrade(CHAT, { bytes = "4MiB", keep = { bytes = "1MiB" } })
+      assert.same({ a = 4 }, rig:ask "stored")
+    end)
+
     it("of " .. commit .. " stay until an upgrade lowers keep", function()
       local rig = first_library.rig(CHAT, { keep = { events = 9 } }, commit)
       local last = say(rig, "b", 5)

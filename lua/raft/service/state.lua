@@ -10,6 +10,7 @@
 local firing = require "raft.service.firing"
 local gauges = require "raft.service.gauges"
 local lines = require "raft.service.lines"
+local option = require "raft.service.option"
 local ordered = require "raft.ordered"
 local room = require "raft.service.room"
 local running = require "raft.service.running"
@@ -44,6 +45,7 @@ local LAYOUT = 3
 ---@field accounts table<string, integer> bytes
 ---@field bytes integer their sum
 ---@field is_unlimited true? it comes from a library without a limit on bytes
+---@field least_share integer? see topics.former_share
 ---@field limits raft.service.Limits
 
 local accounts_of = {} -- by part: { name, count }
@@ -170,6 +172,22 @@ local function is_same_keep(one, other)
     and one.burst == other.burst and one.total == other.total
 end
 
+-- Rule: a new default never shrinks a stored state. Only the user's options do.
+local function adopt_keep(self, old)
+  local own = self._service
+  local limit = own.limits.bytes or room.DEFAULT_BYTES
+  if not old.layout then
+    own.least_share = topics.former_share(own.topics, old.keep, limit)
+  end
+  if own.least_share then
+    own.limits.keep = topics.read_keep(option.get(self, "keep"), limit,
+      own.least_share)
+  end
+  if old.layout ~= LAYOUT or not is_same_keep(old.keep, own.limits.keep) then
+    topics.fit(own.topics, own.limits.keep, old.keep)
+  end
+end
+
 --- Gives a restored state the options of this version, and what it lacks.
 ---@param self raft.Service
 ---@param fresh raft.service.State that of a new instance
@@ -188,9 +206,7 @@ function state.adopt(self, fresh)
      and (own.timers.failed or own.timers.refused) then
     timers.reindex(own.timers)
   end
-  if old.layout ~= LAYOUT or not is_same_keep(old.keep, own.limits.keep) then
-    topics.fit(own.topics, own.limits.keep)
-  end
+  adopt_keep(self, old)
   if old.accounts ~= fresh.limits.accounts then
     state.count(self)
   end

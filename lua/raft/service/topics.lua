@@ -57,6 +57,7 @@ local BURST_DROPS, BURST_DROPPED_BYTES = 100, 1024 * 1024
 ---@field bytes integer of each topic
 ---@field burst integer? keep.bytes and the excess of all topics together
 ---@field total integer? bytes of all topics
+---@field has_bursts boolean? in place of 'burst', in the library of 1.0.0
 
 ---@return raft.service.Topics
 function topics.new()
@@ -67,10 +68,12 @@ end
 --- Reads the option keep.
 ---@param given table?
 ---@param limit integer the option bytes
+---@param least_share integer? see topics.former_share
 ---@return raft.service.Keep
-function topics.read_keep(given, limit)
+function topics.read_keep(given, limit, least_share)
   given = values.options(given, KEEP_OPTIONS)
-  local share = math.max(math.floor(limit * SHARE), SHARE_BYTES_MIN)
+  local share = math.max(math.floor(limit * SHARE), SHARE_BYTES_MIN,
+    least_share or 0)
   local keep = {
     events = values.whole(given.events or KEPT_EVENTS, "option events"),
     bytes = values.bytes(given.bytes or math.min(KEPT_BYTES, share),
@@ -81,6 +84,38 @@ function topics.read_keep(given, limit)
     keep.burst = share
   end
   return keep
+end
+
+--- Up to 1.0.0, the defaults did not depend on the option bytes. Returns the
+-- share with which such a state keeps its limit, and the bursts that it holds.
+---@param self raft.service.Topics
+---@param old raft.service.Keep
+---@param limit integer the option bytes
+---@return integer? share nil: the usual share is enough
+function topics.former_share(self, old, limit)
+  local share = math.min(old.bytes, KEPT_BYTES)
+  if old.has_bursts then
+    for _, own in pairs(self.counters) do
+      share = share + math.max(own.bytes - old.bytes, 0)
+    end
+  end
+  if share > limit * SHARE then
+    return share
+  end
+  return nil
+end
+
+--- Returns whether any limit is lower than before.
+---@param keep raft.service.Keep
+---@param old raft.service.Keep
+---@return boolean
+function topics.is_lower(keep, old)
+  if old.has_bursts and not keep.burst then
+    return true
+  end
+  return keep.events < old.events or keep.bytes < old.bytes
+    or (keep.burst or 0) < (old.burst or 0)
+    or (keep.total or math.huge) < (old.total or math.huge)
 end
 
 -- Makes a plain table of few counters, and a compact map of many. Both have the
@@ -232,11 +267,13 @@ function topics.drop(self, topic, keep)
   return count
 end
 
---- Counts all topics anew, and drops the events beyond new limits. Only an
+--- Counts all topics anew, and drops the events beyond lower limits. Only an
 -- upgrade may do that, since members restart at different entries.
 ---@param self raft.service.Topics
 ---@param keep raft.service.Keep
-function topics.fit(self, keep)
+---@param old raft.service.Keep
+function topics.fit(self, keep, old)
+  local is_lower = topics.is_lower(keep, old)
   self.excess, self.excess_sum = {}, 0
   self.bytes, self.ages = 0, ordered.compact {}
   for topic, own in pairs(self.counters) do
@@ -244,10 +281,14 @@ function topics.fit(self, keep)
       self.bytes = self.bytes + own.bytes + (own.last - own.dropped) * #topic
       note_age(self, topic, own)
     end
-    drop_old(self, topic, own, keep, false)
+    if is_lower then
+      drop_old(self, topic, own, keep, false)
+    end
     save(self, topic, own, keep)
   end
-  shrink_all(self, keep)
+  if is_lower then
+    shrink_all(self, keep)
+  end
 end
 
 -- ---- publishing and reading -------------------------------------------------
