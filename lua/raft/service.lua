@@ -54,7 +54,6 @@ local Machine = { apply = dispatch.apply, query = dispatch.query,
 
 -- The user's migrate, by the function that wrap_migrate has made of it.
 local migrate_of = {}
-local is_migrating = false
 
 -- Calls a hook of raft/records.lua, if the service has loaded it.
 local function call_records(hook, ...)
@@ -115,7 +114,7 @@ function Machine:restore(image)
   for name, value in pairs(image) do
     self[name] = like(rawget(self, name), value, {})
   end
-  if is_migrating then
+  if running.is_migrating then
     call_records("convert", self)
   end
   state.adopt(self, fresh)
@@ -173,12 +172,16 @@ end
 local function wrap_migrate(class)
   local migrate = class.migrate
   if type(migrate) == "function" and not migrate_of[migrate] then
-    function class.migrate(self, image, ...)
+    function class.migrate(self, image, from, entry, ...)
       local fresh = self._service
       local is_service = type(image) == "table" and image._service ~= nil
-      is_migrating = true
-      migrate(self, image, ...)
-      is_migrating = false
+      local time = running.time
+      if type(entry) == "table" then -- a machine that wraps us may pass none
+        running.time = entry.time
+      end
+      running.is_migrating = true
+      migrate(self, image, from, entry, ...)
+      running.is_migrating, running.time = false, time
       if is_service and self._service == fresh then
         running.warn("migrate", "migrate has not called self:restore(image),"
           .. " so the timers, events and waiters are lost, and all fields that"

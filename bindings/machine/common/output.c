@@ -153,11 +153,26 @@ uint64_t machine_append_calls (lua_State *L, char *text, size_t capacity) {
   return place;
 }
 
+/* An error of luaraft's libraries names no line of the user's files. */
+static void note_conversion (lua_State *L, struct lua_machine *self,
+                             const char *message) {
+  static const char ours[] = "raft/";
+  char *text = self->tracebacks.text;
+  text[0] = '\0';
+  if (message == NULL || strncmp (message, ours, sizeof ours - 1) == 0) {
+    (void)machine_append_calls (L, text, sizeof self->tracebacks.text);
+  }
+}
+
 void machine_note_error (lua_State *L, struct lua_machine *self) {
   struct machine_tracebacks *tracebacks = &self->tracebacks;
   size_t size;
   const char *message = to_lua_error (L, 1, &size);
   uint64_t hash;
+  if (self->links.is_converting) {
+    note_conversion (L, self, message);
+    return;
+  }
   if (message == NULL || !may_write (self)
       || tracebacks->logged_count == MACHINE_TRACED_MAX) {
     return;

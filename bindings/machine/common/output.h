@@ -21,7 +21,7 @@ struct machine_tracebacks {
   /* The latest error of the current call. */
   uint64_t message;                    /* its hash; 0: there is none */
   uint64_t place;
-  char text[MACHINE_LINE_BYTES];
+  char text[MACHINE_LINE_BYTES];       /* in a conversion: only its calls */
 };
 
 RAFT_HIDDEN_BEGIN

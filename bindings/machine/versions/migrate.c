@@ -361,10 +361,15 @@ bool machine_upgrade_import (struct machine_upgrade *upgrade) {
   const struct lua_machine *to = upgrade->to;
   struct machine_request *request = upgrade->request;
   bool ok = call_with_image (upgrade, body_import);
+  size_t size = strlen (request->message);
+  if (request->status == RAFT_EAPPLY_FAILED && to->tracebacks.text[0] != '\0') {
+    (void)snprintf (request->message + size, sizeof request->message - size,
+                    "; in %s %.100s", to->has_migrate ? "migrate" : "restore",
+                    to->tracebacks.text);
+  }
   /* Every service has some small maps, which are not to blame. */
   if (request->status == RAFT_ENOMEM && to->has_migrate && !to->links.keeps_maps
       && upgrade->map_bytes > to->options.memory_bytes / 100) {
-    size_t size = strlen (request->message);
     (void)snprintf (request->message + size, sizeof request->message - size,
                     "; require \"raft.compact_migrate\" keeps compact maps "
                     "compact in migrate");

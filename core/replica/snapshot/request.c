@@ -96,12 +96,11 @@ static void note_failure (struct replica *replica, const char *why) {
     (void)raft_fail (&take->error, RAFT_OK, "%s", why);
   } else if (version == 0) {
     (void)raft_fail (&take->error, RAFT_OK, "%.150s; remove the cause with a "
-                     "command, or serve a file with a corrected snapshot()",
-                     why);
+                     "command, or fix the code and serve that file", why);
   } else {
     (void)raft_fail (&take->error, RAFT_OK, "%.150s; remove the cause with a "
-                     "command, or correct snapshot() and serve FILE --repair "
-                     "%llu", why, (unsigned long long)version);
+                     "command, or fix the code and serve FILE --repair %llu",
+                     why, (unsigned long long)version);
   }
 }
 

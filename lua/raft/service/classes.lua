@@ -59,7 +59,7 @@ function classes.close(instance)
   classes.is_standard = select(2, classes.is_kept(instance))
   if next(classes.by_name) and not classes.is_kept(instance) then
     error("service.class: expected the library's snapshot, got the service's"
-      .. " own, which keeps no classes", 0)
+      .. " own, which keeps no classes and no records; remove S:snapshot", 0)
   end
 end
 

@@ -86,6 +86,7 @@ function Service:cancel(kind, key)
 end
 
 --- Returns the time of the entry, or in a question that of the last entry.
+--- In migrate, it returns the time of the upgrade.
 ---@param _ raft.service.Methods
 ---@param later string|number|nil a duration to add
 ---@return integer time microseconds since 1970

@@ -18,6 +18,7 @@ local running = {
   name = nil, ---@type string? of the command or question, as the client sent it
   is_reading = false, -- a question or a guard runs
   is_timer = false, -- the entry runs timers
+  is_migrating = false, -- migrate runs, which has a time but no entry
   woken = {}, ---@type table the entry's woken topics, as a list and as a set
   asked = 0, -- waiters that the entry's roll calls have asked
   dropped_bytes = 0, -- of the old events that the entry has dropped
@@ -26,7 +27,7 @@ local running = {
   fired = {}, ---@type string[] the kind of each timer that the entry has run
   declared = nil, ---@type table? raft.arguments.declared, if it is loaded
   has_rules = false, -- of raft.callers; tests then read events
-  NO_TIME = "time: there is none yet in init",
+  NO_TIME = "time: there is none yet in init or restore",
 }
 
 local NO_CALL = {}
@@ -155,7 +156,11 @@ function running.entry_for(method)
   local entry = running.entry
   if not entry or running.is_reading then
     running.check_writing(method)
-    error(method .. ": expected a command or a timer, got init", 0)
+    if running.is_migrating then
+      error(method .. ": expected a command or a timer, got migrate; set a"
+        .. " timer with self:after, and do this in its handler", 0)
+    end
+    error(method .. ": expected a command or a timer, got init or restore", 0)
   end
   return entry
 end

@@ -85,7 +85,7 @@ function command.run(console, given, context)
   elseif ok then
     report.warn(console, result)
   elseif tostring(result):find "old state cannot be encoded" then
-    result = ("%s; remove the cause with a command, or correct snapshot() and"
+    result = ("%s; remove the cause with a command, or fix the code and"
       .. " serve FILE --repair %s"):format(result,
         result:match "version (%d+) stays" or "VERSION")
   end
