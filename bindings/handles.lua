@@ -74,6 +74,7 @@
 ---@field status fun(self): table
 ---@field warnings fun(self): string[]?
 ---@field watch fun(self, is_brief: boolean?)
+---@field check_invariants fun(self, which: "all"|"paced"|"none")
 ---@field forget fun(self)
 ---@field notes fun(self): table[]
 ---@field broken fun(self): string?

@@ -480,6 +480,13 @@ static int machine_watch (lua_State *L) {
   return 0;
 }
 
+static int machine_pace (lua_State *L) {
+  static const char *const names[] = { "all", "paced", "none", NULL };
+  int which = luaL_checkoption (L, 2, NULL, names);
+  check (L)->notes.invariants = (enum machine_invariants)which;
+  return 0;
+}
+
 static int machine_forget (lua_State *L) {
   struct machine_handle *self = check (L);
   machine_notes_free (&self->notes);
@@ -534,6 +541,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "warnings", machine_warnings },
                                     { "shape", machine_shape },
                                     { "watch", machine_watch },
+                                    { "check_invariants", machine_pace },
                                     { "forget", machine_forget },
                                     { "notes", machine_notes },
                                     { "broken", machine_broken },

@@ -17,6 +17,14 @@
 ** raises an error. Notes with further keys are dropped. */
 #define MACHINE_NOTES_MAX 4096
 
+/* Which invariants are checked. PACED depends on the CPU time that they take,
+** so a run that must replay cannot use it. */
+enum machine_invariants {
+  MACHINE_INVARIANTS_ALL,
+  MACHINE_INVARIANTS_PACED,
+  MACHINE_INVARIANTS_NONE
+};
+
 struct machine_notes {
   raft_index index;           /* of the last entry that was watched */
   uint64_t trials;            /* of this version's restore() (links/change.c) */
@@ -24,6 +32,7 @@ struct machine_notes {
   struct raft_buffer records; /* their encoded tables */
   char broken[512];           /* describes the first broken invariant, or "" */
   bool is_brief;              /* only invariants and errors are watched */
+  enum machine_invariants invariants;
 };
 
 RAFT_HIDDEN_BEGIN

@@ -5,6 +5,7 @@
 **   note (key, record, count)   see notes.h
 **   broken (text)               reports a broken invariant
 **   checking (name)             names the invariant that runs, or none
+**   pace ()                     whether invariants are on, and are paced
 **   origin (error)              see origins.h
 **   fingerprint (value, steps)  see fingerprint.h
 **   examine (instance)          see links/links.h
@@ -117,6 +118,13 @@ static int host_checking (lua_State *L) {
   return 0;
 }
 
+static int host_pace (lua_State *L) {
+  enum machine_invariants which = self_of (L)->given->notes->invariants;
+  lua_pushboolean (L, which != MACHINE_INVARIANTS_NONE);
+  lua_pushboolean (L, which == MACHINE_INVARIANTS_PACED);
+  return 2;
+}
+
 static int host_origin (lua_State *L) {
   machine_origins_push (L, &watcher_of (L)->origins, 1);
   return 1;
@@ -204,7 +212,7 @@ static void body_start (lua_State *L, struct machine_job *job) {
     { "take_scan", host_take_scan }, { "watch_holes", host_watch_holes },
     { "take_hole", host_take_hole }, { "watch_lines", host_watch_lines },
     { "take_copies", host_take_copies }, { "are_alike", host_are_alike },
-    { NULL, NULL }
+    { "pace", host_pace }, { NULL, NULL }
   };
   struct lua_machine *self = job->self;
   struct watcher *watcher;

@@ -100,6 +100,8 @@
 ---@field emptied string[]? the machine's fields that have lost their contents
 ---@field losses table[]? as in a raft.upgrade.Report
 ---@field dropped_options string[]? as in a raft.upgrade.Report
+---@field dropped_events table[]? as in a raft.upgrade.Report
+---@field dropped_timers string[]? as in a raft.upgrade.Report
 ---@field kept_fields string[]? as in a raft.upgrade.Report
 ---@field left_fields string[]? as in a raft.upgrade.Report
 ---@field shared_differences string[]? as in a raft.upgrade.Report

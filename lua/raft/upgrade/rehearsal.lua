@@ -22,6 +22,7 @@
 -- snapshots, and must reproduce the hash of all command results that is stored
 -- in the second snapshot.
 
+local census = require "raft.upgrade.census"
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local inspect = require "raft.inspect"
@@ -61,6 +62,9 @@ local SHOWN = 10 -- maximum number of differences in a report
 --- tables that the conversion splits, and metatables and constants that it
 --- drops
 ---@field dropped_options string[]? the options that the new version lacks
+---@field counts table? of a service, see docs/upgrade.md#what-a-dry-run-counts
+---@field dropped_events table[]? the topics that lose events to a lower limit
+---@field dropped_timers string[]? the kinds of timers that only 'init' sets
 ---@field kept_fields string[]? fields that 'init' takes from the options, and
 --- that keep their old values. See docs/upgrade.md#options.
 ---@field left_fields string[]? fields that seem renamed, but whose data
@@ -186,6 +190,7 @@ local function convert_last(one, code, report, given)
   report.bytes = one.machine:status().bytes
   fields.new = emptied.fields(one.machine)
   report.emptied = emptied.between(fields.old, fields.new)
+  report.counts = census.counts(fields)
   local losses = shape and one.machine:shape(shape)
   report.losses = losses and version.decode(losses)
   settings.note(report, given, { old = one.stored.code, new = code }, fields)
@@ -314,7 +319,7 @@ local function compare_versions(run)
   report.warnings = trial.run(old, pieces, commands, function()
     local again = replay_to(run, last)
     return again, save(again.machine)
-  end)
+  end, run.given.on_progress)
   local codes = { old = stored.code, new = code }
   unshared.note(report, codes, fields, function()
     return replay_to(run, last)
@@ -329,7 +334,7 @@ local function compare_versions(run)
       local result = new:apply(entry)
       if result and answers[entry.index] then
         compare(report, entry, answers[entry.index], result)
-        note_undone(entry)
+        note_undone(entry, answers[entry.index], result)
       end
     end)
   end

@@ -2,11 +2,14 @@
 --
 -- settings.lua - finds the settings that an upgrade loses: options that the new
 -- version lacks, fields of a service that keep their value although the new
--- init would have made them differently, and fields that seem renamed.
+-- init would have made them differently, fields that seem renamed, timers that
+-- only the new init sets, and events beyond a lower limit.
 
 local bare = require "raft.machine.bare"
+local census = require "raft.upgrade.census"
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
+local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
 local version = require "raft.upgrade.version"
 
@@ -166,10 +169,43 @@ local function left_fields(first, state)
   return has_unfilled and left or {}
 end
 
+-- ---- timers -----------------------------------------------------------------
+
+-- Converts a new instance of the old code, to see which timers migrate sets.
+---@param codes { old: string, new: string }
+---@return table<string, string>? fields
+local function convert_first(codes)
+  return (bare.read({}, { code = codes.old }, function(machine)
+    return machine:prepare { code = codes.new, number = 2, index = 1,
+      time = core.wall() } and machine:switch() and emptied.fields(machine)
+  end))
+end
+
+-- Lists the kinds of the timers that the new init sets, and that the converted
+-- state lacks. A timer of both inits may simply have run.
+---@param first { old: table, new: table }
+---@param codes { old: string, new: string }
+---@param converted table<string, string>?
+---@return string[]? kinds nil: there are none
+local function dropped_timers(first, codes, converted)
+  local old, new = census.library_of(first.old), census.library_of(first.new)
+  if not (old and new) or new.timers.count == 0 then
+    return nil
+  end
+  local now = census.library_of(converted or convert_first(codes)) or old
+  local kinds = {}
+  for id, place in pairs(new.timers.places) do
+    if not old.timers.places[id] and not now.timers.places[id] then
+      kinds[new.timers.due[place][1]] = true
+    end
+  end
+  return next(kinds) and sorted_keys(kinds, {})
+end
+
 -- ---- results ----------------------------------------------------------------
 
---- Adds 'dropped_options', 'kept_fields' and 'left_fields' to the result of an
---- upgrade or a dry run, unless they are empty.
+--- Adds 'dropped_options', 'dropped_events', 'dropped_timers', 'kept_fields'
+--- and 'left_fields' to the result of an upgrade or a dry run, unless empty.
 ---@param result table
 ---@param given table the options of the upgrade
 ---@param codes { old: string, new: string }
@@ -180,10 +216,12 @@ function settings.note(result, given, codes, state)
   if dropped[1] and given.machine_options ~= nil then
     result.dropped_options = dropped
   end
+  result.dropped_events = state and census.dropped_events(state)
   local first = { old = first_fields(codes.old), new = first_fields(codes.new) }
   if not first.old or not first.new then
     return
   end
+  result.dropped_timers = dropped_timers(first, codes, state and state.new)
   local kept = kept_fields(first, not is_same(old.options, new.options), state)
   if kept[1] then
     result.kept_fields = kept
@@ -205,6 +243,15 @@ function settings.warnings(result)
     texts[1] = ("the new version lacks the options %s, since --machine-options"
       .. " replaces all; --set-options keeps the others"):format(
       table.concat(result.dropped_options, ", "))
+  end
+  if result.dropped_events then
+    texts[#texts + 1] = census.dropped_text(result.dropped_events)
+  end
+  if result.dropped_timers then
+    texts[#texts + 1] = ("only the new init sets these timers, so they do not"
+      .. " run after an upgrade: %s. Set them in migrate too, after"
+      .. " self:restore(image)"):format(
+      printable.line(table.concat(result.dropped_timers, ", ")))
   end
   if result.kept_fields then
     texts[#texts + 1] = ("the new init would make these fields differently, but"

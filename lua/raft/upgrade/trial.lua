@@ -6,6 +6,9 @@
 --
 -- For the same reason each command gets the state afresh. If that would take
 -- too long, the commands with one name share a state, or else all do.
+--
+-- All invariants are checked on the converted state, at the end of a group of
+-- commands, and after the timers. In between, costly ones are mostly skipped.
 
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
@@ -41,6 +44,18 @@ local TICKS = 30
 ---@field time integer
 ---@field counts table<string, integer> of the machine's notes, by key
 ---@field is_halted boolean?
+---@field is_old boolean? it runs the old code, whose invariants do not matter
+---@field on_entry fun() reports the progress
+
+---@param command raft.upgrade.Command
+---@return string
+local function name_of(command)
+  local list = version.decode(command.bytes)
+  if list[1] == "line.try" and type(list[2]) == "table" then
+    list = list[2]
+  end
+  return type(list[1]) == "string" and list[1] or ""
+end
 
 -- Groups the commands that share a state. The newest come first, since a
 -- command more often makes a record for later ones than for earlier ones.
@@ -52,11 +67,7 @@ local function groups_of(commands, pieces)
   for i = #commands, 1, -1 do
     local command = commands[i]
     if command.bytes then
-      local list = version.decode(command.bytes)
-      if list[1] == "line.try" and type(list[2]) == "table" then
-        list = list[2]
-      end
-      local name = type(list[1]) == "string" and list[1] or ""
+      local name = name_of(command)
       if not of_name[name] then
         of_name[name] = {}
         by_name[#by_name + 1] = of_name[name]
@@ -78,21 +89,36 @@ end
 
 ---@param one raft.upgrade.Player
 ---@param pieces string[]?
----@param time integer of the last entry
+---@param commands raft.upgrade.Command[]
+---@param on_progress fun(index: integer, last: integer)?
 ---@return raft.upgrade.Trial
-local function begin(one, pieces, time)
+local function begin(one, pieces, commands, on_progress)
+  local time, done = commands[1] and commands[#commands].time or 0, 0
+  local function on_entry() -- as if the commands ran in the order of the log
+    done = done + 1
+    if on_progress then
+      on_progress((commands[done] or one).index, one.index)
+    end
+  end
   one.machine:watch()
   return { machine = one.machine, pieces = pieces, index = one.index + 2,
-    time = math.max(time, core.wall()), counts = {} }
+    time = math.max(time, core.wall()), counts = {}, on_entry = on_entry }
 end
 
 -- Applies an entry. Returns the Lua errors that it has raised, as notes of
 -- machine/watch.lua whose counts are those of this entry.
 ---@param self raft.upgrade.Trial
 ---@param entry table
+---@param checks_all boolean? costly invariants too
 ---@return table[] errors
 ---@return integer? next_tick
-local function apply(self, entry)
+local function apply(self, entry, checks_all)
+  if self.is_old then
+    self.machine:check_invariants "none"
+  else
+    self.machine:check_invariants(checks_all and "all" or "paced")
+  end
+  self.on_entry()
   self.index, self.time = self.index + 1, self.time + 1 + (entry.elapsed or 0)
   entry.index, entry.time = self.index, self.time
   local results, message = self.machine:apply { entry }
@@ -113,8 +139,10 @@ local function apply(self, entry)
 end
 
 ---@param self raft.upgrade.Trial
-local function reset(self)
+---@param invariants "all"|"none"
+local function reset(self, invariants)
   if self.pieces then
+    self.machine:check_invariants(invariants)
     player.need(self.machine:restore(self.pieces))
   end
 end
@@ -123,13 +151,18 @@ end
 ---@param groups raft.upgrade.Command[][]
 ---@param on_error fun(note: table, command: raft.upgrade.Command)
 local function try_commands(self, groups, on_error)
+  local is_checked = {} -- by name, since each command may be a group
   for i, group in ipairs(groups) do
     if i > 1 then
-      reset(self)
+      reset(self, "none")
     end
-    for _, command in ipairs(group) do
+    for at, command in ipairs(group) do
+      local checks_all = at == #group and not is_checked[name_of(command)]
+      if checks_all then
+        is_checked[name_of(command)] = true
+      end
       for _, note in ipairs((apply(self, { bytes = command.bytes,
-        random = command.random, client = command.client }))) do
+        random = command.random, client = command.client }, checks_all))) do
         on_error(note, command)
       end
       if self.is_halted then
@@ -143,12 +176,15 @@ end
 ---@param on_error fun(note: table)
 local function try_timers(self, on_error)
   local elapsed, least = 0, 1000
-  for _ = 1, TICKS do
-    local errors, next_tick = apply(self, { elapsed = elapsed })
+  for tick = 1, TICKS do
+    local errors, next_tick = apply(self, { elapsed = elapsed }, tick == TICKS)
     for _, note in ipairs(errors) do
       on_error(note)
     end
-    if not next_tick then
+    if self.is_halted then
+      return
+    elseif not next_tick then
+      apply(self, { elapsed = 0 }, true) -- only for the invariants
       return
     end
     elapsed, least = math.max(next_tick, least), 2 * least
@@ -186,21 +222,21 @@ end
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
 ---@param open_old fun(): raft.upgrade.Player, string[]? returns the old code
 --- with the present state, and its snapshot
+---@param on_progress fun(index: integer, last: integer)?
 ---@return raft.upgrade.Warning[]
-function trial.run(new, pieces, commands, open_old)
-  local time = commands[1] and commands[#commands].time or 0
+function trial.run(new, pieces, commands, open_old, on_progress)
   local groups, errors, is_expected = groups_of(commands, pieces), {}, {}
   local function note_error(note, command)
     errors[#errors + 1] = { note = note, command = command }
   end
-  local self = begin(new, pieces, time)
+  local self = begin(new, pieces, commands, on_progress)
   -- The new code must restore its own snapshot. That checks the invariants too,
   -- so no command is blamed for one that the conversion has broken.
-  reset(self)
+  reset(self, "all")
   try_commands(self, groups, note_error)
   local has_failed = errors[1] ~= nil
   if not self.is_halted then
-    reset(self)
+    reset(self, "none")
     try_timers(self, note_error)
   end
   for _, note in ipairs(new.machine:notes()) do
@@ -216,7 +252,9 @@ function trial.run(new, pieces, commands, open_old)
   new.machine:close()
   if has_failed then
     local old, old_pieces = open_old()
-    try_commands(begin(old, old_pieces, time), groups, function(_, command)
+    local again = begin(old, old_pieces, commands, on_progress)
+    again.is_old = true
+    try_commands(again, groups, function(_, command)
       is_expected[command.index] = true
     end)
     old.machine:close()

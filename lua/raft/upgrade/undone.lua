@@ -17,35 +17,46 @@ local undone = {}
 ---@field indexes integer[] the indexes of those entries
 ---@field command any the command of the first entry, unless that is a tick
 
---- Watches a replay with the new code, if that adds raft.atomic or lowers its
---- limit, and fills report.undone.
+--- Watches a replay with the new code, if that has raft.atomic, and fills
+--- report.undone. Even with the same limit, a call may no longer fit: the new
+--- code, library or revision of the sandbox may take more steps.
 ---@param report raft.upgrade.Report
 ---@param codes { old: string, new: string }
 ---@param machine raft.core.Machine
----@return fun(entry: table) call it after each entry
+---@return fun(entry: table, old: table, new: table) note call it after each
+--- entry, with the answers of both versions
 function undone.follow(report, codes, machine)
-  local old = version.decode(codes.old).atomic
-  local new = version.decode(codes.new).atomic
-  if not new or old and old <= new then
+  local was_atomic = version.decode(codes.old).atomic ~= nil
+  if not version.decode(codes.new).atomic then
     return function() end
   end
-  local by_key = {}
+  local by_key, counts = {}, {}
+  local is_listed = { cut = true, runaway = true, undone = not was_atomic }
   report.undone = {}
-  machine:watch()
-  return function(entry)
+  machine:watch(was_atomic)
+  machine:check_invariants "none"
+
+  local function add(note, count, entry)
+    local one = by_key[note.key]
+    if not one then
+      one = { text = printable.line(note.text), count = 0, indexes = {},
+        file = note.file and printable.line(note.file), line = note.line,
+        command = note.call and select(2, core.decode(entry.payload)) }
+      by_key[note.key] = one
+      table.insert(report.undone, one)
+    end
+    one.count = one.count + count
+    table.insert(one.indexes, entry.index)
+  end
+
+  return function(entry, old, new)
+    local is_known = was_atomic and old.status ~= "ok"
+      and old.value == new.value
     for _, note in ipairs(machine:notes()) do
-      if not by_key[note.key] and (note.kind == "cut" or note.kind == "runaway"
-                                   or note.kind == "undone" and not old) then
-        by_key[note.key] = { text = printable.line(note.text), count = 0,
-          file = note.file and printable.line(note.file), line = note.line,
-          command = note.call and select(2, core.decode(entry.payload)),
-          indexes = {} }
-        table.insert(report.undone, by_key[note.key])
-      end
-      local one = by_key[note.key]
-      if one and one.count < note.count then
-        one.count = note.count
-        table.insert(one.indexes, entry.index)
+      local count = note.count - (counts[note.key] or 0)
+      counts[note.key] = note.count
+      if count > 0 and is_listed[note.kind] and not is_known then
+        add(note, count, entry)
       end
     end
   end

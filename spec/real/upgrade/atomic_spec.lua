@@ -195,6 +195,25 @@ describe("raft.atomic on real members #slow", function()
     assert.same(CUT, (dry_run 'require "raft.atomic"'))
   end)
 
+  it("names in a dry run what no longer fits the same limit", function()
+    start(1, ATOMIC)
+    local dir = cluster:dir_of(1)
+    assert(raft.admin(dir):upgrade { machine = workshop.write(
+      ATOMIC .. BANK:gsub("30000", "300"), cluster.dir .. "/bank.lua") })
+    client:propose { "loop" } -- this has never fitted
+    assert(client:propose { "work" })
+    assert(client:propose { "later", "work" })
+    cluster:wait("work", function() return ask("get", "has_worked") end, client)
+    local code, out = cluster:luaraft("upgrade %s --dry-run --dir %s",
+      file(ATOMIC), dir)
+    assert.equal(1, code, out)
+    assert.matches(CUT[1], out, 1, true)
+    assert.matches(CUT[2], out, 1, true)
+    assert.not_matches("command loop", out)
+    assert.matches("bank.lua:7: on the converted state: .- work: more than",
+      out)
+  end)
+
   it("is refused while a member runs 1.0.0 #full", function()
     start(3, "", earlier.build "93dc9ac4")
     for _, flag in ipairs { "--dry-run", "" } do

@@ -22,6 +22,15 @@ function M:restore(image) self.jobs = image.%s or {} end
 return M
 ]]
 
+local SERVICE = [[
+local service = require "raft.service"
+local S = service.new()
+function S.command:say() self:publish("audit", 1) end
+function S.timer:sweep() end
+%s
+return S
+]]
+
 describe("a mistaken upgrade #once", function ()
   local cluster, client, dir
 
@@ -55,6 +64,43 @@ describe("a mistaken upgrade #once", function ()
   after_each(function ()
     client:close()
     cluster:close()
+  end)
+
+  it("fails a strict dry run only for what luaraft drops", function ()
+    start(SERVICE:format "", 0)
+    assert(client:propose { "say" })
+    assert(client:propose { "say" })
+    local function check(added, words, status, text)
+      local code, out, err = cluster:luaraft("upgrade %s --dir %s %s",
+        machine("next", SERVICE:format(added)), dir, words)
+      assert.equal(status, code, out .. err)
+      assert.matches(text, out .. err)
+    end
+    local strict = "--dry-run --strict "
+    local lower = [[--set-options '{"keep":{"events":1}}']]
+    local init = 'function S:init() self:after("1s", "sweep") end'
+    check([[function S:migrate(image)
+      self:restore(image) service.drop_topic(self, "audit")
+    end]], strict, 0, "events of the topic audit: 2 %-> 0")
+    check("", strict .. lower, 1, "1 of 2 in audit")
+    check(init, strict, 1, "after an upgrade: sweep")
+    check(init, lower, 0, "1 of 2 in audit.*after an upgrade: sweep")
+  end)
+
+  it("advises a repair that works with records", function ()
+    local added = [[require("raft.records").define(S, "orders")
+      function S.command:later() self.callback = %s end]]
+    start(SERVICE:format(added:format "function() end"), 0)
+    assert(client:propose { "later" })
+    local fixed = machine("fixed", SERVICE:format(added:format "true"))
+    local advice = "fix the code and serve FILE %-%-repair 1"
+    assert.matches(advice, (select(2, raft.admin(dir):snapshot())))
+    assert.matches(advice, (select(3, upgrade(fixed))))
+    cluster:kill(1)
+    cluster:start(1, nil, { machine = fixed, repair = 1 })
+    cluster:ready()
+    assert(raft.admin(dir):snapshot())
+    assert.equal(0, (upgrade(fixed)))
   end)
 
   it("names what it empties, and leaves the state to restore", function ()

@@ -10,7 +10,11 @@ local Survey = require "raft.machine.watch.survey"
 
 local invariants = {}
 
-local format = string.format
+local clock, format = os.clock, string.format
+
+-- In a dry run, each invariant has a budget of CPU time, which grows with every
+-- entry. An invariant that has overdrawn its budget is skipped.
+local FIRST_SECONDS, SECONDS_PER_ENTRY = 1, 0.001
 
 local function moment_of(watcher, call)
   if call.kind == "command" then
@@ -27,6 +31,10 @@ local function report(watcher, invariant, verb, message, traceback)
   local file, line = watcher.place_of(invariant.check)
   local text = format('%s:%d: "%s" %s after %s: %s', file, line, invariant.name,
     verb, moment_of(watcher, watcher.call), message)
+  if invariant.was_skipped then
+    text = text .. " (an earlier entry may be the cause: this costly invariant"
+      .. " is not checked after each)"
+  end
   local key = "invariant " .. invariant.name
   watcher.host.note(key, { kind = "invariant", key = key, text = text,
     index = watcher.call.index, traceback = traceback }, 1)
@@ -85,12 +93,42 @@ function invariants.new(watcher)
     return {}
   end
   local running = watcher.library.running
-  local all = watcher.library.invariants_of(watcher.class)
+  local all = {}
+  for i, one in ipairs(watcher.library.invariants_of(watcher.class)) do
+    all[i] = { name = one.name, check = one.check, seconds = FIRST_SECONDS }
+  end
   local survey, styles = Survey.new(watcher), {}
   local skips_undone = watcher.host.is_brief and watcher.host.is_atomic
 
+  local function check_one(invariant, instance)
+    local before = not watcher.host.is_brief
+      and survey:take(invariant, instance)
+    watcher.host.checking(invariant.name)
+    check(watcher, invariant, instance, styles)
+    watcher.host.checking(nil)
+    local names = before and survey:changed(before, instance)
+    if names then
+      report(watcher, invariant, "changed the state",
+        "an invariant may only read " .. names)
+    end
+    invariant.was_skipped = false
+  end
+
+  local function check_paced(invariant, instance)
+    invariant.seconds = invariant.seconds + SECONDS_PER_ENTRY
+    if invariant.seconds < 0 then
+      invariant.was_skipped = true
+      return
+    end
+    local began = clock()
+    check_one(invariant, instance)
+    invariant.seconds = invariant.seconds - (clock() - began)
+  end
+
   local function check_all(instance, call)
-    if call.kind == "question" or skips_undone and call.is_refused then
+    local is_on, is_paced = watcher.host.pace()
+    if not is_on or call.kind == "question"
+       or skips_undone and call.is_refused then
       return
     elseif call.kind == "restore" or call.kind == "upgrade" then
       running.begin()
@@ -98,15 +136,10 @@ function invariants.new(watcher)
     local was_reading = running.is_reading
     running.is_reading = true
     for _, invariant in ipairs(all) do
-      local before = not watcher.host.is_brief
-        and survey:take(invariant, instance)
-      watcher.host.checking(invariant.name)
-      check(watcher, invariant, instance, styles)
-      watcher.host.checking(nil)
-      local names = before and survey:changed(before, instance)
-      if names then
-        report(watcher, invariant, "changed the state",
-          "an invariant may only read " .. names)
+      if is_paced then
+        check_paced(invariant, instance)
+      else
+        check_one(invariant, instance)
       end
     end
     running.is_reading = was_reading

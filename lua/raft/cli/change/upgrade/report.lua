@@ -151,6 +151,9 @@ local function report_text(report)
     lines[#lines + 1] = ("remark: %s lacks 'snapshot' or 'restore', so the log"
       .. " will never be compacted\n"):format(report.machine)
   end
+  if report.counts then
+    lines[#lines + 1] = require("raft.upgrade.census").text(report.counts)
+  end
   lines[#lines + 1] = ("%s: %s; converting the state at entry %.0f pauses"
     .. " writes for about %.0f ms and needs %.1f MiB%s\n"):format(
     report.machine,

@@ -1,0 +1,180 @@
+-- SPDX-License-Identifier: MIT
+--
+-- census.lua - counts what a service holds before and after a conversion. It
+-- reads the states of every earlier service library.
+
+local ordered = require "raft.ordered"
+local printable = require "raft.support.printable"
+local private = require "raft.machine.private"
+local rollcall = require "raft.service.rollcall"
+local topics = require "raft.service.topics"
+local version = require "raft.upgrade.version"
+
+local census = {}
+
+local TOTALS = { "records", "events", "timers", "waiters" }
+local KINDS = { "records", "keys", "events", "timers", "waiters" }
+local OWNERS = { records = "collection", keys = "field", events = "topic",
+  timers = "kind", waiters = "command" }
+local SHOWN = 20 -- differences of one kind in a text; clients can make topics
+
+---@class raft.upgrade.Count
+---@field name string? of a collection, field, topic, kind of timer or command
+---@field before integer
+---@field after integer
+---@field differences raft.upgrade.Count[]? of a total: its parts that differ
+
+--- Decodes the library's part of a state.
+---@param fields table<string, string>? a result of emptied.fields
+---@return raft.service.State? own nil: it is not the state of a service
+function census.library_of(fields)
+  return fields
+    and private.of { [private.FIELD] = version.decode(fields[private.FIELD]) }
+end
+
+local function add_one(counts, name)
+  counts[name] = (counts[name] or 0) + 1
+end
+
+local function count_events(own)
+  local counts = {}
+  for topic, counters in pairs(own.topics.counters) do
+    counts[topic] = counters.last - counters.dropped
+  end
+  return counts
+end
+
+-- Returns the counts of a state, by kind and then by name.
+---@param fields table<string, string>
+---@return table<string, table<string, integer>>
+local function take(fields)
+  local counts = {}
+  for _, kind in ipairs(KINDS) do
+    counts[kind] = {}
+  end
+  for name, bytes in pairs(fields) do
+    if name ~= private.FIELD then
+      local value = version.decode(bytes)
+      if value.last_tag and type(value.rows) == "table" then -- a collection
+        counts.records[name] = ordered.count(value.rows)
+      else
+        counts.keys[name] = ordered.count(value)
+      end
+    end
+  end
+  local own = census.library_of(fields)
+  if own then
+    counts.events = count_events(own)
+    for _, timer in pairs(own.timers.due) do
+      add_one(counts.timers, timer[1])
+    end
+    counts.timers[rollcall.KIND] = nil -- they are part of the waiters
+    for _, command in pairs(own.lines.commands) do
+      add_one(counts.waiters, command[1])
+    end
+  end
+  return counts
+end
+
+---@param old table<string, integer> gets the names that only 'new' has
+---@param new table<string, integer>
+---@return raft.upgrade.Count total
+local function compare(old, new)
+  local total = { before = 0, after = 0, differences = {} }
+  for name in pairs(new) do
+    old[name] = old[name] or 0
+  end
+  for _, name in ipairs(ordered.keys(old)) do
+    local before, after = old[name], new[name] or 0
+    total.before, total.after = total.before + before, total.after + after
+    if before ~= after then
+      table.insert(total.differences,
+        { name = name, before = before, after = after })
+    end
+  end
+  return total
+end
+
+--- Returns the totals by kind, or nil if the old state is not a service's.
+---@param state raft.upgrade.Fields
+---@return table<string, raft.upgrade.Count>?
+function census.counts(state)
+  if not (state.old and state.new and state.old[private.FIELD]) then
+    return nil
+  end
+  local old, new, totals = take(state.old), take(state.new), {}
+  for _, kind in ipairs(KINDS) do
+    totals[kind] = compare(old[kind], new[kind])
+  end
+  return totals
+end
+
+--- Lists the topics that lose events to a lower limit. A topic that was within
+--- the new limits has lost its events to the user's migrate.
+---@param state raft.upgrade.Fields
+---@return raft.upgrade.Count[]? topics nil: there are none
+function census.dropped_events(state)
+  local old, new = census.library_of(state.old), census.library_of(state.new)
+  if not (old and new and topics.is_lower(new.limits.keep, old.limits.keep))
+  then
+    return nil
+  end
+  local keep, counts = new.limits.keep, count_events(old)
+  local total, dropped = 0, {}
+  for topic, count in pairs(counts) do
+    total = total + old.topics.counters[topic].bytes + count * #topic
+  end
+  local exceeds_total = keep.total and total > keep.total
+  for _, one in ipairs(compare(counts, count_events(new)).differences) do
+    if one.after < one.before and (exceeds_total or one.before > keep.events
+       or old.topics.counters[one.name].bytes > keep.bytes) then
+      dropped[#dropped + 1] = one
+    end
+  end
+  return dropped[1] and dropped
+end
+
+--- Describes the result of census.dropped_events.
+---@param dropped raft.upgrade.Count[]
+---@return string
+function census.dropped_text(dropped)
+  local parts = {}
+  for i = 1, math.min(#dropped, SHOWN) do
+    local one = dropped[i]
+    parts[i] = ("%d of %d in %s"):format(one.before - one.after, one.before,
+      printable.line(one.name))
+  end
+  if #dropped > SHOWN then
+    parts[#parts + 1] = ("and some in %d more topics"):format(#dropped - SHOWN)
+  end
+  return ("the new limits drop stored events: %s. The option keep sets these"
+    .. " limits, and its defaults depend on the option bytes"):format(
+    table.concat(parts, ", "))
+end
+
+--- Describes the result of census.counts, in whole lines.
+---@param totals table<string, raft.upgrade.Count>
+---@return string
+function census.text(totals)
+  local sums = {}
+  for i, kind in ipairs(TOTALS) do
+    sums[i] = ("%s %d -> %d"):format(kind, totals[kind].before,
+      totals[kind].after)
+  end
+  local lines = { "before and after: " .. table.concat(sums, ", ") }
+  for _, kind in ipairs(KINDS) do
+    local differences = assert(totals[kind].differences)
+    for i = 1, math.min(#differences, SHOWN) do
+      local one = differences[i]
+      lines[#lines + 1] = ("  %s of the %s %s: %d -> %d"):format(kind,
+        OWNERS[kind], printable.line(one.name), one.before, one.after)
+    end
+    if #differences > SHOWN then
+      lines[#lines + 1] = ("  %s of %d more %ss differ: --json lists them")
+        :format(kind, #differences - SHOWN, OWNERS[kind])
+    end
+  end
+  return table.concat(lines, "\n") .. "\n"
+end
+
+return census

@@ -1,0 +1,196 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What a dry run and an upgrade say about the conversion of a service.
+
+local Rig = require "spec.services.rig"
+local census = require "raft.upgrade.census"
+local emptied = require "raft.upgrade.emptied"
+local first_library = require "spec.services.first_library"
+local player = require "raft.upgrade.player"
+local settings = require "raft.upgrade.settings"
+local trial = require "raft.upgrade.trial"
+local version = require "raft.upgrade.version"
+
+local BASE = [[
+  function S.command:say(topic) self:publish(topic, require("raft").null) end
+  function S.command:later(key) self:after("1h", "sweep", key) end
+  function S.timer:sweep() self.swept = true end
+  function S.ready:enter() return false, "door" end
+  function S.command:enter() end
+  function S.question:get(name) return self[name] end
+]]
+
+local function migrate(body)
+  return "\nfunction S:migrate(image) self:restore(image) " .. body .. " end"
+end
+
+local function filled(rig)
+  for _, topic in ipairs { "a", "a", "a", "b" } do
+    rig:run("say", topic)
+  end
+  rig:run("later", 1)
+  assert(rig:run("line.try", { "enter" }).ticket)
+  return rig
+end
+
+-- Returns the findings with the state at hand and without it, and the counts.
+local function upgrade(rig, source, options)
+  local codes = { old = rig.machine:code() }
+  local fields, with, without = { old = emptied.fields(rig.machine) }, {}, {}
+  codes.new = rig:upgrade(source, options, 5)
+  fields.new = emptied.fields(rig.machine)
+  settings.note(with, {}, codes, fields)
+  settings.note(without, {}, codes)
+  return with, without, census.counts(fields)
+end
+
+describe("the counts of a dry run", function()
+  it("show what migrate changes, without a warning", function()
+    local source = BASE .. [[require("raft.records").define(S, "orders")
+      function S:init()
+        self.list, self.none = { 1, 2 }, require("raft").null
+        self.orders:put {}
+        self.orders:put {}
+      end]]
+    local found, _, counts = upgrade(filled(Rig.new(source)), source .. migrate
+      [[self.orders:delete(1) self.list[3] = 3 self:cancel("sweep", 1)
+        service.drop_topic(self, "b")]], { keep = { events = 3 } })
+    assert.same({}, found)
+    assert.equal([[
+before and after: records 2 -> 1, events 4 -> 3, timers 1 -> 0, waiters 1 -> 1
+  records of the collection orders: 2 -> 1
+  keys of the field list: 2 -> 3
+  events of the topic b: 1 -> 0
+  timers of the kind sweep: 1 -> 0
+]], census.text(counts))
+  end)
+
+  for _, commit in ipairs { "c24d013f", "93dc9ac4" } do
+    it("show what a state of " .. commit .. " loses without restore", function()
+      local _, _, counts = upgrade(filled(first_library.rig(BASE, nil, commit)),
+        BASE .. "function S:migrate() end")
+      assert.matches("events 4 %-> 0, timers 1 %-> 0.*command enter: 1 %-> 0",
+        census.text(counts))
+    end)
+  end
+
+  it("warn of the events that each lower limit drops", function()
+    for _, keep in ipairs { { events = 2 }, { bytes = 200 }, { total = 300 } }
+    do
+      local found = upgrade(filled(Rig.new(BASE)), BASE, { keep = keep })
+      assert.same({ { name = "a", before = 3, after = 2 } },
+        found.dropped_events)
+      assert.matches("events: 1 of 3 in a%.", settings.warnings(found)[1])
+    end
+  end)
+
+  it("print only the first of many topics", function()
+    local rig = Rig.new(BASE)
+    for i = 1, 46 do
+      rig:run("say", "t" .. i % 23)
+    end
+    local found, _, counts = upgrade(rig, BASE, { keep = { events = 1 } })
+    assert.equal(23, #counts.events.differences)
+    assert.matches("events of 3 more topics differ", census.text(counts))
+    assert.matches("some in 3 more topics", settings.warnings(found)[1])
+  end)
+end)
+
+describe("a timer of the new init", function()
+  local SET = 'self:after("1s", "sweep")'
+  local INIT = BASE .. "function S:init() " .. SET .. " end"
+
+  it("gets a warning, also beside other timers of its kind", function()
+    for _, rig in ipairs { Rig.new(BASE), filled(Rig.new(BASE)) } do
+      local with, without = upgrade(rig, INIT)
+      assert.same({ dropped_timers = { "sweep" } }, with)
+      assert.same(with, without)
+      assert.matches("sweep%. Set them in migrate", settings.warnings(with)[1])
+    end
+  end)
+
+  it("runs if migrate sets it too", function()
+    local rig = Rig.new(BASE)
+    local with, without = upgrade(rig, INIT .. migrate(SET))
+    assert.same({ {}, {} }, { with, without })
+    rig:pass(1000000)
+    assert.is_true(rig:ask("get", "swept"))
+  end)
+
+  it("gets no warning if the old init has set it, and it has run", function()
+    local rig = Rig.new(INIT)
+    rig:pass(1000000)
+    assert.same({}, (upgrade(rig, INIT)))
+  end)
+end)
+
+describe("migrate", function()
+  it("has the time of the upgrade", function()
+    local rig = Rig.new(BASE)
+    rig:upgrade(BASE .. migrate 'self.due = self:time "1s"')
+    assert.equal(rig.time + 1000000, rig:ask("get", "due"))
+  end)
+
+  it("is named with its line in an error of the library", function()
+    for call, text in pairs { ["publish('a', 1)"] = "got migrate; set a timer",
+      ["token()"] = "got migrate", ["wake 'a'"] = "got migrate",
+      ["after('1s', 'typo')"] = "got typo" } do
+      assert.error_matches(function()
+        Rig.new(BASE):upgrade(migrate("self:" .. call))
+      end, text .. ".*; in migrate at %S+:4$")
+    end
+  end)
+
+  it("is not blamed for an error in restore", function()
+    assert.error_matches(function()
+      Rig.new(BASE):upgrade "function S:restore() self:time() end"
+    end, "; in restore at %S+:3$")
+  end)
+end)
+
+describe("a costly invariant in a dry run #long", function()
+  local COMMANDS = 1000
+
+  -- The commands share one state, as they do on a large one, unless 'is_small'.
+  local function try(costly, cheap, is_small)
+    local rig = Rig.new(([[local checks = 0
+      function S:init() self.n = 0 self:after("1s", "ring") end
+      function S.command:add() self.n = self.n + 1 end
+      function S.command:rare() self.is_rare = true end
+      function S.timer:ring() self.has_rung = true self.n = 0 end
+      service.invariant(S, "costly", function(self)
+        checks = checks + 1
+        for _ = 1, 10000000 do end
+        return checks < 900 and %s, "n is " .. self.n
+      end)
+      service.invariant(S, "cheap", function(self) return %s end)]])
+      :format(costly, cheap))
+    local commands, shown = {}, {}
+    for i = 1, COMMANDS do -- the newest is tried first
+      commands[i] = { index = i, time = rig.time,
+        bytes = version.encode { i == 2 and "rare" or "add" } }
+    end
+    local warnings = trial.run({ machine = rig.machine, index = COMMANDS },
+      is_small and player.save(rig.machine), commands, error, function(index)
+        shown[index] = true
+      end)
+    assert.equal(COMMANDS, #shown)
+    return warnings[1].text
+  end
+
+  it("is mostly skipped, but checked after the last command", function()
+    assert.matches('"add"}: n is 999 %(an earlier', try("self.n < 999", "true"))
+  end)
+
+  it("is checked after the timers #full", function()
+    assert.matches("a tick: n is 0", try("not self.has_rung", "true"))
+  end)
+
+  it("is checked for each name, on separate states #full", function()
+    assert.matches('"rare"', try("not self.is_rare", "true", true))
+  end)
+
+  it("lets a cheap one be checked after each command", function()
+    assert.matches('"cheap" is broken', try("true", "self.n ~= 950"))
+  end)
+end)
