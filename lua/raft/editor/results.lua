@@ -101,6 +101,8 @@
 ---@field losses table[]? as in a raft.upgrade.Report
 ---@field library_semantics integer? as in a raft.upgrade.Report
 ---@field dropped_options string[]? as in a raft.upgrade.Report
+---@field dropped_events table[]? as in a raft.upgrade.Report
+---@field dropped_timers string[]? as in a raft.upgrade.Report
 ---@field kept_fields string[]? as in a raft.upgrade.Report
 ---@field left_fields string[]? as in a raft.upgrade.Report
 ---@field shared_differences string[]? as in a raft.upgrade.Report
