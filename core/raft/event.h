@@ -39,7 +39,18 @@ enum raft_event_kind {
   RAFT_EVENT_MEASURED,
   /* A client is looking for the leader. An idle follower (idle.c) must
   ** therefore check whether its leader is still alive. */
-  RAFT_EVENT_WAKE
+  RAFT_EVENT_WAKE,
+  RAFT_EVENT_DEFER      /* another voter's state is, or was, more trustworthy */
+};
+
+/* A member that defers still starts an election in the end, because it may have
+** the only copy of a committed entry. */
+enum raft_deference {
+  RAFT_DEFERS_NOT,
+  RAFT_DEFERS_ELECTION, /* it lets others start an election first */
+  /* It also accepts no transfer. As the leader it refuses commands and reads,
+  ** and the engine's caller must transfer the leadership. */
+  RAFT_DEFERS_WHOLLY
 };
 
 enum raft_read_kind {
@@ -122,6 +133,7 @@ struct raft_event {
       bool process_ended;
     } link;
     struct { bool yes; } flag; /* DISK_FULL, STALLED */
+    enum raft_deference deference;
     struct {
       const struct raft_configuration *value; /* valid during raft_step */
       struct raft_entry entry; /* size and checksum of the encoded entry */

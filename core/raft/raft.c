@@ -292,6 +292,7 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
       break;
     case RAFT_EVENT_SENT: raft_on_sent (raft, event); break;
     case RAFT_EVENT_MEASURED: raft_on_measured (raft, event); break;
+    case RAFT_EVENT_DEFER: raft->deference = event->as.deference; break;
     case RAFT_EVENT_WAKE: break; /* raft_idle_after_event handles it */
   }
   return RAFT_OK;

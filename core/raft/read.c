@@ -214,9 +214,10 @@ int raft_on_read (struct raft *raft, const struct raft_event *event) {
   if (raft->role != RAFT_LEADER && (!may_follow || raft->awaits_snapshot)) {
     return RAFT_ENOT_LEADER;
   }
-  if (raft->awaits_snapshot) {
-    /* This leader has lost its snapshots, so it has no state to read from. It
-    ** will transfer leadership. */
+  if (raft->awaits_snapshot
+      || (raft->role == RAFT_LEADER && raft->deference == RAFT_DEFERS_WHOLLY)) {
+    /* This leader has no state to read from, or a wrong one. It will transfer
+    ** leadership. */
     return RAFT_EBUSY;
   }
   if (known != RAFT_INDEX_MAX) {

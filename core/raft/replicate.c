@@ -105,7 +105,8 @@ static int propose_is_allowed (const struct raft *raft,
   if (raft->disk_full || !majority_can_write (raft)) {
     return RAFT_EDISK_FULL;
   }
-  if (raft->transferee != RAFT_ID_NONE || raft->awaits_snapshot) {
+  if (raft->transferee != RAFT_ID_NONE || raft->awaits_snapshot
+      || raft->deference == RAFT_DEFERS_WHOLLY) {
     return RAFT_EBUSY;
   }
   for (uint32_t i = 0; i < event->as.propose.count; i++) {

@@ -88,8 +88,7 @@ struct raft {
   raft_index stuck_at;
   raft_index applied;
   raft_index applying;         /* last entry passed to the state machine */
-  /* Identifies the pending LOAD that reads entries for applying; 0: none. */
-  uint64_t apply_ticket;
+  uint64_t apply_ticket;       /* of the pending LOAD for applying; 0: none */
   uint64_t unapplied_bytes;    /* size of cached, unapplied entries */
   uint64_t evicted_bytes;      /* size of evicted, unapplied entries */
   uint64_t load_ticket;        /* ticket of the newest LOAD */
@@ -100,6 +99,7 @@ struct raft {
   bool is_installing;
   bool disk_full;
   bool stalled;
+  enum raft_deference deference;
 
   /* On a follower, about the leader's log: */
   raft_index verified; /* the logs are equal up to this index */

@@ -88,7 +88,7 @@ bool raft_knows_better_candidate (const struct raft *raft) {
       return true;
     }
   }
-  return false;
+  return raft->deference != RAFT_DEFERS_NOT;
 }
 
 /* Returns whether split votes are worth avoiding. They are expensive if slow

@@ -192,6 +192,7 @@ void raft_on_link_down (struct raft *raft, const struct raft_event *event) {
 void raft_on_timeout_now (struct raft *raft, const struct raft_message *m) {
   if (raft->role != RAFT_FOLLOWER || raft->leader != m->from
       || m->term != raft->term || !raft_has_state (raft)
+      || raft->deference == RAFT_DEFERS_WHOLLY
       || !raft_configuration_votes (&raft->membership.latest,
                                     raft->options.id)) {
     return;

@@ -80,6 +80,7 @@ struct replica {
   raft_term term;
   raft_id leader;
   raft_index commit;
+  enum raft_deference deference; /* as the engine knows it */
   struct raft_entry *entries;    /* scratch array, see replica_entries */
   size_t entry_capacity;
   uint64_t entry_seed;           /* 0, or see replica_seed_entries */

@@ -15,6 +15,7 @@
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/output.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
@@ -80,6 +81,7 @@ void replica_open_engine (struct replica *replica) {
   replica_trace (replica, RAFT_TRACE_OPENED, log->last_index,
                  log->vote, 0);
   replica_features_start (replica, replica_snapshot_index (replica));
+  replica_standing_start (replica);
   replica_connect_members (replica);
   replica_positions_start (replica);
 }

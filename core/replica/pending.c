@@ -35,6 +35,7 @@ static bool process_once (struct replica *replica) {
   moved |= replica_is_running (replica) && replica_process_loads (replica);
   moved |= replica_is_running (replica) && replica_process_snapshots (replica);
   moved |= replica_is_running (replica) && replica_process_apply (replica);
+  moved |= replica_is_running (replica) && replica_process_deference (replica);
   moved |= replica_is_running (replica) && replica_process_sessions (replica);
   moved |= has (replica, ACTIVITY_SPOILED) && replica_process_rebuild (replica);
   if (has (replica, ACTIVITY_RUNAWAY)) {

@@ -15,6 +15,7 @@
 
 #include "replica/common/status_map.h"
 #include "replica/log/log.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/top.h"
 
@@ -82,6 +83,11 @@ static void measure_own (struct replica *replica) {
 
 /* ---- messages ----------------------------------------------------------- */
 
+static bool shares_standing (const struct replica *replica, raft_id with) {
+  return (replica->version.features & WIRE_FEATURE_STANDING) != 0
+         && replica_peer_has_feature (replica, with, WIRE_FEATURE_STANDING);
+}
+
 static void send_probe (struct replica *replica, raft_id to, raft_time sent,
                         bool is_answer) {
   struct wire_probe probe
@@ -94,10 +100,27 @@ static void send_probe (struct replica *replica, raft_id to, raft_time sent,
   }
   raft_get_timing (replica->raft, &timing);
   probe.report = timing.own;
+  if (shares_standing (replica, to)) {
+    probe.standing = replica_standing (replica);
+  }
   status = wire_probe_encode (replica_message_begin (replica),
                               replica->options.group, replica->identity.member,
                               to, &probe);
   replica_message_send (replica, to, NET_NORMAL, status);
+}
+
+void replica_probes_announce (struct replica *replica) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  enum wire_standing_kind kind = replica_standing_kind (replica);
+  if (kind == replica->probes.announced || replica->raft == NULL) {
+    return;
+  }
+  replica->probes.announced = kind;
+  for (uint32_t i = 0; i < all->member_count; i++) {
+    if (shares_standing (replica, all->members[i].id)) {
+      send_probe (replica, all->members[i].id, replica->now, false);
+    }
+  }
 }
 
 void replica_on_round_trip (struct replica *replica, raft_id member,
@@ -133,6 +156,7 @@ void replica_on_probe (struct replica *replica, raft_id from,
     event.as.measured.round_trip_us = replica->now - probe->sent;
   }
   step_measured (replica, &event);
+  replica_standing_heard (replica, from, &probe->standing);
   if (!probe->is_answer) {
     measure_own (replica);
     send_probe (replica, from, probe->sent, true);

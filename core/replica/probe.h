@@ -21,6 +21,7 @@ struct replica_probes {
   ** clock was far from the clocks of the majority, or the log's timestamps were
   ** far ahead of those clocks. */
   unsigned wrong_clocks;
+  enum wire_standing_kind announced;
   bool has_to_wake;      /* see replica_wake_soon */
 };
 
@@ -29,6 +30,8 @@ RAFT_HIDDEN_BEGIN
 /* Tells the engine how slow this member's disk and machine are, and sends the
 ** probes that are due. */
 void replica_probes_on_time (struct replica *replica);
+/* Sends probes at once if this member's standing has changed. */
+void replica_probes_announce (struct replica *replica);
 raft_time replica_probes_deadline (const struct replica *replica);
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe);

@@ -73,6 +73,7 @@ void replica_end_call (struct replica *replica) {
   if (replica->state == REPLICA_OPEN) {
     replica_process_pending (replica);
   }
+  replica_probes_announce (replica);
   if (replica->state == REPLICA_CLOSING) {
     process_close (replica);
   }

@@ -32,6 +32,7 @@
 #include "port/machine.h"
 #include "port/net.h"
 #include "raft/raft.h"
+#include "replica/past.h"
 #include "wal/wal.h"
 #include "wire/greeting.h"
 #include "wire/refusal.h"
@@ -89,7 +90,10 @@ struct replica_options {
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;
+  struct replica_past past;     /* as last stored; zeros: there is none */
   void *owner;
+  /* May be NULL. It may call replica_get_past, and no other function. */
+  void (*past_changed) (void *owner, const struct replica_past_news *news);
   /* Called when opening has finished. After a failure, 'detail' gives the
   ** reason, with file and offset. */
   void (*opened) (void *owner, int status, const struct raft_detail *detail);

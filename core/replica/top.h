@@ -27,6 +27,10 @@ void replica_process_pending (struct replica *replica);
 
 bool replica_process_apply (struct replica *replica);
 
+/* ---- defer.c ---------------------------------------------------------- */
+
+bool replica_process_deference (struct replica *replica);
+
 /* ---- rebuild.c -------------------------------------------------------- */
 
 /* Call this only while the machine is spoiled. */

@@ -182,6 +182,23 @@ ROW (diverged) {
   return number (facts, "diverged") && SAY ("results differ between members");
 }
 
+ROW (replay_differs) {
+  return number (facts, "replay_differs_from")
+         && SAY ("a replay of the entries %llu to %llu gave other results than "
+                 "their first run", number (facts, "replay_differs_from"),
+                 number (facts, "replay_differs_to"));
+}
+
+/* Members whose replays all differ would otherwise each report all others. */
+ROW (peer_differs) {
+  struct raft_detail cause = text_of (wire_map_find (facts->peer, "differs"));
+  bool is_shared = number (facts, "replay_differs_from")
+                   && strcmp (cause.text, "replay_differs") == 0;
+  return cause.text[0] != '\0' && !is_shared
+         && SAY ("the state or the log of member %llu differs: %s",
+                 peer_number (facts, "id"), cause.text);
+}
+
 /* 'key' is "recent_commands" or "recent_queries", and 'all' selects whether all
 ** of them or only a part must have failed. */
 static bool calls_fail (const struct facts *facts, const char *key, bool all,
@@ -405,6 +422,8 @@ static const struct trouble troubles[] = {
   TROUBLE (commit_stuck, MEMBER, CRITICAL, RAFT_OK),
   TROUBLE (disk_full, MEMBER, CRITICAL, RAFT_OK),
   TROUBLE (diverged, MEMBER, CRITICAL, RAFT_OK),
+  TROUBLE (replay_differs, MEMBER, CRITICAL, RAFT_OK),
+  TROUBLE (peer_differs, PEERS, CRITICAL, RAFT_OK),
   TROUBLE (all_commands_fail, MEMBER, CRITICAL, RAFT_OK),
   TROUBLE (state_differs, PEERS, WARNING, RAFT_OK),
   TROUBLE (commands_fail, MEMBER, WARNING, RAFT_OK),

@@ -68,6 +68,12 @@ struct real_disk {
   void (*complete) (void *owner, struct fs_request *request);
 };
 
+/* Work for the disk's thread that is no operation of port/fs.h. */
+struct real_disk_job {
+  struct fs_request request; /* must be first; the caller sets only 'done' */
+  void (*perform) (struct real_disk *disk, struct real_disk_job *job);
+};
+
 RAFT_HIDDEN_BEGIN
 
 /* Returns the error code for an errno value. */
@@ -107,6 +113,9 @@ int real_disk_start (struct real_disk *disk, uv_loop_t *loop);
 /* Asks the disk thread to measure the file system, which updates
 ** disk->space. */
 void real_disk_measure (struct real_disk *disk);
+/* Performs a job after all earlier requests. Its 'done' finds disk->owner in
+** request->owner. */
+void real_disk_run (struct real_disk *disk, struct real_disk_job *job);
 /* Ends the disk thread. Returns false if the thread is still busy after
 ** 'bound_us' (see real_worker_end). */
 bool real_disk_end (struct real_disk *disk, raft_time bound_us);

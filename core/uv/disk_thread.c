@@ -29,8 +29,13 @@ static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
 
 static void perform (void *owner, void *job) {
   struct real_disk *disk = owner;
+  struct fs_request *request = job;
   struct statvfs about;
-  if (job == &disk->watch) {
+  if (request->owner == disk) { /* see real_disk_run */
+    struct real_disk_job *own = job;
+    own->perform (disk, own);
+    request->owner = disk->owner;
+  } else if (job == &disk->watch) {
     disk->watch.status = real_disk_check_linked (disk, disk->directory);
   } else if (job != &disk->measuring) {
     real_disk_perform (disk, job);
@@ -47,6 +52,11 @@ void real_disk_watch (struct real_disk *disk,
     disk->watch.owner = disk->owner;
     real_worker_submit (&disk->worker, &disk->watch);
   }
+}
+
+void real_disk_run (struct real_disk *disk, struct real_disk_job *job) {
+  job->request.owner = disk; /* no other request has this owner */
+  real_worker_submit (&disk->worker, job);
 }
 
 void real_disk_measure (struct real_disk *disk) {

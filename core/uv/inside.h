@@ -29,6 +29,7 @@
 #include "uv/incoming/places.h"
 #include "uv/loop_time.h"
 #include "uv/net/listener.h"
+#include "uv/past.h"
 #include "uv/report.h"
 #include "uv/runner.h"
 #include "uv/security.h"
@@ -113,6 +114,7 @@ struct real_server {
   struct port_net net;
   struct raft_arena arena;
   struct real_disk disk;
+  struct real_past past;
   struct real_faults faults;
   struct real_apply apply;
   struct real_report report;

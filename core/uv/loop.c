@@ -192,6 +192,7 @@ static void begin_shutdown (struct real_server *server) {
   real_http_close (server);
   real_connections_close (server, true);
   real_links_close (server);
+  real_past_end (server);
   end_threads (server);
   close_wake (server);
   (void)uv_timer_stop (&server->bound);

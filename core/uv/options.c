@@ -65,6 +65,8 @@ void real_options_fill (struct real_server *server,
   options->idle_after_us = given->idle_after_us;
   options->limits = given->limits;
   options->replaces_state = given->replaces_state;
+  real_past_read (server->dir, &options->past);
+  options->past_changed = real_past_on_changed;
   options->holds_features = given->holds_features;
   options->awaits_upgrade = given->awaits_upgrade;
   options->assumes_format_2

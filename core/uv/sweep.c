@@ -47,6 +47,7 @@ void real_on_sweep (uv_timer_t *timer) {
   struct real_server *server = timer->data;
   if (server->state == REAL_STATE_SERVING) {
     real_disk_watch (&server->disk, on_directory_removed);
+    real_past_store (server);
   }
   if (server->has_apply_thread) {
     real_server_enter (server, check_running_call, NULL);

@@ -29,7 +29,7 @@
 **   UPGRADE                see upgrade.h
 **   STATE_HASH             see state_hash.h
 **   PROBE                  is_answer, sent, sync_us, backlog_us, round_trip_us,
-**                          wall
+**                          wall, the fields of standing.h (optional)
 **
 ** Each entry of an AppendEntries is a bin with the same bytes as in the log
 ** (entry.h). */
@@ -44,6 +44,7 @@
 #include "raft/raft.h"
 #include "wire/envelope.h"
 #include "wire/rpc.h"
+#include "wire/standing.h"
 #include "wire/state_hash.h"
 #include "wire/upgrade.h"
 #include "wire/version.h"
@@ -129,6 +130,7 @@ struct wire_probe {
   ** repeats this value. */
   raft_time sent;
   struct raft_report report;
+  struct wire_standing standing;
 };
 
 struct wire_message {

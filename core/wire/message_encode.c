@@ -326,9 +326,13 @@ int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
   const uint64_t times[]
     = { probe->sent, probe->report.sync_us, probe->report.backlog_us,
         probe->report.round_trip_us, probe->report.wall };
-  int status = frame_begin (&frame, out, group, from, to, 0);
+  const struct wire_standing *own = &probe->standing;
+  const uint64_t standing[] = { own->kind, own->first,   own->last,
+                                own->hash, own->stopped, own->stopped_kind };
+  uint32_t more = wire_standing_is_sent (own) ? WIRE_STANDING_FIELDS : 0;
+  int status = frame_begin (&frame, out, group, from, to, 9 * (size_t)more);
   if (status == RAFT_OK) {
-    put_array (&frame, 8);
+    put_array (&frame, 8 + more);
     put_number (&frame, WIRE_MESSAGE_PROBE);
     put_number (&frame, probe->term);
     put_boolean (&frame, probe->is_answer);
@@ -338,6 +342,7 @@ int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
       put_number (&frame,
                   times[i] < RAFT_INDEX_MAX ? times[i] : RAFT_INDEX_MAX);
     }
+    put_all (&frame, standing, more);
     frame_end (&frame);
   }
   return status;

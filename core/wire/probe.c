@@ -5,6 +5,19 @@
 #include "wire/message.h"
 #include "wire/value.h"
 
+static bool read_standing (struct wire_cursor *cursor,
+                           struct wire_standing *to) {
+  uint64_t *const fields[] = { &to->kind, &to->first,   &to->last,
+                               &to->hash, &to->stopped, &to->stopped_kind };
+  for (size_t i = 0; i < WIRE_STANDING_FIELDS; i++) {
+    uint64_t most = fields[i] == &to->hash ? UINT64_MAX : RAFT_INDEX_MAX;
+    if (wire_cursor_unsigned (cursor, most, fields[i]) != RAFT_OK) {
+      return false;
+    }
+  }
+  return wire_standing_is_sent (to);
+}
+
 int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
                      struct raft_detail *detail) {
   struct wire_probe *probe = &message->probe;
@@ -18,6 +31,11 @@ int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
   if (status != RAFT_OK) {
     return raft_fail (detail, RAFT_EMALFORMED, "message: a probe must have a "
                       "boolean and five times below 2^53");
+  }
+  probe->standing = (struct wire_standing){ 0 };
+  if (cursor->at < cursor->size && !read_standing (cursor, &probe->standing)) {
+    return raft_fail (detail, RAFT_EMALFORMED, "message: expected 8 fields in "
+                      "a probe, or also the six numbers of a standing");
   }
   probe->term = message->message.term;
   message->is_probe = true;

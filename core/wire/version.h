@@ -30,7 +30,8 @@
   X(IDLE, 7, "the field idle of AppendEntries and their results") \
   X(RANDOM_SESSIONS, 8, "session numbers that the leader draws at random") \
   X(MAJORITY, 9, "a leader lets the code of a majority become version 1") \
-  X(KEY_SERIES, 10, "series of idempotency keys, and entries of kind FORGET")
+  X(KEY_SERIES, 10, "series of idempotency keys, and entries of kind FORGET") \
+  X(STANDING, 11, "probes say whether a member's state can be trusted")
 
 enum wire_feature {
 #define X(symbol, bit, meaning) WIRE_FEATURE_##symbol = 1 << (bit),
@@ -44,7 +45,7 @@ enum wire_feature {
 #define WIRE_FEATURES_PAIRWISE \
   (WIRE_FEATURE_AGREE | WIRE_FEATURE_READ | WIRE_FEATURE_SNAPSHOT_REQUEST \
    | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE       \
-   | WIRE_FEATURE_MAJORITY)
+   | WIRE_FEATURE_MAJORITY | WIRE_FEATURE_STANDING)
 
 struct wire_version {
   uint32_t protocol; /* highest supported version; 0: unknown */

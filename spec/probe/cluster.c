@@ -306,6 +306,7 @@ void cluster_start (struct cluster *cluster, raft_id id) {
   options.version = member->version.protocol != 0
                       ? member->version : wire_version_of_format (1);
   options.replaces_state = member->replaces_state;
+  options.past = member->past;
   options.holds_features = member->holds_features;
   options.owner = member;
   options.opened = on_opened;
@@ -349,6 +350,11 @@ void cluster_kill (struct cluster *cluster, raft_id id) {
   struct cluster_member *member = &cluster->members[id];
   struct raft_guard guard;
   if (member->replica != NULL) {
+    struct replica_past past;
+    if ((member->version.features & WIRE_FEATURE_STANDING) != 0
+        && replica_get_past (member->replica, &past)) {
+      member->past = past;
+    }
     CLUSTER_CALL (cluster, guard, replica_free (member->replica));
     member->replica = NULL;
   }

@@ -66,6 +66,9 @@ struct cluster_member {
   uint64_t held_version;
   bool disk_held;
   bool holds_features;    /* starts as with --hold-features */
+  /* Kept across restarts if the spec has given the member the feature
+  ** STANDING. */
+  struct replica_past past;
   bool replaces_state;    /* starts as with --replace-state */
   bool machine_held;
   bool machine_keeps;     /* the machine's state survives a restart */

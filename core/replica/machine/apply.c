@@ -477,6 +477,9 @@ static bool apply_results (struct replica *replica, uint64_t *entry_bytes) {
     replica->machine->applied = i;
     replica->machine->applied_time = plan->time;
     *entry_bytes += plan->size;
+    if (replica_standing_applied (replica, plan->term)) {
+      replica_repeat_hashes (replica);
+    }
     if (replica_digest_reached (&replica->machine->digest, i)) {
       replica_report_hash (replica);
     }

@@ -7,8 +7,9 @@
 ** leader counts these hashes and its own, but ignores those of learners. If a
 ** majority of the voters has the same hash, the leader sends that hash back. A
 ** member with a different hash stops, after stepping down if it is the leader.
-** If no hash can reach a majority, it is unknown which results are right: then
+** While no hash has a majority, it is unknown which results are right: then
 ** all members keep serving, and the leader's status shows the divergence.
+** standing.c decides whether a member reports its hashes.
 **
 **   follower ── hash at index 256 ──► leader ── hash of the majority ──► all */
 
@@ -114,12 +115,11 @@ static void report_verdict (struct replica *replica, struct digest_poll *poll,
   poll->is_reported = true;
 }
 
-/* Called when no hash can reach a majority. Finds where the results begin to
+/* Called when voters disagree without a majority. Finds where results begin to
 ** differ, by comparing this member's per-entry hashes with another member's.
 ** 'newest' is the trail that a member has just reported. */
-static void note_undecidable (struct replica *replica,
-                              const struct digest_poll *poll,
-                              const struct digest_trail *newest) {
+static void note_split (struct replica *replica, const struct digest_poll *poll,
+                        const struct digest_trail *newest) {
   struct digest_difference difference = replica_digest_difference (
     &replica->machine->digest, newest);
   if (difference.own == difference.other) {
@@ -131,7 +131,6 @@ static void note_undecidable (struct replica *replica,
     difference.lo = replica->machine->digest.compared + 1;
     difference.hi = poll->index;
   }
-  replica->machine->is_diverged = true;
   replica->machine->digest.diverged = difference.hi;
   replica_trace (replica, RAFT_TRACE_DIVERGED, RAFT_ID_NONE, difference.lo,
                  difference.hi);
@@ -140,6 +139,7 @@ static void note_undecidable (struct replica *replica,
 static void note_report (struct replica *replica, raft_id member,
                          const struct digest_point *point,
                          const struct digest_trail *trail) {
+  bool was_diverged = replica_is_diverged (replica);
   struct digest_poll *poll = replica_digest_report (
     &replica->machine->digest, replica_voters (replica), member, point->index,
     point->hash);
@@ -147,22 +147,32 @@ static void note_report (struct replica *replica, raft_id member,
     return;
   }
   replica_digest_store_trail (poll, point->hash, trail);
-  if (poll->state == DIGEST_UNDECIDABLE && !replica->machine->is_diverged) {
-    note_undecidable (replica, poll, trail);
+  if (!was_diverged && replica_is_diverged (replica)) {
+    note_split (replica, poll, trail);
   }
   if (poll->state == DIGEST_DECIDED) {
     struct digest_point verdict = { poll->index, poll->hash };
-    if (poll->index >= replica->machine->digest.diverged) {
-      replica->machine->is_diverged = false;
-    }
     report_verdict (replica, poll, member);
     accept_verdict (replica, &verdict, &poll->trail);
+  }
+}
+
+void replica_repeat_verdicts (struct replica *replica, raft_id member) {
+  for (size_t i = 0; i < DIGEST_POINTS && replica->role == RAFT_LEADER; i++) {
+    const struct digest_poll *poll = &replica->machine->digest.polls[i];
+    if (poll->index != 0 && poll->state == DIGEST_DECIDED) {
+      struct digest_point verdict = { poll->index, poll->hash };
+      send_point (replica, member, &verdict, &poll->trail);
+    }
   }
 }
 
 static void report_point (struct replica *replica,
                           const struct digest_point *point) {
   struct digest_trail trail;
+  if (!replica_standing_may_vote (replica)) {
+    return;
+  }
   replica_digest_trail (&replica->machine->digest, point->index, &trail);
   if (replica->role == RAFT_LEADER) {
     note_report (replica, replica->identity.member, point, &trail);
@@ -176,16 +186,25 @@ void replica_report_hash (struct replica *replica) {
                                                   replica->machine->applied));
 }
 
-/* Resends this member's latest result hashes, because a new leader has not seen
-** the hashes sent to its predecessor. */
-void replica_report_hashes (struct replica *replica) {
-  size_t i;
-  replica_digest_polls_clear (&replica->machine->digest);
-  replica->machine->is_diverged = false;
-  for (i = 0; i < DIGEST_POINTS && replica->state == REPLICA_OPEN; i++) {
+void replica_repeat_hashes (struct replica *replica) {
+  for (size_t i = 0; i < DIGEST_POINTS && replica_is_running (replica); i++) {
     if (replica->machine->digest.points[i].index != 0) {
       report_point (replica, &replica->machine->digest.points[i]);
     }
+  }
+}
+
+/* A new leader has not seen the hashes sent to its predecessor. */
+void replica_report_hashes (struct replica *replica) {
+  replica_digest_polls_clear (&replica->machine->digest);
+  replica_repeat_hashes (replica);
+}
+
+/* The hashes of the other members stay, since their states have not changed. */
+void replica_forget_hashes (struct replica *replica, raft_id member,
+                            raft_index index) {
+  if (replica_is_diverged (replica)) {
+    replica_digest_retract (&replica->machine->digest, member, index);
   }
 }
 
@@ -213,5 +232,6 @@ void replica_on_result_hash (struct replica *replica, raft_id from,
 }
 
 bool replica_is_diverged (const struct replica *replica) {
-  return replica->machine->is_diverged;
+  return replica_digest_is_split (&replica->machine->digest,
+                                  replica_voters (replica));
 }

@@ -14,6 +14,7 @@
 #include "replica/machine/output.h"
 #include "replica/machine/replay.h"
 #include "replica/machine/result_hash.h"
+#include "replica/machine/standing.h"
 #include "replica/machine/ticks.h"
 #include "replica/machine/versions.h"
 
@@ -97,9 +98,7 @@ struct replica_machine {
   raft_index applied;        /* all results up to here are handled */
   raft_time applied_time;    /* time of that entry */
   struct session_table sessions;
-  /* The members have reported different hashes of their results, and no hash
-  ** has a majority. */
-  bool is_diverged;
+  struct replica_standing standing;
   bool lacks_snapshots;      /* the running code has no snapshot() */
   struct machine_versions versions;
   struct first_version first;
@@ -204,6 +203,10 @@ void replica_committed_unpin (struct replica *replica);
 /* Reports this member's result hash to the leader. Called after applying an
 ** index at which members compare their hashes. */
 void replica_report_hash (struct replica *replica);
+/* Reports all of the latest result hashes. */
+void replica_repeat_hashes (struct replica *replica);
+/* On a leader, gives the majority's hashes to a member that may not vote. */
+void replica_repeat_verdicts (struct replica *replica, raft_id member);
 
 RAFT_HIDDEN_END
 

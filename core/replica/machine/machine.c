@@ -402,8 +402,9 @@ void replica_machine_map (const struct replica *replica,
   map_number (map, "session_bytes_limit", machine->sessions.bounds.bytes_max);
   replica_ticks_map (replica, map);
   map_report (replica->options.machine->report, map);
-  map_boolean (map, "diverged", machine->is_diverged);
-  if (machine->is_diverged) {
+  replica_standing_map (replica, map);
+  map_boolean (map, "diverged", replica_is_diverged (replica));
+  if (replica_is_diverged (replica)) {
     map_number (map, "diverged_index", machine->digest.diverged);
   }
   map_hash (map, "result_hash", machine->digest.hash);

@@ -155,6 +155,9 @@ void replica_stop_in_call (struct replica *replica,
 void replica_report_hashes (struct replica *replica);
 void replica_on_result_hash (struct replica *replica, raft_id from,
                              const struct wire_result_hash *hash);
+/* Called when 'member' has installed this leader's snapshot of 'index'. */
+void replica_forget_hashes (struct replica *replica, raft_id member,
+                            raft_index index);
 /* Stops this member because it has diverged from the majority at an entry
 ** between 'first' and 'last'. A leader steps down first. */
 void replica_stop_diverged (struct replica *replica, raft_index first,

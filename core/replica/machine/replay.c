@@ -7,7 +7,7 @@
 ** Rule: the log also holds retries that the machine never got. A second session
 **       table, from the snapshot, finds them by the rules of apply.c.
 ** Rule: the replay ends with the state and the result hash that a restart would
-**       give. If they are wrong, a majority stops the member (divergence.c). */
+**       give. If they are wrong, standing.c acts as after a restart. */
 
 #include "replica/machine/replay.h"
 
@@ -23,6 +23,7 @@
 struct replica_replay {
   struct replica_meta meta; /* sessions and features before the entry 'next' */
   struct replica_digest digest;
+  raft_index first;
   raft_index next;
   bool is_blank; /* the machine has a blank snapshot's state, unchanged */
   struct session_bounds first_bounds;
@@ -268,6 +269,7 @@ static void finish (struct replica *replica) {
     machine->digest.hash = machine->replay->digest.hash;
     replica_warn (replica, "the rebuilt machine gave other results than "
                   "before; luaraft lint and status --long look for the cause");
+    replica_standing_rebuilt (replica, machine->replay->first);
   }
   replica_replay_free (replica);
   replica_release (replica, ACTIVITY_REBUILD);
@@ -377,7 +379,7 @@ void replica_replay_from (struct replica *replica, raft_index index,
                                 &self->first_bounds);
   }
   self->opened = NULL;
-  self->next = index + 1;
+  self->first = self->next = index + 1;
   next_batch (replica);
 }
 

@@ -140,6 +140,55 @@ static bool digest_votes (const struct raft_id_set *voters, raft_id member) {
   return false;
 }
 
+void replica_digest_points_clear (struct replica_digest *digest) {
+  memset (digest->points, 0, sizeof digest->points);
+}
+
+void replica_digest_retract (struct replica_digest *digest, raft_id member,
+                             raft_index index) {
+  for (size_t i = 0; i < DIGEST_POINTS; i++) {
+    struct digest_poll *poll = &digest->polls[i];
+    if (poll->index == 0 || poll->index > index
+        || poll->state == DIGEST_DECIDED) {
+      continue;
+    }
+    for (uint32_t j = 0; j < poll->count; j++) {
+      if (poll->reports[j].member == member) {
+        poll->count--;
+        poll->reports[j] = poll->reports[poll->count];
+      }
+    }
+  }
+}
+
+static bool digest_poll_is_split (const struct digest_poll *poll,
+                                  const struct raft_id_set *voters) {
+  const struct replica_digest_report *other = NULL;
+  for (uint32_t i = 0; i < poll->count; i++) {
+    if (digest_votes (voters, poll->reports[i].member)) {
+      if (other != NULL && other->hash != poll->reports[i].hash) {
+        return true;
+      }
+      other = &poll->reports[i];
+    }
+  }
+  return false;
+}
+
+bool replica_digest_is_split (const struct replica_digest *digest,
+                              const struct raft_id_set *voters) {
+  const struct digest_poll *newest = NULL;
+  for (size_t i = 0; i < DIGEST_POINTS; i++) {
+    const struct digest_poll *poll = &digest->polls[i];
+    if (poll->index > (newest != NULL ? newest->index : 0)
+        && (poll->state == DIGEST_DECIDED
+            || digest_poll_is_split (poll, voters))) {
+      newest = poll;
+    }
+  }
+  return newest != NULL && newest->state != DIGEST_DECIDED;
+}
+
 /* Drops the reports of members that are no longer voters. */
 static void digest_poll_prune (struct digest_poll *poll,
                                const struct raft_id_set *voters) {
@@ -176,14 +225,12 @@ static void digest_poll_note (struct digest_poll *poll, raft_id member,
 static void digest_poll_decide (struct digest_poll *poll,
                                 const struct raft_id_set *voters) {
   uint32_t majority = voters->count / 2 + 1;
-  uint32_t missing = voters->count;
-  uint32_t best = 0, i, j;
+  uint32_t i, j;
   if (poll->state == DIGEST_DECIDED) {
     return;
   }
   for (i = 0; i < poll->count; i++) {
     uint32_t equal = 0;
-    missing -= digest_votes (voters, poll->reports[i].member);
     for (j = 0; j < poll->count; j++) {
       equal += poll->reports[j].hash == poll->reports[i].hash
                && digest_votes (voters, poll->reports[j].member);
@@ -193,9 +240,7 @@ static void digest_poll_decide (struct digest_poll *poll,
       poll->hash = poll->reports[i].hash;
       return;
     }
-    best = equal > best ? equal : best;
   }
-  poll->state = best + missing < majority ? DIGEST_UNDECIDABLE : DIGEST_OPEN;
 }
 
 struct digest_poll *replica_digest_report (struct replica_digest *digest,

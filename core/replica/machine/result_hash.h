@@ -10,8 +10,8 @@
 ** These functions do no I/O.
 **
 ** Rule: a point is decided when a majority of the voters has reported the same
-**       hash; members with another hash are wrong. A point is undecidable when
-**       no hash can reach a majority any more. */
+**       hash; members with another hash are wrong. Until then, a point with
+**       different hashes is "split". */
 
 #ifndef RAFT_REPLICA_RESULT_HASH_H
 #define RAFT_REPLICA_RESULT_HASH_H
@@ -57,7 +57,7 @@ struct replica_digest_report {
   uint64_t hash;
 };
 
-enum digest_state { DIGEST_OPEN, DIGEST_DECIDED, DIGEST_UNDECIDABLE };
+enum digest_state { DIGEST_OPEN, DIGEST_DECIDED };
 
 struct digest_poll {
   raft_index index; /* 0: none */
@@ -84,7 +84,7 @@ struct replica_digest {
   /* The last index at which this member's hash matched the majority's. */
   raft_index compared;
   /* The first index at which members' results are known to differ. This field
-  ** is set only when no hash can reach a majority. The difference may have
+  ** is valid while replica_digest_is_split is true. The difference may have
   ** begun earlier. */
   raft_index diverged;
   /* This member's hashes at the latest comparison indexes. */
@@ -130,6 +130,14 @@ void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
 /* Discards the hashes collected from all members. Called when the leader
 ** changes. */
 void replica_digest_polls_clear (struct replica_digest *digest);
+/* Discards this member's own hashes at the comparison indexes. */
+void replica_digest_points_clear (struct replica_digest *digest);
+/* Discards what 'member' has reported up to 'index' in undecided polls. */
+void replica_digest_retract (struct replica_digest *digest, raft_id member,
+                             raft_index index);
+/* Returns whether two voters disagree at a point after the last decided one. */
+bool replica_digest_is_split (const struct replica_digest *digest,
+                              const struct raft_id_set *voters);
 /* Records the hash that a member has reported. Returns the poll for 'index'.
 ** Returns NULL if the index is too old or not a comparison index, or if the
 ** member is not a voter. */

@@ -99,3 +99,8 @@ void replica_members_get_status (const struct replica *replica,
   status->ordered
     = members->admin.is_changing || members->admin.is_transferring;
 }
+
+void replica_peer_set_standing (struct replica *replica, raft_id member,
+                                const struct wire_standing *standing) {
+  replica_peer_find (&replica->members->peers, member)->standing = *standing;
+}

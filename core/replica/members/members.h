@@ -124,6 +124,9 @@ int replica_members_check (struct replica *replica,
 ** greeting. */
 const struct replica_peer *replica_peer_of (const struct replica *replica,
                                             raft_id member);
+/* 'member' must have such a record. */
+void replica_peer_set_standing (struct replica *replica, raft_id member,
+                                const struct wire_standing *standing);
 /* Returns whether this member accepts messages from 'member'. That is so once
 ** the incarnation (data directory id) of 'member' is durable in the local
 ** log. */

@@ -53,6 +53,7 @@ struct replica_peer *replica_peer_add (struct replica_peers *peers,
   peer->start = 0;
   peer->has_position = false;
   peer->machine_hash = peer->warned_hash = 0;
+  peer->standing = (struct wire_standing){ 0 };
   return peer;
 }
 

@@ -11,6 +11,7 @@
 #define RAFT_REPLICA_MEMBERS_PEER_H
 
 #include "replica/replica.h"
+#include "wire/standing.h"
 #include "wire/version.h"
 
 enum replica_peer_state {
@@ -50,6 +51,7 @@ struct replica_peer {
   uint64_t machine_hash;
   /* 'machine_hash' when we last warned that it differs from ours, or 0. */
   uint64_t warned_hash;
+  struct wire_standing standing; /* machine/standing.c decides on it */
 };
 
 struct replica_peers {

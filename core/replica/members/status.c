@@ -60,6 +60,19 @@ static void map_obstacle (const struct replica *replica,
   }
 }
 
+static void map_standing (const struct replica *replica,
+                          struct status_map *map, raft_id id) {
+  const struct replica_peer *peer = replica_peer_of (replica, id);
+  uint64_t kind = peer != NULL ? peer->standing.kind : STANDING_SOUND;
+  if (kind == STANDING_REPLAY_DIFFERS) {
+    map_text (map, "differs", "replay_differs");
+  } else if (kind == STANDING_DIVERGED) {
+    map_text (map, "differs", "diverged");
+  } else if (kind == STANDING_LOST_COMMITS) {
+    map_text (map, "differs", "lost_commits");
+  }
+}
+
 /* Adds the protocol version that this member uses with peer 'id', and that
 ** peer's features, if the peer has sent a greeting. */
 static void map_version (const struct replica *replica,
@@ -91,6 +104,7 @@ static int encode_member (const struct replica *replica,
   map_boolean (&map, "learner", (member->roles & WIRE_LEARNER) != 0);
   map_boolean (&map, "outgoing", (member->roles & WIRE_OUTGOING) != 0);
   map_obstacle (replica, &map, member->id);
+  map_standing (replica, &map, member->id);
   map_version (replica, &map, member->id);
   for (i = 0; i < raft->member_count; i++) {
     if (raft->members[i].id == member->id) {

@@ -74,8 +74,6 @@ int replica_sender_check (struct replica *replica, struct wire_entry *entry,
                           struct raft_detail *why);
 
 /* ---- query.c ---------------------------------------------------------- */
-void replica_fail_reads (struct replica *replica, int status);
-
 /* Makes a follower ask for a read index that no read needs. The leader answers
 ** with heartbeats, which carry its commit index. */
 void replica_ask_for_commit (struct replica *replica);

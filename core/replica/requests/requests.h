@@ -79,6 +79,8 @@ bool replica_process_ticks (struct replica *replica);
 raft_time replica_ticks_deadline (const struct replica *replica);
 
 /* ---- query.c: reads --------------------------------------------------- */
+/* Answers all pending reads with the error 'status'. */
+void replica_fail_reads (struct replica *replica, int status);
 /* Passes the reads received in this loop iteration to the engine. */
 void replica_flush_reads (struct replica *replica);
 /* Called when the engine has confirmed or refused a read. */

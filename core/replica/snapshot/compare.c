@@ -25,6 +25,7 @@
 #include "replica/common/status_map.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/members/peer.h"
 #include "replica/snapshot/inside.h"
@@ -207,6 +208,10 @@ static void stop (struct replica *replica) {
 static void send (struct replica *replica, raft_id to,
                   struct wire_state_hash hash) {
   if (replica_peer_can_read (replica, to, WIRE_MESSAGE_STATE_HASH)) {
+    if (hash.index != 0 && !replica_standing_may_vote (replica)) {
+      hash.evidence = MACHINE_EVIDENCE_WEAK; /* so that it proves nothing */
+      hash.restored = 0;
+    }
     hash.term = replica->term;
     hash.differs = hash.index != 0 && slot_of (replica, to)->differs;
     replica_message_send (

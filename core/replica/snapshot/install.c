@@ -22,6 +22,7 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/standing.h"
 #include "replica/machine/versions.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
@@ -207,6 +208,7 @@ static void adopt (struct replica *replica) {
   replica_compare_reset (replica);
   replica->snapshots->awaited = 0;
   replica_release (replica, ACTIVITY_AWAIT);
+  replica_standing_replaced (replica, receive->from);
   receive->is_adopted = true;
 }
 

@@ -316,7 +316,9 @@ static bool process_one (struct replica *replica, struct replica_send *send) {
     close_file (send);
     return true;
   }
-  if (send->is_refused) {
+  if (send->is_refused
+      || (replica->deference == RAFT_DEFERS_WHOLLY
+          && send->state < SEND_CLOSING)) {
     fail_refused (replica, send);
     return true;
   }
@@ -378,13 +380,7 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   }
   if (result->outcome == WIRE_SNAPSHOT_INSTALLED) {
     replica->snapshots->sent++;
-    if (replica_is_diverged (replica)) {
-      /* The members' hashes of their commands' results (machine/divergence.c)
-      ** differed, and no hash was shared by a majority of the voters. The
-      ** follower has now adopted this leader's hash with the snapshot, so
-      ** discard the hashes collected earlier and count again. */
-      replica_report_hashes (replica);
-    }
+    replica_forget_hashes (replica, from, result->index);
     send->status = RAFT_OK;
     close_file (send);
   } else if (result->outcome == WIRE_SNAPSHOT_REFUSED) {

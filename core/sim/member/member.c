@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/checksum.h"
 #include "replica/directory.h"
 #include "sim/check/check.h"
 #include "sim/faults/loss_limit.h"
@@ -18,49 +17,7 @@
 #include "sim/trace/coverage.h"
 #include "sim/trace/trace.h"
 
-/* ---- clock, random numbers and records --------------------------------- */
-
-static struct sim_member *of_clock (struct port_clock *clock) {
-  return (struct sim_member *)(void *)((char *)clock
-                                       - offsetof (struct sim_member, clock));
-}
-
-static raft_time clock_now (struct port_clock *clock) {
-  const struct sim_member *member = of_clock (clock);
-  return sim_drift_now (&member->drift, member->sim->now);
-}
-
-/* A time in 2026, so that wall clock times look realistic in records. */
-#define WALL_START ((raft_time)1767225600 * RAFT_SECOND)
-
-static raft_time clock_wall (struct port_clock *clock) {
-  struct sim_member *member = of_clock (clock);
-  return WALL_START + member->sim->now + member->wall_offset;
-}
-
-/* Returns a random number for a member, if the option 'bits_by_time' is set.
-** The number depends on the time, not on how many numbers the member drew
-** before. So removing an event while minimising a failed run does not change
-** the later numbers. If a member asks several times within one microsecond,
-** the counter 'drawn' makes the results differ. */
-static uint64_t bits_by_time (struct sim_member *member, uint32_t scope) {
-  struct simulation *sim = member->sim;
-  struct sim_subject subject = sim_subject_of (SIM_SUBJECT_PROCESS, scope,
-                                               (uint32_t)sim->now);
-  member->drawn = member->drawn_at == sim->now ? member->drawn + 1 : 0;
-  member->drawn_at = sim->now;
-  return raft_mix (sim_decisions_bits (&sim->decisions, SIM_DECISION_BITS,
-                                       subject)
-                   + member->drawn);
-}
-
-static uint64_t clock_random (struct port_clock *clock) {
-  struct sim_member *member = of_clock (clock);
-  uint32_t scope = sim_scope_member (member->id);
-  return member->sim->options.bits_by_time == 0
-           ? sim_bits (member->sim, SIM_SUBJECT_PROCESS, scope)
-           : bits_by_time (member, scope);
-}
+/* ---- drift and records ------------------------------------------------- */
 
 void sim_member_drift (struct sim_member *member, bool is_slower,
                        uint64_t parts) {
@@ -177,9 +134,7 @@ int sim_member_new (struct simulation *sim, raft_id id) {
   (void)snprintf (member->address, sizeof member->address, "10.0.0.%u:7000",
                   (unsigned)id);
   raft_arena_init (&member->arena);
-  member->clock.now = clock_now;
-  member->clock.wall = clock_wall;
-  member->clock.random = clock_random;
+  sim_clock_init (member);
   member->tracer.levels = RAFT_TRACE_ALL;
   member->tracer.emit = tracer_emit;
   member->time_event.kind = SIM_EVENT_MEMBER_TIME;
@@ -247,6 +202,8 @@ static void fill_options (struct sim_member *member,
   options->hash_interval = sim->hash_interval;
   options->is_punctual = sim->instant != 0;
   sim_member_fill_version (member, options);
+  options->past = member->past;
+  options->past_changed = sim_past_on_changed;
   options->owner = member;
   options->opened = on_opened;
   options->stopped = on_stopped;
@@ -335,6 +292,7 @@ void sim_member_crash (struct sim_member *member) {
 
 void sim_member_kill (struct sim_member *member) {
   if (sim_member_is_running (member)) {
+    sim_past_store (member); /* as at a clean stop; a crash has an older one */
     sim_check_ended (member->sim, member);
     sim_storage_kill (&member->storage);
     end_process (member);
@@ -506,7 +464,7 @@ static void on_time (struct sim_member *member) {
     sim_program_on_time (member);
   } else if (member->replica != NULL
              && replica_deadline (member->replica)
-                  <= clock_now (&member->clock)) {
+                  <= member->clock.now (&member->clock)) {
     replica_on_time (member->replica);
   }
 }
@@ -587,6 +545,9 @@ void sim_member_settle (struct sim_member *member) {
   }
   if (sim_member_is_up (member)) {
     replica_flush (member->replica);
+  }
+  if (sim->now >= member->past_due || member->state == SIM_MEMBER_STOPPED) {
+    sim_past_store (member);
   }
   if (member->state == SIM_MEMBER_STOPPED) {
     on_process_stopped (member);

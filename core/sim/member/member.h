@@ -79,6 +79,8 @@ struct sim_member {
   struct sim_program program; /* in place of the replica */
   bool are_timers_held;       /* see lua/raft/program/held_timers.lua */
   struct sim_storage storage;
+  struct replica_past past;
+  raft_time past_due;         /* when to store it again */
   struct sim_machine machine;
   struct port_net net;
   struct port_clock clock;
@@ -159,6 +161,13 @@ static inline bool sim_member_is_running (const struct sim_member *member) {
 static inline bool sim_member_is_up (const struct sim_member *member) {
   return member->state == SIM_MEMBER_UP;
 }
+
+/* clock.c: fills in member->clock. */
+void sim_clock_init (struct sim_member *member);
+/* past.c: stores the member's record of its results. */
+void sim_past_store (struct sim_member *member);
+/* The member's callback 'past_changed'. */
+void sim_past_on_changed (void *owner, const struct replica_past_news *news);
 
 RAFT_HIDDEN_END
 

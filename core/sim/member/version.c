@@ -9,12 +9,13 @@
 /* Returns the features of this build that members do not announce. Recorded
 ** runs rely on the features of their settings, since a feature can add log
 ** entries and messages. So a new feature needs a new value of 'settings'.
-** KEY_SERIES has none, because no simulated client sends such keys. */
+** KEY_SERIES has none, because no simulated client sends such keys. STANDING
+** has none either: the option 'features' adds it. */
 static uint64_t withheld (const struct sim_options *options) {
   uint64_t features = WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY
-                      | WIRE_FEATURE_KEY_SERIES;
+                      | WIRE_FEATURE_KEY_SERIES | WIRE_FEATURE_STANDING;
   if (options->settings == SIM_SETTINGS_REAL) {
-    return WIRE_FEATURE_KEY_SERIES;
+    return WIRE_FEATURE_KEY_SERIES | WIRE_FEATURE_STANDING;
   }
   return options->idle_after_us == 0 ? features | WIRE_FEATURE_IDLE : features;
 }

@@ -372,6 +372,14 @@ profiles.format_1.format = 1
 profiles.format_switch = changing { older = 2 + 4, spares = 2, change = 2,
   crash = 6, kill = 3, set_back = 1, rot = 1, disk_failure = 1 }
 
+--- Every fault, among members that tell each other whether they have checked
+--- their replays.
+profiles.replays = {}
+for name, value in pairs(profiles.everything) do
+  profiles.replays[name] = value
+end
+profiles.replays.features = 2048 -- STANDING in core/wire/version.h
+
 for _, profile in pairs(profiles) do
   profile.settings = settings.REAL
 end
@@ -384,6 +392,7 @@ profiles.names = {
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
   "copies", "format_1", "format_switch", "birth", "tiny", "wide", "interims",
+  "replays",
 }
 
 return profiles

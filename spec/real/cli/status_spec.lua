@@ -36,7 +36,8 @@ local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   service_waiters_limit = true, service_timers_limit = true,
   service_failed_timers = true, service_failed_timer = true,
   service_locks = true, service_jobs = true, service_dead_jobs = true,
-  service_keys = true, service_leases = true, restore_change = true }
+  service_keys = true, service_leases = true, restore_change = true,
+  replay_differs_from = true, replay_differs_to = true }
 
 describe("the status of members #once", function ()
   local cluster, leader

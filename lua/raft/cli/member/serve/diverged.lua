@@ -37,9 +37,13 @@ function diverged.record(given, reason)
   output.swap(path_of(given), "own", reason .. "\n" .. read(given.machine))
 end
 
+--- Removes the file, because changed code replays the log. With
+--- --replace-state, the member removes it once the new state is durable.
 ---@param given table the options of serve
 function diverged.forget(given)
-  os.remove(path_of(given))
+  if not given.replace_state then
+    os.remove(path_of(given))
+  end
 end
 
 -- Returns whether the member's log contains the machine's code. The member then

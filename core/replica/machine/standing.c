@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: MIT
+**
+** standing.c - decides whether this member's state can be trusted.
+**
+** Members that compare hashes with each other miss a mistake that all make
+** alike. So a member also compares its replay with its own past (past.h).
+**
+**   start ─► UNCHECKED ─► SOUND ◄─────────────┐ a sound leader's snapshot, or
+**                │          │ rebuild         │ a replay that agrees again
+**                └────► REPLAY_DIFFERS ───────┘
+**
+** Rule: only a sound member's hashes count against another member.
+** Rule: a member whose replay differs does not lead while a sound voter can.
+**       Otherwise it serves, and its snapshots pass its standing on.
+** Rule: a member that has stopped cannot report that, so all others do. Only
+**       that member itself, or its removal, ends the report. */
+
+#include "base/bytes.h"
+#include "base/checksum.h"
+#include "replica/common/activity.h"
+#include "replica/common/status_map.h"
+#include "replica/inside.h"
+#include "replica/machine/inside.h"
+#include "replica/members/members.h"
+#include "replica/members/peer.h"
+#include "replica/replies/replies.h"
+
+/* ---- what the member may do -------------------------------------------- */
+
+static bool has_stopped_with (const struct replica *replica, int status) {
+  return !replica_is_running (replica) && replica->status == status;
+}
+
+static bool is_replaying (const struct replica *replica) {
+  return replica->machine->applied < replica->machine->standing.past.index;
+}
+
+/* Without the feature, the simulator plays a build from before these rules. */
+static bool has_feature (const struct replica *replica) {
+  return (replica->version.features & WIRE_FEATURE_STANDING) != 0;
+}
+
+enum wire_standing_kind replica_standing_kind (const struct replica *replica) {
+  if (has_stopped_with (replica, RAFT_ELOST_COMMITS)) {
+    return STANDING_LOST_COMMITS;
+  }
+  if (has_stopped_with (replica, RAFT_EDIVERGED)) {
+    return STANDING_DIVERGED;
+  }
+  if (replica->machine->standing.differs_from != 0) {
+    return STANDING_REPLAY_DIFFERS;
+  }
+  if (is_replaying (replica) || replica_is_active (replica, ACTIVITY_AWAIT)) {
+    return STANDING_UNCHECKED;
+  }
+  return STANDING_SOUND;
+}
+
+bool replica_standing_may_vote (const struct replica *replica) {
+  return !has_feature (replica)
+         || replica_standing_kind (replica) == STANDING_SOUND;
+}
+
+/* Only a leader knows of such an obstacle. */
+static bool is_unfit (const struct raft_status *raft, raft_id id) {
+  for (uint32_t i = 0; i < raft->member_count; i++) {
+    const struct raft_member_status *member = &raft->members[i];
+    if (member->id == id) {
+      return member->silent || member->snapshotting || member->disk_full
+             || member->stalled;
+    }
+  }
+  return false;
+}
+
+raft_id replica_standing_successor (const struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  struct raft_status raft;
+  raft_get_status (replica->raft, &raft);
+  for (uint32_t i = 0; i < voters->count; i++) {
+    const struct replica_peer *peer = replica_peer_of (replica, voters->ids[i]);
+    if (peer != NULL && peer->link == LINK_UP
+        && peer->standing.kind == STANDING_SOUND
+        && !is_unfit (&raft, peer->member)) {
+      return peer->member;
+    }
+  }
+  return RAFT_ID_NONE;
+}
+
+enum raft_deference replica_standing_deference (const struct replica *replica) {
+  bool differs = replica->machine->standing.differs_from != 0;
+  if ((!differs && !is_replaying (replica)) || !has_feature (replica)
+      || replica_standing_successor (replica) == RAFT_ID_NONE) {
+    return RAFT_DEFERS_NOT;
+  }
+  return differs ? RAFT_DEFERS_WHOLLY : RAFT_DEFERS_ELECTION;
+}
+
+/* ---- other members ----------------------------------------------------- */
+
+static void tell_runtime (const struct replica *replica,
+                          enum replica_past_event event) {
+  const struct replica_standing *self = &replica->machine->standing;
+  struct replica_past_news news
+    = { event, self->differs_from, self->past.index };
+  if (replica->options.past_changed != NULL) {
+    replica->options.past_changed (replica->options.owner, &news);
+  }
+}
+
+struct wire_standing replica_standing (const struct replica *replica) {
+  const struct replica_standing *self = &replica->machine->standing;
+  const struct wire_configuration *all = replica_configuration (replica);
+  struct wire_standing own = { .kind = replica_standing_kind (replica) };
+  if (own.kind == STANDING_REPLAY_DIFFERS) {
+    own.first = self->differs_from;
+    own.last = self->past.index;
+    own.hash = self->past.hash;
+  }
+  for (uint32_t i = 0; i < all->member_count && own.stopped == 0; i++) {
+    const struct replica_peer *peer
+      = replica_peer_of (replica, all->members[i].id);
+    if (peer != NULL && wire_standing_is_stopped (peer->standing.kind)) {
+      own.stopped = peer->member;
+      own.stopped_kind = peer->standing.kind;
+    }
+  }
+  return own;
+}
+
+/* A connected member speaks for itself. */
+static void note_stopped (struct replica *replica, raft_id id, uint64_t kind) {
+  const struct replica_peer *peer = replica_peer_of (replica, id);
+  if (peer != NULL && peer->link != LINK_UP
+      && wire_standing_is_stopped (kind)) {
+    replica_peer_set_standing (replica, id,
+                               &(struct wire_standing){ .kind = kind });
+  }
+}
+
+void replica_standing_heard (struct replica *replica, raft_id from,
+                             const struct wire_standing *heard) {
+  const struct replica_peer *peer = replica_peer_of (replica, from);
+  /* A member that has merely started again is not fixed yet. */
+  if (heard->kind != STANDING_UNCHECKED
+      || peer->standing.kind == STANDING_SOUND) {
+    replica_peer_set_standing (replica, from, heard);
+  }
+  note_stopped (replica, heard->stopped, heard->stopped_kind);
+  if (heard->kind == STANDING_REPLAY_DIFFERS) {
+    replica_repeat_verdicts (replica, from);
+  }
+}
+
+/* ---- checking a replay ------------------------------------------------- */
+
+static void become_different (struct replica *replica, raft_index first) {
+  struct replica_standing *self = &replica->machine->standing;
+  struct raft_detail why;
+  if (self->differs_from == 0) {
+    self->differs_from = first;
+  }
+  (void)raft_fail (&why, RAFT_OK, "a replay of the entries %llu to %llu gave "
+                   "other results than their first run, so acknowledged "
+                   "commands may be lost. Restart no other member, and see "
+                   "replay_differs in troubles.md",
+                   (unsigned long long)self->differs_from,
+                   (unsigned long long)self->past.index);
+  replica_warn (replica, why.text);
+  tell_runtime (replica, PAST_REPLAY_DIFFERS);
+  if (replica_standing_deference (replica) == RAFT_DEFERS_WHOLLY) {
+    replica_fail_calls (replica); /* the next leader has the right answers */
+  }
+}
+
+/* Returns whether every replay must give the present result hash. That is not
+** so if the machine's database made it skip entries, or if commands ran with
+** code that the log does not store. */
+static bool is_reproducible (const struct replica_machine *machine) {
+  return !machine->digest.is_partial && machine->applied > machine->held_index
+         && (machine->versions.current.number != 0
+             || machine->last_command == 0);
+}
+
+static void check (struct replica *replica, const struct standing_point *now) {
+  struct replica_standing *self = &replica->machine->standing;
+  if (self->past.term != 0 && self->past.term != now->term) {
+    return; /* the record is of another history */
+  }
+  if (self->past.hash != now->hash) {
+    become_different (replica, self->replay_from);
+  } else if (self->differs_from != 0) {
+    self->differs_from = 0;
+    replica_warn (replica, "the replay gives the first results again; commands "
+                  "that ran on the wrong state may now have other results");
+    tell_runtime (replica, PAST_CHANGED);
+  }
+}
+
+bool replica_standing_applied (struct replica *replica, raft_term term) {
+  struct replica_machine *machine = replica->machine;
+  struct replica_standing *self = &machine->standing;
+  struct standing_point now = { machine->applied, term, machine->digest.hash };
+  bool was_replaying = now.index <= self->past.index;
+  if (!is_reproducible (machine)) {
+    now = (struct standing_point){ 0 };
+  } else if (now.index < self->past.index) {
+    return false;
+  } else if (was_replaying) {
+    check (replica, &now);
+  }
+  if (self->differs_from != 0) {
+    return false;
+  }
+  self->past = now;
+  return was_replaying && has_feature (replica);
+}
+
+void replica_standing_rebuilt (struct replica *replica, raft_index first) {
+  if (replica->machine->standing.past.index == replica->machine->applied) {
+    become_different (replica, first);
+  }
+}
+
+void replica_standing_replaced (struct replica *replica, raft_id sender) {
+  struct replica_standing *self = &replica->machine->standing;
+  const struct replica_peer *peer = replica_peer_of (replica, sender);
+  /* An operator who replaces a state disowns the results that it gave. */
+  if (!is_replaying (replica)
+      || (replica->options.replaces_state && self->differs_from == 0)) {
+    self->past = (struct standing_point){ 0 };
+  }
+  self->replay_from = replica->machine->applied + 1;
+  self->differs_from = 0;
+  if (peer != NULL && peer->standing.kind == STANDING_REPLAY_DIFFERS) {
+    self->differs_from = peer->standing.first;
+    self->past = (struct standing_point){ .index = peer->standing.last,
+                                          .hash = peer->standing.hash };
+  }
+  if (has_feature (replica)) {
+    replica_digest_points_clear (&replica->machine->digest);
+  }
+  tell_runtime (replica, PAST_STATE_REPLACED);
+}
+
+void replica_standing_map (const struct replica *replica,
+                           struct status_map *map) {
+  const struct replica_standing *self = &replica->machine->standing;
+  if (self->differs_from != 0) {
+    map_number (map, "replay_differs_from", self->differs_from);
+    map_number (map, "replay_differs_to", self->past.index);
+  }
+}
+
+/* ---- the stored record ------------------------------------------------- */
+
+enum field {
+  FORMAT, CLUSTER, INCARNATION, INDEX, TERM, HASH, DIFFERS_FROM, STOPPED,
+  STOPPED_KIND, CHECKSUM
+};
+
+static uint64_t field_of (const struct replica_past *past, enum field field) {
+  return raft_load_u64 (past->bytes + 8 * (size_t)field);
+}
+
+static uint64_t checksum_of (const struct replica_past *past) {
+  return raft_checksum (past->bytes, sizeof past->bytes - 8, 0);
+}
+
+bool replica_get_past (const struct replica *replica,
+                       struct replica_past *past) {
+  const struct replica_standing *self = &replica->machine->standing;
+  struct wire_standing own = replica_standing (replica);
+  uint64_t fields[CHECKSUM]
+    = { 1, replica->identity.cluster, replica->identity.incarnation,
+        self->past.index, self->past.term, self->past.hash, self->differs_from,
+        own.stopped, own.stopped_kind };
+  if (own.kind == STANDING_DIVERGED && self->differs_from == 0) {
+    fields[INDEX] = 0; /* a majority has refuted this past */
+  }
+  for (size_t i = 0; i < CHECKSUM; i++) {
+    raft_store_u64 (past->bytes + 8 * i, fields[i]);
+  }
+  raft_store_u64 (past->bytes + sizeof fields, checksum_of (past));
+  return replica->raft != NULL;
+}
+
+void replica_standing_start (struct replica *replica) {
+  struct replica_standing *self = &replica->machine->standing;
+  const struct replica_past *past = &replica->options.past;
+  self->replay_from = replica->machine->applied + 1;
+  if (field_of (past, FORMAT) != 1
+      || field_of (past, CHECKSUM) != checksum_of (past)
+      || field_of (past, CLUSTER) != replica->identity.cluster
+      || field_of (past, INCARNATION) != replica->identity.incarnation) {
+    return;
+  }
+  self->differs_from = field_of (past, DIFFERS_FROM);
+  /* An idle cluster might never reach an index beyond the log. */
+  if (field_of (past, INDEX) <= replica_last (replica)
+      || self->differs_from != 0) {
+    self->past.index = field_of (past, INDEX);
+    self->past.term = field_of (past, TERM);
+    self->past.hash = field_of (past, HASH);
+  }
+  note_stopped (replica, field_of (past, STOPPED),
+                field_of (past, STOPPED_KIND));
+}

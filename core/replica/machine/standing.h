@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT
+**
+** standing.h - the one owner of "this member's state is wrong". Other files
+** report what has happened, and ask what the member may do. */
+
+#ifndef RAFT_REPLICA_MACHINE_STANDING_H
+#define RAFT_REPLICA_MACHINE_STANDING_H
+
+#include "raft/event.h"
+#include "wire/standing.h"
+
+struct replica;
+struct status_map;
+
+/* The result hash after an entry. */
+struct standing_point {
+  raft_index index; /* 0: none */
+  raft_term term;   /* 0: unknown */
+  uint64_t hash;
+};
+
+struct replica_standing {
+  /* What a replay must reproduce. It follows the applied index, unless it is
+  ** ahead of that index or 'differs_from' is set. */
+  struct standing_point past;
+  raft_index replay_from;  /* the entry after the restored snapshot */
+  raft_index differs_from; /* where a replay began that differed; 0: none */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Reads the stored record. Called when the member has opened. */
+void replica_standing_start (struct replica *replica);
+/* Called for each applied entry. Returns true if the member may vote again. */
+bool replica_standing_applied (struct replica *replica, raft_term term);
+/* Called when a rebuild from the entry 'first' on has given other results. */
+void replica_standing_rebuilt (struct replica *replica, raft_index first);
+/* Called when a durable snapshot of 'sender' has replaced the state. */
+void replica_standing_replaced (struct replica *replica, raft_id sender);
+/* Takes what a probe says. */
+void replica_standing_heard (struct replica *replica, raft_id from,
+                             const struct wire_standing *heard);
+
+enum wire_standing_kind replica_standing_kind (const struct replica *replica);
+/* Returns what this member's probes say. */
+struct wire_standing replica_standing (const struct replica *replica);
+/* Returns whether this member's hashes may help to stop another member. */
+bool replica_standing_may_vote (const struct replica *replica);
+/* Returns how far this member must leave the leadership to others. */
+enum raft_deference replica_standing_deference (const struct replica *replica);
+/* Returns a voter with a sound state that can lead, or 0. */
+raft_id replica_standing_successor (const struct replica *replica);
+void replica_standing_map (const struct replica *replica,
+                           struct status_map *map);
+
+RAFT_HIDDEN_END
+
+#endif

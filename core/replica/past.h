@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+**
+** past.h - the record with which a member checks its replay after a restart.
+**
+** The runtime stores the record about once a second, and when the member ends.
+** It needs no sync for that, because an older record is as true as the newest.
+** A real member keeps the record in the file "results".
+**
+** A record is ten numbers of 8 bytes, in little-endian order:
+**
+**   format        1
+**   cluster       the ids of the cluster
+**   incarnation     and of the data directory (wal/wal.h)
+**   index         an applied entry; 0: none
+**   term          its term; 0: unknown
+**   hash          the result hash after that entry (machine/result_hash.h)
+**   differs_from  not 0: a replay of the entries from this one to 'index' has
+**                 given another hash. The three fields above then stay.
+**   stopped       another member that is known to have stopped; 0: none
+**   stopped_kind  why (wire/standing.h)
+**   checksum      XXH3-64 of the bytes before it
+**
+** A record with another format, id or checksum counts as missing. */
+
+#ifndef RAFT_REPLICA_PAST_H
+#define RAFT_REPLICA_PAST_H
+
+#include "base/types.h"
+
+struct replica;
+
+struct replica_past {
+  uint8_t bytes[80];
+};
+
+/* After each of these, the runtime stores the record at once, and durably. */
+enum replica_past_event {
+  PAST_CHANGED,
+  /* A replay of the entries 'first' to 'last' has given other results. */
+  PAST_REPLAY_DIFFERS,
+  /* A snapshot from the leader is durable, and has replaced the state. */
+  PAST_STATE_REPLACED
+};
+
+struct replica_past_news {
+  enum replica_past_event event;
+  raft_index first;
+  raft_index last;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Fills in the record. Returns false if the member has never opened. */
+bool replica_get_past (const struct replica *replica,
+                       struct replica_past *past);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT
+**
+** past.h - keeps the files that say whether a member's state is right.
+**
+**   results     the record of replica/past.h
+**   replay-N/   the snapshots and the log whose replay differed at entry N
+**   diverged    luaraft serve writes it; it goes once the state is replaced
+**
+** The disk's thread does the work, between the requests of the member. No
+** failure stops the member. */
+
+#ifndef RAFT_UV_PAST_H
+#define RAFT_UV_PAST_H
+
+#include "replica/past.h"
+#include "uv/disk.h"
+
+struct real_server;
+
+/* What is to be done besides writing the record. */
+struct real_past_tasks {
+  bool must_sync;
+  bool is_replaced;
+  raft_index first; /* the entries to set aside; 0: none */
+  raft_index last;
+};
+
+struct real_past_job {
+  struct real_disk_job disk; /* must be first */
+  struct replica_past record;
+  struct real_past_tasks tasks;
+  bool is_written;
+  struct raft_detail warning;
+};
+
+struct real_past {
+  struct real_past_tasks due;
+  bool is_busy; /* the disk's thread has 'job' */
+  struct real_past_job job;
+  struct real_past_job last_job;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Reads the record in the directory 'dir'. Missing bytes stay as they are. */
+void real_past_read (const char *dir, struct replica_past *record);
+/* Writes the record if it has changed. */
+void real_past_store (struct real_server *server);
+/* Writes the record for the last time, before the disk's thread ends. */
+void real_past_end (struct real_server *server);
+/* The member's callback 'past_changed'. 'owner' is the server. */
+void real_past_on_changed (void *owner, const struct replica_past_news *news);
+
+RAFT_HIDDEN_END
+
+#endif

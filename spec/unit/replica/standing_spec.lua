@@ -1,0 +1,197 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests what a member may do whose replay differs from its own past, and what
+-- the others report of a member that differs.
+
+local harness = require "spec.support.harness"
+local probe = require "raft.probe"
+
+local PROBE, STANDING = 64, 2048
+local NEVER = 1000 -- a hash_interval that these specs do not reach
+
+describe("replica: the standing of a member", function ()
+  local made, leader, second, third, last
+
+  local function page(id)
+    return harness.client(made, id):ask("status", {}).result
+  end
+
+  local function critical(id)
+    local names = {}
+    for _, trouble in ipairs(page(id).troubles) do
+      if trouble.severity == "critical" then
+        names[#names + 1] = trouble.name
+      end
+    end
+    return table.concat(names, " ")
+  end
+
+  local function start(hash_interval, limits, features)
+    made = probe.cluster { members = 3, hash_interval = hash_interval,
+      limits = limits }
+    assert(made:init())
+    for id = 1, 3 do
+      made:set_version(id, 1, 1,
+        (features or harness.FORMAT_2) + PROBE + STANDING)
+      made:set_source(id, "one")
+      made:start(id)
+    end
+    made:run(3e6)
+    leader = harness.leader(made, 3)
+    second, third = leader % 3 + 1, (leader + 1) % 3 + 1
+    harness.fill(made, leader, 10)
+    made:run(1e6)
+    last = page(leader).applied
+  end
+
+  -- The harness does not measure new links, with which probes begin.
+  local function run()
+    made:run(1e4)
+    for id = 1, 3 do
+      for other = 1, 3 do
+        if other ~= id and made:state(id) == "up" then
+          made:round_trip(id, other, 100)
+        end
+      end
+    end
+    made:run(5e6)
+  end
+
+  -- Restarts members, which give other results from entry 'skew' on; 0: never.
+  local function restart(skew, ...)
+    for _, id in ipairs { ... } do
+      made:kill(id)
+      made:skew(id, skew)
+      made:start(id)
+    end
+    run()
+  end
+
+  local function replace(id)
+    made:replace_state(id, true)
+    restart(0, id)
+    made:replace_state(id, false)
+    assert.equal(1, page(id).snapshots_installed)
+  end
+
+  it("is critical, and serves, if all replay differently", function ()
+    start(4)
+    restart(last, 1, 2, 3)
+    for id = 1, 3 do
+      assert.equal("replay_differs", critical(id))
+      assert.same({ 1, last },
+        { page(id).replay_differs_from, page(id).replay_differs_to })
+    end
+    assert.truthy(harness.client(made, harness.leader(made, 3)):apply "x"
+      .result)
+  end)
+
+  it("outlasts restarts, until a replay gives the first results", function ()
+    start(4)
+    restart(last, 1, 2, 3)
+    assert(made:snapshot(1))
+    run()
+    restart(0, 1, 2, 3)
+    assert.same({ "stopped", "diverged" }, { made:state(1),
+      (select(2, made:state(1))) })
+    assert.is_nil(page(2).replay_differs_from)
+  end)
+
+  it("raises no alarm without stored code", function ()
+    start(4, nil, 15)
+    restart(1, 1, 2, 3)
+    assert.equal("", critical(1))
+  end)
+
+  it("raises no alarm if a database makes it skip entries", function ()
+    start(4)
+    made:keep_machine(second, true)
+    restart(0, second)
+    assert.equal("", critical(second))
+  end)
+
+  it("never outvotes the results of a member whose past agrees", function ()
+    start(4)
+    restart(1, leader, second)
+    assert.equal(third, harness.leader(made, 3))
+    harness.fill(made, third, 12)
+    run()
+    assert.equal("peer_differs peer_differs", critical(third))
+    replace(leader)
+    replace(second)
+    assert.equal("", critical(1) .. critical(2) .. critical(3))
+  end)
+
+  it("never outvotes the state of such a member", function ()
+    start(NEVER, { snapshot_bytes = 4000 })
+    restart(1, second, third)
+    for id = 1, 3 do
+      made:set_image_hash(id, id == leader and 10 or 20)
+    end
+    harness.fill(made, leader, 150)
+    run()
+    assert.equal(2, #page(leader).state_differs_from)
+  end)
+
+  it("takes no transfer, and leads only while no sound member can", function ()
+    start(NEVER)
+    restart(1, second, third)
+    local term = page(leader).term
+    harness.client(made, leader):order("transfer", { second })
+    run()
+    assert.equal(term, page(leader).term)
+    made:kill(leader)
+    run()
+    harness.fill(made, harness.leader(made, 3), 3)
+    restart(0, leader)
+    assert.equal(leader, harness.leader(made, 3))
+  end)
+
+  it("is passed on by a snapshot", function ()
+    start(NEVER)
+    restart(1, 1, 2, 3)
+    replace(third)
+    assert.equal("replay_differs", critical(third))
+  end)
+
+  it("is reported after it has stopped, until it is fixed", function ()
+    start(4)
+    restart(1, third)
+    assert.equal("diverged", (select(2, made:state(third))))
+    made:kill(third)
+    assert.equal("peer_differs", critical(leader))
+    restart(0, leader, second)
+    assert.equal("peer_differs", critical(harness.leader(made, 3)))
+    replace(third)
+    assert.equal("", critical(1) .. critical(2) .. critical(3))
+  end)
+
+  it("reaches a member that did not see it stop", function ()
+    start(4)
+    made:cut(second, third, true)
+    restart(1, third)
+    assert.equal("peer_differs", critical(second))
+  end)
+
+  it("forgets a past that a majority has refuted", function ()
+    start(4)
+    made:skew(third, 1)
+    harness.fill(made, leader, 8)
+    run()
+    assert.equal("stopped", (made:state(third)))
+    restart(0, third)
+    assert.equal("", critical(third))
+  end)
+
+  it("stays diverged if another member's state is replaced", function ()
+    start(4)
+    made:skew(second, last + 1)
+    made:skew(third, last + 2)
+    harness.fill(made, leader, 8)
+    run()
+    replace(second)
+    assert.equal("diverged", critical(leader))
+    replace(third)
+    assert.equal("", critical(leader))
+  end)
+end)
