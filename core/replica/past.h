@@ -39,7 +39,8 @@ enum replica_past_event {
   /* A replay of the entries 'first' to 'last' has given other results. */
   PAST_REPLAY_DIFFERS,
   /* A snapshot from the leader is durable, and has replaced the state. */
-  PAST_STATE_REPLACED
+  PAST_STATE_REPLACED,
+  PAST_LOST_COMMITS /* the member will stop with that error */
 };
 
 struct replica_past_news {

@@ -123,6 +123,13 @@ void replica_probes_announce (struct replica *replica) {
   }
 }
 
+void replica_probes_warn (struct replica *replica, raft_id receiver) {
+  if (replica->probes.announced == STANDING_REPLAY_DIFFERS
+      && shares_standing (replica, receiver)) {
+    send_probe (replica, receiver, replica->now, false);
+  }
+}
+
 void replica_on_round_trip (struct replica *replica, raft_id member,
                             raft_time round_trip_us) {
   struct raft_event event = { .as.measured.member = member };

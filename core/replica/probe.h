@@ -32,6 +32,8 @@ RAFT_HIDDEN_BEGIN
 void replica_probes_on_time (struct replica *replica);
 /* Sends probes at once if this member's standing has changed. */
 void replica_probes_announce (struct replica *replica);
+/* Makes sure that the receiver of a snapshot knows if its state is wrong. */
+void replica_probes_warn (struct replica *replica, raft_id receiver);
 raft_time replica_probes_deadline (const struct replica *replica);
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe);

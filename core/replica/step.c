@@ -7,6 +7,7 @@
 
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/requests/lag.h"
@@ -44,18 +45,6 @@ int replica_check_greeting (struct replica *replica,
   return replica_members_check (replica, &own, greeting, origin, refusal);
 }
 
-static void stop_for_lost_commits (struct replica *replica, raft_id leader) {
-  struct raft_detail why;
-  (void)raft_fail (&why, RAFT_OK, "member %llu has committed entries, up to "
-                   "%llu, that leader %llu lacks; it keeps them and stays "
-                   "stopped. Make a new cluster from its directory, or from "
-                   "the leader's without them: luaraft recover --dir DIR",
-                   (unsigned long long)replica->identity.member,
-                   (unsigned long long)replica->commit,
-                   (unsigned long long)leader);
-  replica_stop (replica, RAFT_ELOST_COMMITS, why.text);
-}
-
 static void step_message (struct replica *replica,
                           const struct wire_message *message) {
   struct raft_event event;
@@ -78,7 +67,7 @@ static void step_message (struct replica *replica,
   if (status == RAFT_ENOMEM) {
     replica->dropped++; /* as if the network had lost it */
   } else if (status == RAFT_ELOST_COMMITS) {
-    stop_for_lost_commits (replica, message->from);
+    replica_standing_lost (replica, message->from);
   } else if (status != RAFT_OK) {
     replica_stop (replica, status, NULL);
   }
@@ -140,7 +129,8 @@ static int on_message (struct replica *replica, raft_id from,
   }
   status = replica_positions_receive (replica, &message);
   if (status != RAFT_OK || message.is_position
-      || !replica_takes_part (replica)) {
+      || !replica_takes_part (replica)
+      || replica_standing_kind (replica) == STANDING_LOST_COMMITS) {
     return status;
   }
   if (message.is_result_hash) {
@@ -152,6 +142,9 @@ static int on_message (struct replica *replica, raft_id from,
   } else if (message.is_snapshot) {
     replica_on_snapshot (replica, from, &message.snapshot);
   } else if (message.is_snapshot_result) {
+    if (message.snapshot_result.next == 0) {
+      replica_probes_warn (replica, from);
+    }
     replica_on_snapshot_result (replica, from, &message.snapshot_result);
   } else if (message.is_snapshot_request) {
     replica_on_snapshot_wanted (replica, from, &message.snapshot_request);
@@ -176,6 +169,7 @@ void replica_on_time (struct replica *replica) {
   replica_enter (replica);
   replica_snapshots_on_time (replica);
   replica_apply_on_time (replica);
+  replica_standing_on_time (replica);
   if (replica->state == REPLICA_OPEN) {
     replica_probes_on_time (replica);
     (void)process_time (replica);

@@ -10,6 +10,7 @@
 
 #include "uv/aside.h"
 #include "uv/inside.h"
+#include "uv/lost_commits.h"
 
 #define NAME "results"
 
@@ -95,6 +96,9 @@ void real_past_on_changed (void *owner, const struct replica_past_news *news) {
   } else if (news->event == PAST_REPLAY_DIFFERS) {
     due->first = news->first;
     due->last = news->last;
+  } else if (news->event == PAST_LOST_COMMITS) {
+    struct raft_detail why = { "" }; /* the text follows when it has stopped */
+    real_lost_commits_record (server->dir, &why);
   }
   real_past_store (server);
 }

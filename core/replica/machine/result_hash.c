@@ -225,12 +225,14 @@ static void digest_poll_note (struct digest_poll *poll, raft_id member,
 static void digest_poll_decide (struct digest_poll *poll,
                                 const struct raft_id_set *voters) {
   uint32_t majority = voters->count / 2 + 1;
-  uint32_t i, j;
+  uint32_t missing = voters->count;
+  uint32_t best = 0, i, j;
   if (poll->state == DIGEST_DECIDED) {
     return;
   }
   for (i = 0; i < poll->count; i++) {
     uint32_t equal = 0;
+    missing -= digest_votes (voters, poll->reports[i].member);
     for (j = 0; j < poll->count; j++) {
       equal += poll->reports[j].hash == poll->reports[i].hash
                && digest_votes (voters, poll->reports[j].member);
@@ -240,7 +242,9 @@ static void digest_poll_decide (struct digest_poll *poll,
       poll->hash = poll->reports[i].hash;
       return;
     }
+    best = equal > best ? equal : best;
   }
+  poll->state = best + missing < majority ? DIGEST_UNDECIDABLE : DIGEST_OPEN;
 }
 
 struct digest_poll *replica_digest_report (struct replica_digest *digest,

@@ -10,8 +10,8 @@
 ** These functions do no I/O.
 **
 ** Rule: a point is decided when a majority of the voters has reported the same
-**       hash; members with another hash are wrong. Until then, a point with
-**       different hashes is "split". */
+**       hash; members with another hash are wrong. A point is undecidable when
+**       no hash can reach a majority any more. */
 
 #ifndef RAFT_REPLICA_RESULT_HASH_H
 #define RAFT_REPLICA_RESULT_HASH_H
@@ -57,7 +57,7 @@ struct replica_digest_report {
   uint64_t hash;
 };
 
-enum digest_state { DIGEST_OPEN, DIGEST_DECIDED };
+enum digest_state { DIGEST_OPEN, DIGEST_DECIDED, DIGEST_UNDECIDABLE };
 
 struct digest_poll {
   raft_index index; /* 0: none */

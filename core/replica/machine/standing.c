@@ -25,11 +25,11 @@
 #include "replica/members/peer.h"
 #include "replica/replies/replies.h"
 
-/* ---- what the member may do -------------------------------------------- */
+/* How long a member tries to tell a leader that the leader lacks entries. Its
+** own link to that leader often comes up after the leader's first message. */
+#define TELL_US RAFT_SECOND
 
-static bool has_stopped_with (const struct replica *replica, int status) {
-  return !replica_is_running (replica) && replica->status == status;
-}
+/* ---- what the member may do -------------------------------------------- */
 
 static bool is_replaying (const struct replica *replica) {
   return replica->machine->applied < replica->machine->standing.past.index;
@@ -41,10 +41,10 @@ static bool has_feature (const struct replica *replica) {
 }
 
 enum wire_standing_kind replica_standing_kind (const struct replica *replica) {
-  if (has_stopped_with (replica, RAFT_ELOST_COMMITS)) {
+  if (replica->machine->standing.lost_by != RAFT_ID_NONE) {
     return STANDING_LOST_COMMITS;
   }
-  if (has_stopped_with (replica, RAFT_EDIVERGED)) {
+  if (replica->status == RAFT_EDIVERGED) {
     return STANDING_DIVERGED;
   }
   if (replica->machine->standing.differs_from != 0) {
@@ -129,6 +129,35 @@ struct wire_standing replica_standing (const struct replica *replica) {
   return own;
 }
 
+static void stop_for_lost_commits (struct replica *replica) {
+  struct raft_detail why;
+  (void)raft_fail (&why, RAFT_OK, "member %llu has committed entries, up to "
+                   "%llu, that leader %llu lacks; it keeps them and stays "
+                   "stopped. Make a new cluster from its directory, or from "
+                   "the leader's without them: luaraft recover --dir DIR",
+                   (unsigned long long)replica->identity.member,
+                   (unsigned long long)replica->commit,
+                   (unsigned long long)replica->machine->standing.lost_by);
+  replica_stop (replica, RAFT_ELOST_COMMITS, why.text);
+}
+
+void replica_standing_lost (struct replica *replica, raft_id leader) {
+  replica->machine->standing.lost_by = leader;
+  replica->machine->standing.stop_at = replica->now + TELL_US;
+  tell_runtime (replica, PAST_LOST_COMMITS);
+  if (!has_feature (replica)
+      || !replica_peer_has_feature (replica, leader, WIRE_FEATURE_STANDING)) {
+    stop_for_lost_commits (replica);
+  }
+}
+
+void replica_standing_on_time (struct replica *replica) {
+  const struct replica_standing *self = &replica->machine->standing;
+  if (self->lost_by != RAFT_ID_NONE && replica->now >= self->stop_at) {
+    stop_for_lost_commits (replica);
+  }
+}
+
 /* A connected member speaks for itself. */
 static void note_stopped (struct replica *replica, raft_id id, uint64_t kind) {
   const struct replica_peer *peer = replica_peer_of (replica, id);
@@ -150,6 +179,10 @@ void replica_standing_heard (struct replica *replica, raft_id from,
   note_stopped (replica, heard->stopped, heard->stopped_kind);
   if (heard->kind == STANDING_REPLAY_DIFFERS) {
     replica_repeat_verdicts (replica, from);
+  }
+  if (from == replica->machine->standing.lost_by
+      && heard->stopped == replica->identity.member) {
+    stop_for_lost_commits (replica);
   }
 }
 

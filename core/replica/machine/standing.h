@@ -25,6 +25,8 @@ struct replica_standing {
   struct standing_point past;
   raft_index replay_from;  /* the entry after the restored snapshot */
   raft_index differs_from; /* where a replay began that differed; 0: none */
+  raft_id lost_by;         /* a leader that lacks committed entries; 0: none */
+  raft_time stop_at;       /* when to stop because of that, at the latest */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -37,6 +39,10 @@ bool replica_standing_applied (struct replica *replica, raft_term term);
 void replica_standing_rebuilt (struct replica *replica, raft_index first);
 /* Called when a durable snapshot of 'sender' has replaced the state. */
 void replica_standing_replaced (struct replica *replica, raft_id sender);
+/* Called when 'leader' lacks committed entries. The member stops once it has
+** told that leader. Until then it must ignore all messages but probes. */
+void replica_standing_lost (struct replica *replica, raft_id leader);
+void replica_standing_on_time (struct replica *replica);
 /* Takes what a probe says. */
 void replica_standing_heard (struct replica *replica, raft_id from,
                              const struct wire_standing *heard);

@@ -75,6 +75,9 @@ describe("a member in trouble #once", function ()
     cluster:kill(1, "CONT")
     cluster:await_log(1, "up to %d+, that leader 3 lacks.*lost_commits")
     cluster:wait_end(1)
+    cluster:wait("the leader to report it", function ()
+      return cluster:status(3).members[1].differs == "lost_commits"
+    end)
     halt(2)
     halt(3)
 

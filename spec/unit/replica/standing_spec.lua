@@ -92,8 +92,7 @@ describe("replica: the standing of a member", function ()
     assert(made:snapshot(1))
     run()
     restart(0, 1, 2, 3)
-    assert.same({ "stopped", "diverged" }, { made:state(1),
-      (select(2, made:state(1))) })
+    assert.equal("replay_differs", critical(1))
     assert.is_nil(page(2).replay_differs_from)
   end)
 
@@ -137,7 +136,7 @@ describe("replica: the standing of a member", function ()
     start(NEVER)
     restart(1, second, third)
     local term = page(leader).term
-    harness.client(made, leader):order("transfer", { second })
+    harness.client(made, leader, 2):order("transfer", { second })
     run()
     assert.equal(term, page(leader).term)
     made:kill(leader)
