@@ -7,7 +7,6 @@ local raft = require "raft"
 
 describe("sim: a machine that replays differently", function ()
   local function alarms(fault, takes_snapshots)
-    local found = 0
     local result = raft.scenario({
       nodes = 3, machine = "spec/real/machines/memoised.lua",
       options = { checks = 0, keep_traces = 100000 },
@@ -28,12 +27,10 @@ describe("sim: a machine that replays differently", function ()
           cluster:restart(id)
         end
         cluster:sleep "3s"
-        local simulation = require "raft.sim".of(cluster.handle, 3)
-        found = #simulation:records "^server%.warning"
       end,
     }):run { seed = 1 }
     assert.is_nil(result.violation)
-    return found
+    return select(2, result:trace():gsub("a replay of the entries", ""))
   end
 
   for _, fault in ipairs { "kill", "crash" } do

@@ -45,7 +45,7 @@ describe("replica: the standing of a member", function ()
   end
 
   -- The harness does not measure new links, with which probes begin.
-  local function run()
+  local function run(us)
     made:run(1e4)
     for id = 1, 3 do
       for other = 1, 3 do
@@ -54,7 +54,7 @@ describe("replica: the standing of a member", function ()
         end
       end
     end
-    made:run(5e6)
+    made:run(us or 3e6)
   end
 
   -- Restarts members, which give other results from entry 'skew' on; 0: never.
@@ -144,6 +144,42 @@ describe("replica: the standing of a member", function ()
     harness.fill(made, harness.leader(made, 3), 3)
     restart(0, leader)
     assert.equal(leader, harness.leader(made, 3))
+  end)
+
+  it("gives no answer and no snapshot as the leader that must go", function ()
+    start(NEVER)
+    made:kill(third)
+    harness.fill(made, leader, 2)
+    made:kill(second)
+    restart(1, leader)
+    made:hold_machine(leader, true)
+    made:start(third)
+    for _ = 1, 1000 do
+      if made:status(leader).role ~= "leader" then -- it has the longer log
+        made:run(1e4)
+      end
+    end
+    made:replace_state(second, true)
+    made:start(second)
+    run(1e5)
+    made:hold_disk(third, true) -- so that the transfer takes a while
+    local client = harness.client(made, leader, 2)
+    for _ = 1, 2 do -- before the replay, and after it
+      client:propose "x"
+      client:send("query", { "x", "linear" })
+      made:run(1e4)
+      made:hold_machine(leader, false)
+      made:run(3e5)
+    end
+    local codes = {}
+    for _, answer in ipairs(harness.answers(made)) do
+      codes[answer.id] = answer.code
+    end
+    assert.same({ "unknown", "busy", "overloaded", "overloaded" }, codes)
+    assert.equal(0, page(second).snapshots_installed)
+    made:hold_disk(third, false)
+    run()
+    assert.equal(third, harness.leader(made, 3))
   end)
 
   it("is passed on by a snapshot", function ()
