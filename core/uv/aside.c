@@ -118,6 +118,7 @@ static void remove_unfinished (int parent) {
   DIR *stream = own < 0 ? NULL : fdopendir (own);
   if (stream != NULL) {
     const struct dirent *entry;
+    /* cppcheck-suppress readdirCalled ; no other thread has this stream */
     while ((entry = readdir (stream)) != NULL) {
       (void)unlinkat (own, entry->d_name, 0);
     }

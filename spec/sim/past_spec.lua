@@ -7,6 +7,7 @@ local raft = require "raft"
 
 describe("sim: a machine that replays differently", function ()
   local function alarms(fault, takes_snapshots)
+    local found
     local result = raft.scenario({
       nodes = 3, machine = "spec/real/machines/memoised.lua",
       options = { checks = 0, keep_traces = 100000 },
@@ -27,10 +28,11 @@ describe("sim: a machine that replays differently", function ()
           cluster:restart(id)
         end
         cluster:sleep "3s"
+        found = #cluster:events "a replay of the entries"
       end,
     }):run { seed = 1 }
     assert.is_nil(result.violation)
-    return select(2, result:trace():gsub("a replay of the entries", ""))
+    return found
   end
 
   for _, fault in ipairs { "kill", "crash" } do
