@@ -73,16 +73,29 @@ static bool is_unfit (const struct raft_status *raft, raft_id id) {
   return false;
 }
 
+static bool is_sound_peer (const struct replica *replica, raft_id id) {
+  const struct replica_peer *peer = replica_peer_of (replica, id);
+  return peer != NULL && peer->link == LINK_UP
+         && peer->standing.kind == STANDING_SOUND;
+}
+
+static bool has_sound_majority (const struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  uint32_t count = replica_standing_may_vote (replica);
+  for (uint32_t i = 0; i < voters->count; i++) {
+    count += is_sound_peer (replica, voters->ids[i]);
+  }
+  return count > voters->count / 2;
+}
+
 raft_id replica_standing_successor (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
   struct raft_status raft;
   raft_get_status (replica->raft, &raft);
   for (uint32_t i = 0; i < voters->count; i++) {
-    const struct replica_peer *peer = replica_peer_of (replica, voters->ids[i]);
-    if (peer != NULL && peer->link == LINK_UP
-        && peer->standing.kind == STANDING_SOUND
-        && !is_unfit (&raft, peer->member)) {
-      return peer->member;
+    raft_id id = voters->ids[i];
+    if (is_sound_peer (replica, id) && !is_unfit (&raft, id)) {
+      return id;
     }
   }
   return RAFT_ID_NONE;
@@ -177,7 +190,8 @@ void replica_standing_heard (struct replica *replica, raft_id from,
     replica_peer_set_standing (replica, from, heard);
   }
   note_stopped (replica, heard->stopped, heard->stopped_kind);
-  if (heard->kind == STANDING_REPLAY_DIFFERS) {
+  /* A verdict stops that member, so the cluster must be able to spare it. */
+  if (heard->kind == STANDING_REPLAY_DIFFERS && has_sound_majority (replica)) {
     replica_repeat_verdicts (replica, from);
   }
   if (from == replica->machine->standing.lost_by
