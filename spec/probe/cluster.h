@@ -68,6 +68,9 @@ struct cluster_member {
   uint32_t command_us;    /* what the machine reports for each command */
   bool keeps_history;     /* as real members do */
   bool holds_features;    /* starts as with --hold-features */
+  /* Kept across restarts if the spec has given the member the feature
+  ** STANDING. */
+  struct replica_past past;
   bool replaces_state;    /* starts as with --replace-state */
   bool machine_held;
   bool machine_keeps;     /* the machine's state survives a restart */
