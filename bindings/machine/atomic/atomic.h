@@ -24,6 +24,13 @@ int machine_atomic_move (lua_State *L);
 ** steps for it (charges.c) */
 int machine_atomic_charged (lua_State *L);
 
+/* set_patterns (strings, gsub, dialect) replaces find, match, gmatch and gsub
+** in the table 'strings'. It takes Lua's gsub, and a table with the flags of
+** struct pattern_dialect (search.c) */
+int machine_atomic_set_patterns (lua_State *L);
+/* That new gsub, which has the upvalues of pattern.h instead (replace.c) */
+int machine_atomic_gsub (lua_State *L);
+
 RAFT_HIDDEN_END
 
 #endif

@@ -8,7 +8,8 @@
 **   (value)             this value may be a new string; it is returned
 **   (true, steps)       a statement makes tables or functions
 **   (name, value)       the caller's upvalue loses this value
-**   (table, key, name)  a field is set; 'name' is for Lua's error, or nil */
+**   (table, key, name)  a field is set; 'name' is for Lua's error, or nil
+**   (nil, nil, nil, nil)  a call of a function with "...", from revision 6 on */
 
 #include <string.h>
 
@@ -75,7 +76,11 @@ static int barrier (lua_State *L) {
         on_upvalue (L, self);
       }
       break;
-    default: on_field (L, self); break;
+    case 3: on_field (L, self); break;
+    default:
+      machine_steps_take (L, &self->steps, 1);
+      machine_steps_check_varargs (L, &self->steps, 1);
+      break;
   }
   return 0;
 }
@@ -84,7 +89,8 @@ int machine_atomic_functions (lua_State *L) {
   static const luaL_Reg functions[] = {
     { "barrier", barrier }, { "charged", machine_atomic_charged },
     { "insert", machine_atomic_insert }, { "remove", machine_atomic_remove },
-    { "move", machine_atomic_move }, { NULL, NULL }
+    { "move", machine_atomic_move },
+    { "set_patterns", machine_atomic_set_patterns }, { NULL, NULL }
   };
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   machine_journal_new (L, &self->journal);

@@ -109,6 +109,9 @@ static int charged (lua_State *L) {
                                   : 1 + bytes_at (L, at) / STEP_COPIED_BYTES;
   }
   machine_steps_take (L, &self->steps, steps);
+  if (results > LUA_MINSTACK) {
+    machine_steps_check_results (L, &self->steps, results);
+  }
   return results;
 }
 

@@ -4,8 +4,9 @@
 **
 **   start (limit, apply, query, tick)  says which methods are whole units
 **   call (kind, describe, fn, ...)     runs fn as a unit, like pcall
-**   used (), lower (steps), take (steps), count (is_counting), descend () and
-**   ascend (levels)                    see call/steps.h */
+**   used (), lower (steps), take (steps), count (is_counting), descend (),
+**   ascend (levels), limit_sizes (string_bytes) and check_varargs (copies)
+**                                      see call/steps.h */
 
 #include "bindings/machine/atomic/unit.h"
 
@@ -33,7 +34,9 @@ static void shift_back (lua_State *L, int list, int first, int last) {
 /* Undoes the record (journal.h) that begins at the stack index 'at'. */
 static void undo_record (lua_State *L, int at) {
   int type = lua_type (L, at);
-  if (type == LUA_TFUNCTION) {
+  if (type == LUA_TNIL) {
+    return;
+  } else if (type == LUA_TFUNCTION) {
     (void)lua_setupvalue (L, at, (int)lua_tointeger (L, at + 1));
   } else if (type == LUA_TUSERDATA) {
     machine_compact_put_back (L, at);
@@ -104,7 +107,7 @@ void machine_unit_begin (struct lua_machine *self, enum unit_method method) {
     machine_steps_start (&self->steps, units->limit);
   }
   if (units->is_whole[method] || (method == UNIT_QUERY && units->limit > 0)) {
-    (void)machine_journal_enter (&self->journal);
+    (void)machine_journal_enter (self);
   }
 }
 
@@ -117,13 +120,13 @@ void machine_unit_finish (lua_State *L, struct lua_machine *self, bool keeps) {
   if (!keeps) {
     undo_to (L, &self->journal, 0);
   }
-  machine_journal_leave (L, &self->journal);
+  machine_journal_leave (L, &self->journal, 0);
 }
 
 static void body_abort (lua_State *L, struct machine_job *job) {
   undo_watched (L, job->self, 0, MACHINE_SLOT_ERROR, MACHINE_SLOT_ERROR);
   undo_to (L, &job->self->journal, 0);
-  machine_journal_leave (L, &job->self->journal);
+  machine_journal_leave (L, &job->self->journal, 0);
 }
 
 void machine_unit_abort (struct machine_job *job) {
@@ -191,7 +194,7 @@ static int unit_call (lua_State *L) {
   static const char *const kinds[] = { "answer", "write", "read", "watch",
                                        NULL };
   struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
-  int kind = luaL_checkoption (L, 1, NULL, kinds), size;
+  int kind = luaL_checkoption (L, 1, NULL, kinds), size, outer;
   bool counts = !self->steps.is_counting && kind != UNIT_WATCH, ok, has_writes;
   luaL_checkany (L, UNIT_AT_DESCRIBE + 1);
   lua_pushvalue (L, UNIT_HANDLER);
@@ -200,7 +203,8 @@ static int unit_call (lua_State *L) {
   lua_insert (L, UNIT_AT_DESCRIBE + 1);
   lua_pushboolean (L, kind == UNIT_ANSWER);
   lua_insert (L, UNIT_AT_DESCRIBE + 2);
-  size = machine_journal_enter (&self->journal);
+  size = self->journal.size;
+  outer = machine_journal_enter (self);
   if (counts) {
     machine_steps_start (&self->steps, self->units.limit);
   }
@@ -226,7 +230,7 @@ static int unit_call (lua_State *L) {
     lua_pushvalue (L, UNIT_FORGET); /* 'next' may know keys that are gone */
     lua_call (L, 0, 0);
   }
-  machine_journal_leave (L, &self->journal);
+  machine_journal_leave (L, &self->journal, outer);
   if (self->halted != RAFT_OK) {
     return luaL_error (L, "%s", self->why);
   }
@@ -283,11 +287,27 @@ static int unit_ascend (lua_State *L) {
   return 0;
 }
 
+static int unit_limit_sizes (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  machine_steps_limit_sizes (&self->steps, (uint64_t)lua_tonumber (L, 1));
+  return 0;
+}
+
+static int unit_check_varargs (lua_State *L) {
+  struct lua_machine *self = lua_touserdata (L, UNIT_MACHINE);
+  if (self->steps.checks_sizes) {
+    machine_steps_check_varargs (L, &self->steps, (int)lua_tointeger (L, 1));
+  }
+  return 0;
+}
+
 void machine_unit_add_functions (lua_State *L, struct lua_machine *self) {
   static const luaL_Reg functions[] = {
     { "call", unit_call }, { "start", unit_start }, { "used", unit_used },
     { "lower", unit_lower }, { "take", unit_take }, { "count", unit_count },
-    { "descend", unit_descend }, { "ascend", unit_ascend }, { NULL, NULL }
+    { "descend", unit_descend }, { "ascend", unit_ascend },
+    { "limit_sizes", unit_limit_sizes },
+    { "check_varargs", unit_check_varargs }, { NULL, NULL }
   };
   for (const luaL_Reg *one = functions; one->name != NULL; one++) {
     lua_pushlightuserdata (L, self);

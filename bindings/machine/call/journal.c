@@ -6,11 +6,16 @@
 
 #include <string.h>
 
+#include "bindings/machine/call/prune.h"
 #include "bindings/machine/inside.h"
 
 /* A longer list is replaced after use, to free its memory. */
 #define JOURNAL_KEPT_VALUES 1024
 #define NEWINDEX_CHAIN_MAX 2000 /* no Lua follows a longer chain */
+/* By how much the memory grows before the journal is pruned. The second keeps
+** the time for pruning proportional to that for allocating. */
+#define PRUNE_BYTES (1024 * 1024)
+#define PRUNE_BYTES_PER_VALUE 128
 
 void machine_journal_new (lua_State *L, struct machine_journal *journal) {
   lua_createtable (L, JOURNAL_KEPT_VALUES, 0);
@@ -19,19 +24,27 @@ void machine_journal_new (lua_State *L, struct machine_journal *journal) {
   };
 }
 
-int machine_journal_enter (struct machine_journal *journal) {
-  journal->units++;
-  return journal->size;
+int machine_journal_enter (struct lua_machine *self) {
+  struct machine_journal *journal = &self->journal;
+  int outer = journal->floor;
+  if (journal->units++ == 0) {
+    journal->least_bytes = self->bytes;
+  }
+  journal->floor = journal->size;
+  return outer;
 }
 
-void machine_journal_leave (lua_State *L, struct machine_journal *journal) {
+void machine_journal_leave (lua_State *L, struct machine_journal *journal,
+                            int floor) {
   int used = journal->peak;
+  journal->floor = floor;
   if (--journal->units > 0 || used == 0) {
     return;
   }
   journal->size = journal->peak = 0;
   journal->has_metafield = false;
-  if (used > JOURNAL_KEPT_VALUES) {
+  if (used > JOURNAL_KEPT_VALUES || journal->is_pruned) {
+    journal->is_pruned = false;
     lua_createtable (L, JOURNAL_KEPT_VALUES, 0);
     lua_rawseti (L, LUA_REGISTRYINDEX, journal->list);
     return;
@@ -46,11 +59,28 @@ void machine_journal_leave (lua_State *L, struct machine_journal *journal) {
 
 void machine_journal_pop (lua_State *L, struct machine_journal *journal) {
   journal->size -= JOURNAL_RECORD_VALUES;
+  if (journal->is_pruned) {
+    machine_prune_push (L, journal, journal->size);
+    return;
+  }
   lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
   for (int at = 1; at <= JOURNAL_RECORD_VALUES; at++) {
     lua_rawgeti (L, -at, journal->size + at);
   }
   lua_remove (L, -JOURNAL_RECORD_VALUES - 1);
+}
+
+static void maybe_prune (lua_State *L, struct lua_machine *self) {
+  struct machine_journal *journal = &self->journal;
+  uint64_t due = journal->least_bytes + PRUNE_BYTES
+                 + PRUNE_BYTES_PER_VALUE * (uint64_t)journal->size;
+  if (self->bytes < journal->least_bytes) {
+    journal->least_bytes = self->bytes;
+  } else if (self->bytes > due && lua_checkstack (L, LUA_MINSTACK)) {
+    journal->is_pruned = true;
+    machine_prune_journal (L, journal);
+    journal->least_bytes = self->bytes;
+  }
 }
 
 void machine_journal_add (lua_State *L, struct lua_machine *self) {
@@ -69,6 +99,9 @@ void machine_journal_add (lua_State *L, struct lua_machine *self) {
   journal->size += JOURNAL_RECORD_VALUES;
   if (journal->size > journal->peak) {
     journal->peak = journal->size;
+  }
+  if (self->bytes - journal->least_bytes > PRUNE_BYTES) { /* or negative */
+    maybe_prune (L, self);
   }
 }
 

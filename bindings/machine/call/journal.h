@@ -29,19 +29,25 @@ struct lua_machine;
 struct machine_journal {
   int units; /* that are open, one inside the other */
   int size;  /* values in the list */
+  int floor; /* that size when the innermost unit began */
   int peak;  /* of that size, in the outermost unit */
   bool has_metafield; /* a table has got a key such as __gc */
+  bool is_pruned;     /* see prune.h */
+  /* The machine's lowest memory use since the latest pruning, or since the
+  ** outermost unit began. */
+  uint64_t least_bytes;
   int list;  /* its key in the registry */
 };
 
 RAFT_HIDDEN_BEGIN
 
 void machine_journal_new (lua_State *L, struct machine_journal *journal);
-/* Begins a unit, and returns the size to which a failure goes back. */
-int machine_journal_enter (struct machine_journal *journal);
-/* Ends a unit. The outermost one empties the journal. */
-void machine_journal_leave (lua_State *L, struct machine_journal *journal);
-/* Removes the last record, and pushes it. */
+/* Begins a unit, and returns the floor of the unit around it. */
+int machine_journal_enter (struct lua_machine *self);
+/* Ends a unit, given that floor. The outermost one empties the journal. */
+void machine_journal_leave (lua_State *L, struct machine_journal *journal,
+                            int floor);
+/* Removes the last record, and pushes it. One that begins with nil is void. */
 void machine_journal_pop (lua_State *L, struct machine_journal *journal);
 
 /* Pops a record, and appends it. */

@@ -17,7 +17,9 @@
 void machine_steps_start (struct machine_steps *steps, uint64_t allowed) {
   *steps = (struct machine_steps){ .is_counting = true, .allowed = allowed,
                                    .earlier = steps->earlier + steps->used,
-                                   .until_depth_check = DEPTH_CHECK_INTERVAL };
+                                   .until_depth_check = DEPTH_CHECK_INTERVAL,
+                                   .checks_sizes = steps->checks_sizes,
+                                   .string_bytes = steps->string_bytes };
 }
 
 bool machine_steps_count (struct machine_steps *steps, bool is_counting) {
@@ -55,12 +57,20 @@ static void raise_spent (lua_State *L, struct machine_steps *steps,
   (void)lua_error (L);
 }
 
+void machine_steps_overflow (lua_State *L, struct machine_steps *steps,
+                             const char *message) {
+  steps->overflow = message;
+  steps->until_depth_check = 0;
+  raise_spent (L, steps, message);
+}
+
 void machine_steps_check (lua_State *L, struct machine_steps *steps) {
   char text[100];
-  if (steps->is_too_deep
-      || is_deeper (L, STEPS_LEVELS_MAX - steps->outer_levels)) {
-    steps->is_too_deep = true;
-    raise_spent (L, steps, "too many nested calls: a recursion without end?");
+  if (steps->overflow != NULL) {
+    raise_spent (L, steps, steps->overflow);
+  } else if (is_deeper (L, STEPS_LEVELS_MAX - steps->outer_levels)) {
+    machine_steps_overflow (L, steps,
+                            "too many nested calls: a recursion without end?");
   } else if (steps->used > steps->allowed) {
     (void)snprintf (text, sizeof text,
                     "more than %llu steps: a loop without end?",
@@ -68,6 +78,25 @@ void machine_steps_check (lua_State *L, struct machine_steps *steps) {
     raise_spent (L, steps, text);
   }
   steps->until_depth_check = DEPTH_CHECK_INTERVAL;
+}
+
+void machine_steps_limit_sizes (struct machine_steps *steps,
+                                uint64_t string_bytes) {
+  steps->checks_sizes = true;
+  steps->string_bytes = string_bytes;
+}
+
+void machine_steps_admit_long (lua_State *L, struct machine_steps *steps,
+                               uint64_t bytes, uint64_t cost) {
+  if (!steps->is_counting || !steps->checks_sizes) {
+    return;
+  } else if (steps->string_bytes > 0 && bytes > steps->string_bytes) {
+    /* The handler may catch this error, so it pays for the work until here. */
+    machine_steps_take (L, steps, steps->string_bytes / STEP_COPIED_BYTES);
+    (void)luaL_error (L, "resulting string too large");
+  } else if (steps->used + cost > steps->allowed) {
+    machine_steps_take (L, steps, cost);
+  }
 }
 
 int machine_steps_descend (lua_State *L, struct machine_steps *steps) {

@@ -28,8 +28,12 @@ struct machine_steps {
   uint64_t earlier; /* what all handlers before this one have used */
   int until_depth_check; /* calls of machine_steps_take */
   int outer_levels; /* of the coroutines that wait for the running one */
-  bool is_too_deep;
+  int widest; /* the most values in one call, or 0 while all have had few */
+  const char *overflow; /* the error, once the stack has been too large */
   bool has_raised; /* the error of a limit */
+  /* These outlast a handler. */
+  bool checks_sizes; /* of strings and of "...", from revision 6 on */
+  uint64_t string_bytes; /* see machine_steps_admit; 0: no limit */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -47,6 +51,21 @@ void machine_steps_check (lua_State *L, struct machine_steps *steps);
 ** result of the first. */
 int machine_steps_descend (lua_State *L, struct machine_steps *steps);
 void machine_steps_ascend (struct machine_steps *steps, int levels);
+/* Fails the handler with a 'message' that outlives it. */
+void machine_steps_overflow (lua_State *L, struct machine_steps *steps,
+                             const char *message);
+
+/* Sets 'checks_sizes' and 'string_bytes'. */
+void machine_steps_limit_sizes (struct machine_steps *steps,
+                                uint64_t string_bytes);
+void machine_steps_admit_long (lua_State *L, struct machine_steps *steps,
+                               uint64_t bytes, uint64_t cost);
+/* These fail the handler unless the stack has room: for 'copies' of the "..."
+** of the calling Lua function, or for 'count' results (varargs.c). */
+void machine_steps_check_varargs (lua_State *L, struct machine_steps *steps,
+                                  int copies);
+void machine_steps_check_results (lua_State *L, struct machine_steps *steps,
+                                  int count);
 
 RAFT_HIDDEN_END
 
@@ -75,6 +94,16 @@ static inline uint64_t machine_steps_of_text (lua_State *L, int index) {
   size_t bytes = lua_rawlen (L, index);
   return bytes > STEPS_LONG_TEXT_BYTES ? bytes / STEP_SCANNED_BYTES
                                        : bytes / STEP_COPIED_BYTES;
+}
+
+/* Call this before building a string of at least 'bytes'. Raises an error if it
+** exceeds 'string_bytes', or if the remaining steps cannot pay for it. */
+static inline void machine_steps_admit (lua_State *L,
+                                        struct machine_steps *steps,
+                                        uint64_t bytes, uint64_t step_bytes) {
+  if (bytes > STEPS_LONG_TEXT_BYTES) {
+    machine_steps_admit_long (L, steps, bytes, bytes / step_bytes);
+  }
 }
 
 /* Returns whether the running handler has exceeded a limit. */

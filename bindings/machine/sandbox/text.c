@@ -24,6 +24,13 @@ static void take_text_steps (lua_State *L, uint64_t count) {
   machine_steps_take (L, &self->steps, count);
 }
 
+static inline void admit_text (lua_State *L, uint64_t bytes) {
+  if (bytes > STEPS_LONG_TEXT_BYTES) {
+    struct lua_machine *self = lua_touserdata (L, MACHINE);
+    machine_steps_admit (L, &self->steps, bytes, STEP_SCANNED_BYTES);
+  }
+}
+
 /* ---- values as text ---------------------------------------------------- */
 
 /* Writes the digits at the end of 'room'. snprintf takes five times as long. */
@@ -132,7 +139,7 @@ int machine_sandbox_call (lua_State *L, struct lua_machine *self, int original,
     machine_halt_unhandled (L, self, -1);
     return lua_error (L);
   }
-  start = strstr (message, "to '");
+  start = name != NULL ? strstr (message, "to '") : NULL;
   end = start != NULL ? strchr (start + 4, '\'') : NULL;
   if (end == NULL) {
     return luaL_error (L, "%s", message);
@@ -142,9 +149,12 @@ int machine_sandbox_call (lua_State *L, struct lua_machine *self, int original,
 }
 
 static int call_original (lua_State *L, const char *name) {
+  size_t size;
   (void)machine_sandbox_call (L, lua_touserdata (L, MACHINE), ORIGINAL, 1,
                               name);
-  take_text_steps (L, 1 + lua_rawlen (L, -1) / STEP_SCANNED_BYTES);
+  size = lua_rawlen (L, -1);
+  admit_text (L, size);
+  take_text_steps (L, 1 + size / STEP_SCANNED_BYTES);
   return 1;
 }
 
@@ -158,13 +168,17 @@ static bool is_letter (char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
 }
 
-static void prepare_argument (lua_State *L, int index, char letter) {
+/* Returns the size of an argument that the result shows as a string, or 0. */
+static size_t prepare_argument (lua_State *L, int index, char letter) {
   if (letter == 'p') {
     (void)luaL_error (L, "'%%p' shows an address, which is another each time");
   } else if (index > lua_gettop (L)) {
-    return;
+    return 0;
   } else if (letter == 's') {
     to_text (L, index);
+    return lua_rawlen (L, index);
+  } else if (letter == 'q' && lua_type (L, index) == LUA_TSTRING) {
+    return lua_rawlen (L, index);
   } else if (letter == 'q' && !has_literal (L, index)
              && lua_tointeger (L, REVISION) >= 5) {
     (void)luaL_error (L, "bad argument #%d to 'format' (value has no literal "
@@ -174,11 +188,13 @@ static void prepare_argument (lua_State *L, int index, char letter) {
     lua_pushnumber (L, fabs (NAN)); /* its sign differs between systems */
     lua_replace (L, index);
   }
+  return 0;
 }
 
 static int text_format (lua_State *L) {
   size_t size;
   const char *at, *end;
+  uint64_t least = 0; /* bytes of the result */
   int index = 1;
   if (lua_type (L, 1) != LUA_TSTRING) {
     return luaL_error (L, "bad argument #1 to 'format' (string expected, got "
@@ -187,48 +203,85 @@ static int text_format (lua_State *L) {
   }
   at = lua_tolstring (L, 1, &size);
   for (end = at + size; at < end; at++) {
+    bool has_precision = false;
     if (*at != '%') {
       continue;
     }
     do {
-      at++;
+      has_precision |= *at++ == '.';
     } while (at < end && *at != '%' && !is_letter (*at));
     if (at < end && *at != '%') {
-      prepare_argument (L, ++index, *at);
+      size = prepare_argument (L, ++index, *at);
+      least += has_precision ? 0 : size;
     }
   }
+  admit_text (L, least);
   return call_original (L, "format");
 }
 
 static int text_rep (lua_State *L) {
   size_t size = 0, separator = 0;
+  double count = lua_tonumber (L, 2);
   lua_settop (L, lua_isnoneornil (L, 3) ? 2 : 3);
   (void)lua_tolstring (L, 1, &size);
   (void)lua_tolstring (L, 3, &separator);
-  if (lua_tonumber (L, 2) * (double)(size + separator) > TEXT_MAX) {
+  if (count * (double)(size + separator) > TEXT_MAX) {
     return luaL_error (L, "resulting string too large");
   } else if (size + separator == 0 && lua_tointeger (L, 2) > 0) {
     /* Lua goes through all the rounds, even for an empty result. */
     take_text_steps (L, (uint64_t)lua_tointeger (L, 2) / STEP_SCANNED_BYTES);
+  } else if (size > 0 && count > 1) {
+    admit_text (L, (uint64_t)count * size);
   }
   return call_original (L, "rep");
 }
 
 /* ---- table.concat ------------------------------------------------------ */
 
-/* Appends the value on top of the stack, and pops it. */
-static void add_element (lua_State *L, luaL_Buffer *buffer, lua_Integer at) {
+/* Appends the value on top of the stack, pops it, and returns its size. */
+static size_t add_element (lua_State *L, luaL_Buffer *buffer, lua_Integer at) {
   char room[NUMBER_BYTES];
-  if (lua_type (L, -1) == LUA_TSTRING) {
+  size_t size = 0;
+  int type = lua_type (L, -1);
+  if (type == LUA_TSTRING) {
+#if LUA_VERSION_NUM >= 503 /* faster than asking for the size */
+    size_t before = buffer->n;
     luaL_addvalue (buffer);
-  } else if (lua_type (L, -1) == LUA_TNUMBER) {
+    size = buffer->n - before;
+#else
+    size = lua_rawlen (L, -1);
+    luaL_addvalue (buffer);
+#endif
+  } else if (type == LUA_TNUMBER) {
     const char *text = number_text (L, -1, room);
     lua_pop (L, 1);
-    luaL_addstring (buffer, text);
+    size = strlen (text);
+    luaL_addlstring (buffer, text, size);
   } else {
     (void)luaL_error (L, "invalid value (%s) at index %s in table for 'concat'",
                       luaL_typename (L, -1), integer_text (at, room));
   }
+  return size;
+}
+
+/* Returns at least how many bytes follow the element 'at'. It stops at a hole,
+** where a metamethod could change the rest. */
+static uint64_t bytes_after (lua_State *L, lua_Integer at, lua_Integer last,
+                             size_t separator) {
+  const struct lua_machine *self = lua_touserdata (L, MACHINE);
+  uint64_t bytes = 0;
+  bool goes_on = self->steps.checks_sizes;
+  while (goes_on && at < last) {
+    lua_pushinteger (L, ++at);
+    lua_rawget (L, 1);
+    goes_on = lua_isstring (L, -1);
+    bytes += separator;
+    if (lua_type (L, -1) == LUA_TSTRING) {
+      bytes += lua_rawlen (L, -1);
+    }
+    lua_pop (L, 1);
+  }
+  return bytes;
 }
 
 static int text_concat (lua_State *L) {
@@ -236,6 +289,8 @@ static int text_concat (lua_State *L) {
   size_t size = 0;
   const char *separator = "";
   lua_Integer first = 1, last;
+  uint64_t bytes = 0;
+  bool is_measured = false;
   luaL_checktype (L, 1, LUA_TTABLE);
   if (lua_toboolean (L, 2)) {
     separator = luaL_checklstring (L, 2, &size);
@@ -248,11 +303,21 @@ static int text_concat (lua_State *L) {
   luaL_buffinit (L, &buffer);
   for (lua_Integer at = first; at <= last; at++) {
     binding_get_index (L, 1, at);
-    add_element (L, &buffer, at);
+    bytes += add_element (L, &buffer, at);
+    if (bytes > STEPS_LONG_TEXT_BYTES) {
+      admit_text (L, is_measured ? bytes
+                                 : bytes + bytes_after (L, at, last, size));
+      is_measured = true;
+    }
     if (at == last) {
       break; /* 'at' may not grow beyond the largest integer */
     }
-    luaL_addlstring (&buffer, separator, size);
+    if (size == 1) {
+      luaL_addchar (&buffer, *separator);
+    } else if (size > 1) {
+      luaL_addlstring (&buffer, separator, size);
+    }
+    bytes += size;
   }
   luaL_pushresult (&buffer);
   if (first <= last) {

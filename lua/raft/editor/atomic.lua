@@ -17,6 +17,12 @@ local atomic = {}
 ---@param steps integer from 1 to 1,000,000,000
 function atomic.limit(steps) end
 
+--- At the top of a file, limits the results of `string.gsub`, `string.format`,
+--- `string.rep` and `table.concat` in handlers. A longer one is the error
+--- `resulting string too large`. It needs revision 6 of the sandbox.
+---@param bytes integer? from 1 MiB to 64 MiB; default 64 MiB
+function atomic.limit_strings(bytes) end
+
 --- Returns how many steps the running handler has taken so far.
 ---@return integer steps
 function atomic.steps() end

@@ -19,6 +19,7 @@ local atomic = {}
 -- A version records its limit, so this number may change.
 atomic.DEFAULT_LIMIT = 10000000
 local LIMIT_MAX = 1000000000
+local STRING_BYTES_MIN, STRING_BYTES_MAX = 1024 * 1024, 64 * 1024 * 1024
 local RESUME_STEPS = 20
 local LOAD_STEPS, LOAD_STEPS_PER_BYTE = 500, 20
 
@@ -53,10 +54,20 @@ local function replace_functions(made, in_c)
   tables.move = in_c.move
   local print = made.globals.print
   function made.globals.print(...) -- only some members read its arguments
+    in_c.check_varargs(2)
     local was_counting = in_c.count(false)
     print(...)
     in_c.count(was_counting)
   end
+end
+
+local function replace_patterns(made, in_c)
+  in_c.set_patterns(made.content[made.globals.string], string.gsub, {
+    has_g = string.find("!", "%g") ~= nil,
+    has_z = string.find("\0", "%z") ~= nil,
+    clamps_start = string.find("", "", 2) ~= nil,
+    repeats_empty = string.gsub("a", "a*", "x") == "xx",
+  })
 end
 
 -- The calls in a coroutine lie on top of those that have resumed it.
@@ -78,6 +89,7 @@ local function replace_coroutines(content, in_c)
       error("bad argument #1 to 'resume' (coroutine expected)", 2)
     end
     in_c.take(RESUME_STEPS)
+    in_c.check_varargs(2)
     return resumed(in_c.descend(), resume(thread, ...))
   end
   function content.wrap(fn)
@@ -86,6 +98,7 @@ local function replace_coroutines(content, in_c)
     end
     local thread = create(function(...) return fn(...) end)
     return function(...)
+      in_c.check_varargs(1)
       return unwrapped(content.resume(thread, ...))
     end
   end
@@ -184,6 +197,22 @@ local function new_module(loader, in_c)
     return in_c.used() or 0
   end
 
+  if loader.host.semantics >= 6 then
+    ---@param bytes integer?
+    function module.limit_strings(bytes)
+      bytes = bytes or STRING_BYTES_MAX
+      if type(bytes) ~= "number" or bytes % 1 ~= 0 or bytes < STRING_BYTES_MIN
+         or bytes > STRING_BYTES_MAX then
+        error("atomic.limit_strings: expected an integer from "
+          .. STRING_BYTES_MIN .. " to " .. STRING_BYTES_MAX .. ", got "
+          .. loader.tostring(bytes), 2)
+      elseif loader.frozen then
+        error("atomic.limit_strings: call it at the top of the file", 2)
+      end
+      in_c.limit_sizes(bytes)
+    end
+  end
+
   return revision_4.read_only(loader.sandbox, "raft.atomic", module)
 end
 
@@ -196,6 +225,10 @@ function atomic.install(loader)
     jit.flush()
   end
   replace_functions(made, in_c)
+  if loader.host.semantics >= 6 then
+    replace_patterns(made, in_c)
+    in_c.limit_sizes()
+  end
   replace_coroutines(made.content[made.globals.coroutine], in_c)
   replace_compile(loader, in_c)
   replace_load(in_c)

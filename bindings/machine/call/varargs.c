@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT
+**
+** varargs.c - fails a handler before the values in "..." fill Lua's stack.
+**
+** Where Lua's stack overflows depends on its compiler and on earlier calls, so
+** an overflow halts the member. The count here depends only on the source. */
+
+#include "bindings/machine/call/steps.h"
+
+/* The rest of the stack is for temporary values. While no call has more than
+** NARROW_VALUES, the limit on nested calls suffices. */
+#ifdef LUA_JITLIBNAME
+#define HAS_LIMIT true
+#define VALUES_MAX 61000 /* of 65,500 */
+#define NARROW_VALUES 100
+#define HIDDEN_COPIES 2 /* one in pcall, and one by which the stack grows */
+#else
+#define HAS_LIMIT (LUA_VERSION_NUM > 501) /* else only the memory limits it */
+#define VALUES_MAX 950000 /* of 1,000,000 */
+#define NARROW_VALUES 5000
+#define HIDDEN_COPIES 0
+#endif
+#define LOCALS_MAX 200 /* of a function, in every Lua */
+
+static bool has_varargs (lua_State *L, const lua_Debug *call, int count) {
+  if (lua_getlocal (L, call, -count) == NULL) {
+    return false;
+  }
+  lua_pop (L, 1);
+  return true;
+}
+
+static int count_varargs (lua_State *L, const lua_Debug *call) {
+  int count = 0, bit = 1;
+  while (has_varargs (L, call, bit)) {
+    bit *= 2;
+  }
+  for (bit /= 2; bit > 0; bit /= 2) {
+    if (has_varargs (L, call, count + bit)) {
+      count += bit;
+    }
+  }
+  return count;
+}
+
+static int count_locals (lua_State *L, const lua_Debug *call) {
+  int count = 0;
+  for (int number = 1; number <= LOCALS_MAX; number++) {
+    const char *name = lua_getlocal (L, call, number);
+    if (name == NULL) {
+      break;
+    }
+    lua_pop (L, 1);
+    count += name[0] != '('; /* the others belong to the compiler */
+  }
+  return count;
+}
+
+/* 'values' is what the calls on the stack must leave room for. */
+static void check_room (lua_State *L, struct machine_steps *steps, int values) {
+  lua_Debug call;
+  int safe_levels = (VALUES_MAX - values) / (steps->widest + LOCALS_MAX);
+  if (safe_levels > 0 && !lua_getstack (L, safe_levels, &call)) {
+    return;
+  }
+  for (int level = 1; lua_getstack (L, level, &call); level++) {
+    values += count_varargs (L, &call) + count_locals (L, &call);
+  }
+  if (values > VALUES_MAX) {
+    machine_steps_overflow (L, steps, "too many values on the stack: pass a "
+                                      "table instead of '...'");
+  }
+}
+
+void machine_steps_check_varargs (lua_State *L, struct machine_steps *steps,
+                                  int copies) {
+  lua_Debug call;
+  int count = NARROW_VALUES;
+  if (!HAS_LIMIT || !steps->is_counting || !lua_getstack (L, 1, &call)) {
+    return;
+  } else if (has_varargs (L, &call, NARROW_VALUES + 1)) {
+    count = count_varargs (L, &call);
+    steps->widest = count > steps->widest ? count : steps->widest;
+  }
+  if (steps->widest > 0) {
+    check_room (L, steps, count * (copies + HIDDEN_COPIES));
+  }
+}
+
+void machine_steps_check_results (lua_State *L, struct machine_steps *steps,
+                                  int count) {
+  if (count > NARROW_VALUES && steps->is_counting && steps->checks_sizes
+      && HAS_LIMIT) {
+    steps->widest = count > steps->widest ? count : steps->widest;
+    check_room (L, steps, count * (1 + HIDDEN_COPIES));
+  }
+}

@@ -1,0 +1,123 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Under raft.atomic, long strings and long lists of arguments fail one call.
+
+local Rig = require "spec.services.rig"
+local workshop = require "spec.support.workshop"
+
+local IS_LUAJIT = rawget(_G, "jit") ~= nil
+local TOP = [[
+local atomic = require "raft.atomic"
+local function list_of(count, value)
+  local list = {}
+  for i = 1, count do list[i] = value end
+  return list
+end
+local s = ("0"):rep(50000)
+]]
+
+-- Returns the answer, the error, or why the machine has halted.
+local function outcome(body, top, options)
+  local machine = assert(workshop.open(
+    workshop.around(body, TOP .. (top or "")), options))
+  local results, message = machine:apply { { command = true } }
+  machine:close()
+  return results and results[1].value or "halted: " .. message
+end
+
+describe("a string that the memory cannot hold", function()
+  for _, body in ipairs {
+    "s:gsub('0', s)", "s:gsub('.+', ('%0'):rep(50000))",
+    "s:gsub('0', { ['0'] = s })", "s:gsub('0', function() return s end)",
+    "table.concat(list_of(5000, s))", "table.concat(list_of(5000, 1), s)",
+    "string.format(('%s'):rep(5000), unpack(list_of(5000, s)))",
+    "string.format(('%q'):rep(5000), unpack(list_of(5000, s)))",
+  } do
+    it("is not built by " .. body, function()
+      local small = { memory = 12e6 }
+      assert.matches("^more than 10000000 steps", outcome(body, "", small))
+      assert.matches(":%d+: resulting string too large$",
+        outcome(body, "atomic.limit(1e9) atomic.limit_strings()", small))
+      small.semantics = 5
+      assert.matches("^halted", outcome(body, "", small))
+    end)
+  end
+
+  it("is not built by rep, or from a metamethod", function()
+    for _, body in ipairs { "s:rep(1000)", [[table.concat(
+      setmetatable({}, { __index = function() return s end }), "", 1, 5000)]],
+    } do
+      assert.matches("^more than 200000 steps",
+        outcome(body, "atomic.limit(2e5)", { memory = 12e6 }))
+    end
+  end)
+end)
+
+describe("atomic.limit_strings", function()
+  for _, call in ipairs {
+    "('ab'):gsub('.', { a = half, b = more })", "table.concat { half, more }",
+    "table.concat({ half, '' }, more)", "('%s%s'):format(half, more)",
+    "(half .. '%s%.0s'):format(more, half)", "('x'):rep(#half + #more)",
+  } do
+    it("allows exactly its bytes for " .. call, function()
+      local body = [[local half = ("x"):rep(2 ^ 20)
+        local function size(more) return #]] .. call .. [[ end
+        return { size(half), (pcall(size, half .. "x")) }]]
+      assert.same({ 2 ^ 21, false },
+        outcome(body, "atomic.limit_strings(2 ^ 21)"))
+      assert.same({ 2 ^ 21, true }, outcome(body))
+    end)
+  end
+
+  it("allows 64 MiB by default, and is opt-in #slow", function()
+    local body = "return #s:sub(1, %d):gsub('0', s:sub(1, 8192))"
+    local top = "atomic.limit_strings()"
+    assert.equal(2 ^ 26, outcome(body:format(8192), top))
+    assert.matches("too large", outcome(body:format(8193), top))
+    assert.equal(2 ^ 26 + 8192, outcome(body:format(8193)))
+  end)
+
+  it("does not hold for init", function()
+    assert(Rig.new [[require("raft.atomic").limit_strings(2 ^ 20)
+      function S:init() string.rep("x", 2 ^ 21) end]]).machine:close()
+  end)
+
+  it("refuses misuse", function()
+    assert.matches("at the top of the file", outcome "atomic.limit_strings()")
+    for _, bytes in ipairs { "1", "2 ^ 26 + 1", "'1MiB'", "0/0" } do
+      assert.matches("FILE:3: atomic.limit_strings: expected an integer",
+        (select(2, Rig.new(
+          'require("raft.atomic").limit_strings(' .. bytes .. ")"))))
+    end
+  end)
+end)
+
+describe("a recursion over '...'", function()
+  local counts = { 7500, 40000, 260000, 600000 }
+  if _VERSION == "Lua 5.1" then
+    counts = { 120, 500, 3000, 7500 }
+  end
+
+  for _, step in ipairs {
+    "return 1 + f(...)", "pcall(f, ...)", "xpcall(f, type, ...)",
+    "print(...) f(...)", "coroutine.wrap(type)(...) f(...)",
+    "f(1, 2, 3, 4, 5, 6, 7, 8, ...)", "local a" .. (", a"):rep(150) .. " f(...)",
+    "local function g() pcall(g, unpack(list)) end g()",
+  } do
+    it("is an ordinary error: " .. step:sub(1, 50) .. " #slow", function()
+      for _, count in ipairs(counts) do
+        local message = outcome("local function f(...) " .. step
+          .. " end f(unpack(list))", "local list = list_of(" .. count .. ", 1)")
+        assert.truthy(message:find "^too many" or message:find "^more than"
+          or message:find "too many results to unpack$", message)
+      end
+    end)
+  end
+
+  it("still has most of Lua's stack", function()
+    assert.equal(110, outcome([[
+      local function f(n, ...) return n == 0 and 0 or 1 + f(n - 1, ...) end
+      return f(110, unpack(list))]],
+      "local list = list_of(" .. (IS_LUAJIT and 500 or 7900) .. ", 1)"))
+  end)
+end)
