@@ -82,7 +82,9 @@ static bool class_has (const struct pattern_dialect *dialect, int name,
     case 'c': has = byte < ' ' || byte == 0x7f; break;
     case 'd': has = is_within (byte, '0', '9'); break;
     case 'l': has = is_within (byte, 'a', 'z'); break;
-    case 'p': has = is_within (byte, '!', '~') && !is_alphanumeric (byte); break;
+    case 'p':
+      has = is_within (byte, '!', '~') && !is_alphanumeric (byte);
+      break;
     case 's': has = byte == ' ' || is_within (byte, '\t', '\r'); break;
     case 'u': has = is_within (byte, 'A', 'Z'); break;
     case 'w': has = is_alphanumeric (byte); break;
@@ -122,12 +124,17 @@ static bool set_has (lua_State *L, struct pattern_search *search,
 static const char *set_end (lua_State *L, struct pattern_search *search,
                             const char *set) {
   const char *at = set + 1 + (set[1] == '^');
-  while (at < search->pattern_end) {
-    at += *at == '%' ? 2 : 1; /* the first member may be a bracket */
-    if (at < search->pattern_end && *at == ']') {
+  at += *at == ']'; /* as the first member, it closes nothing */
+  while ((at = memchr (at, ']', (size_t)(search->pattern_end - at))) != NULL) {
+    const char *escapes = at;
+    while (escapes[-1] == '%') {
+      escapes--;
+    }
+    if ((at - escapes) % 2 == 0) {
       search->credit -= (at - set) / 2;
       return at + 1;
     }
+    at++;
   }
   (void)refuse_like (L, "[");
   return search->pattern_end;

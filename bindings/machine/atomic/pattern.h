@@ -16,9 +16,10 @@
 #define PATTERN_GSUB lua_upvalueindex (2) /* Lua's own */
 
 #define PATTERN_CAPTURES_MAX 32
-/* A unit of work takes Lua's own matcher a nanosecond or two. */
+/* A unit of work takes Lua's own matcher about a nanosecond, so the default
+** limit allows well over a second. */
 #define PATTERN_WORK_PER_ITEM 4
-#define PATTERN_WORK_PER_STEP 160
+#define PATTERN_WORK_PER_STEP 256
 #define PATTERN_FREE_WORK_PER_BYTE 64 /* of the subject */
 
 /* What may differ between two builds of one version of Lua. */

@@ -27,7 +27,6 @@ struct replacing {
   /* Bytes of the result: so far, in the buffer, and allowed there. */
   uint64_t size, written, writable;
   bool is_second_pass;
-  int saved; /* values that this pass has put into AT_SAVED, or got from it */
   luaL_Buffer buffer;
 };
 
@@ -46,22 +45,26 @@ static inline void add_bytes (struct replacing *self, const char *start,
   }
 }
 
-/* Moves the value on top of the stack to AT_VALUE, and adds it. */
-static void add_value (struct replacing *self,
-                       const struct pattern_match *match) {
+/* Pops a value, and adds it after the bytes from 'start' to 'end'. Unless it is
+** in the buffer then, it remains at AT_VALUE. */
+static inline void add_value (struct replacing *self, const char *start,
+                              const char *end) {
   lua_State *L = self->L;
   size_t size;
   const char *text = lua_tolstring (L, -1, &size);
-  lua_replace (L, AT_VALUE);
-  if (text != NULL) {
-    add_bytes (self, text, text + size);
-  } else if (!lua_toboolean (L, AT_VALUE)) {
-    add_bytes (self, match->whole.start, match->whole.end);
-  } else {
+  if (text == NULL) {
     lua_newtable (L);
-    lua_pushvalue (L, AT_VALUE);
+    lua_insert (L, -2);
     lua_setfield (L, -2, "");
     machine_pattern_refuse (L, "");
+  } else if (start == end && !self->is_second_pass
+             && self->size + size <= STEPS_LONG_TEXT_BYTES) {
+    luaL_addvalue (&self->buffer); /* the same, but faster */
+    self->written = self->size += size;
+  } else {
+    lua_replace (L, AT_VALUE);
+    add_bytes (self, start, end);
+    add_bytes (self, text, text + size);
   }
 }
 
@@ -84,7 +87,7 @@ static void add_escape (struct replacing *self,
   } else { /* formatting a number is slow */
     machine_pattern_work (self->L, &self->search, 8 * PATTERN_WORK_PER_ITEM);
     lua_pushinteger (self->L, span.start - self->search.subject + 1);
-    add_value (self, match);
+    add_value (self, name, name);
   }
 }
 
@@ -103,28 +106,27 @@ static void add_template (struct replacing *self,
   }
 }
 
-static void add_computed (struct replacing *self,
-                          const struct pattern_match *match) {
+/* Pushes what the table or the function gives for the match 'number'. */
+static void push_value (struct replacing *self,
+                        const struct pattern_match *match, int number) {
   lua_State *L = self->L;
-  int count = match->count > 0 ? match->count : 1;
   if (self->is_second_pass) {
-    lua_rawgeti (L, AT_SAVED, ++self->saved);
+    lua_rawgeti (L, AT_SAVED, number);
   } else if (self->type == LUA_TTABLE) {
     (void)machine_pattern_push (L, &self->search, match, 1);
     lua_gettable (L, AT_REPLACEMENT);
   } else {
+    int count = match->count > 0 ? match->count : 1;
     lua_pushvalue (L, AT_REPLACEMENT);
     (void)machine_pattern_push (L, &self->search, match, count);
     lua_call (L, count, 1);
   }
-  add_value (self, match);
-  if (self->size > self->written) {
-    if (self->saved == 0) {
-      lua_newtable (L);
-      lua_replace (L, AT_SAVED);
-    }
-    lua_pushvalue (L, AT_VALUE);
-    lua_rawseti (L, AT_SAVED, ++self->saved);
+}
+
+static void make_saved (lua_State *L) {
+  if (!lua_istable (L, AT_SAVED)) {
+    lua_newtable (L);
+    lua_replace (L, AT_SAVED);
   }
 }
 
@@ -138,6 +140,7 @@ struct checkpoint {
 /* Goes from the checkpoint to the end. Returns the number of all matches. */
 static lua_Integer run_pass (struct replacing *self, struct checkpoint *done,
                              lua_Integer most) {
+  lua_State *L = self->L;
   struct pattern_search *search = &self->search;
   struct pattern_match match;
   const char *rest = done->count > 0 ? done->previous : search->subject;
@@ -145,18 +148,26 @@ static lua_Integer run_pass (struct replacing *self, struct checkpoint *done,
   search->from = done->from;
   search->previous = done->previous;
   self->size = done->size;
-  self->saved = 0;
-  while (count < most && machine_pattern_next (self->L, search, &match)) {
-    add_bytes (self, rest, match.whole.start);
+  while (count < most && machine_pattern_next (L, search, &match)) {
+    count++;
     if (self->text != NULL) {
+      add_bytes (self, rest, match.whole.start);
       add_template (self, &match);
     } else {
-      add_computed (self, &match);
+      push_value (self, &match, (int)count);
+      if (!lua_toboolean (L, -1)) {
+        lua_pop (L, 1);
+        continue;
+      }
+      add_value (self, rest, match.whole.start);
     }
     rest = match.whole.end;
-    count++;
     if (self->size == self->written) {
       *done = (struct checkpoint){ search->from, rest, self->size, count };
+    } else if (self->text == NULL) {
+      make_saved (L);
+      lua_pushvalue (L, AT_VALUE);
+      lua_rawseti (L, AT_SAVED, (int)count);
     }
   }
   add_bytes (self, rest, search->end);
@@ -201,6 +212,9 @@ int machine_atomic_gsub (lua_State *L) {
   }
 #endif
   machine_steps_take (L, steps, size / STEP_SCANNED_BYTES);
+  if (lua_gettop (L) >= AT_SAVED) {
+    lua_settop (L, AT_MOST); /* a stray argument must not become AT_SAVED */
+  }
   lua_settop (L, AT_SAVED);
   luaL_buffinit (L, &self.buffer);
   self.written = 0;
@@ -208,6 +222,7 @@ int machine_atomic_gsub (lua_State *L) {
   self.is_second_pass = false;
   count = run_pass (&self, &done, most);
   if (self.size > self.written) {
+    make_saved (L);
     self.writable = self.size;
     self.is_second_pass = true;
     self.search.credit = INT64_MAX; /* the first pass has paid */

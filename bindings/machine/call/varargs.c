@@ -92,6 +92,7 @@ void machine_steps_check_results (lua_State *L, struct machine_steps *steps,
   if (count > NARROW_VALUES && steps->is_counting && steps->checks_sizes
       && HAS_LIMIT) {
     steps->widest = count > steps->widest ? count : steps->widest;
+    (void)lua_checkstack (L, 1); /* else lua_getlocal takes a spare slot */
     check_room (L, steps, count * (1 + HIDDEN_COPIES));
   }
 }

@@ -3,6 +3,7 @@
 -- A stored log must fail at the same commands in every release. So what
 -- raft.atomic counts may change only with a new revision of the sandbox.
 
+local added = require "spec.fixture.semantics.6.steps"
 local recorded = require "spec.fixture.semantics.5.steps"
 local workshop = require "spec.support.workshop"
 
@@ -28,52 +29,78 @@ function M:apply(command)
 end
 return M]]
 
-describe("raft.atomic under semantics 5", function()
-  local machine
-  before_each(function()
-    machine = assert(workshop.open(MACHINE, { semantics = 5 }))
-  end)
-  after_each(function()
-    machine:close()
-  end)
+local machine
 
-  local function result_of(body, levels)
-    return assert(machine:apply { { command = { body, levels } } })[1].value
-  end
+local function result_of(body, levels)
+  return assert(machine:apply { { command = { body, levels } } })[1].value
+end
 
-  local function check(rows, measure)
-    for _, row in ipairs(rows) do
-      if row[LUA] ~= false then
-        assert.equal(row[LUA] or row[1], measure(row[2]), row[2])
-      end
+local function check(rows, measure)
+  for _, row in ipairs(rows) do
+    if row[LUA] ~= false then
+      assert.equal(row[LUA] or row[1], measure(row[2]), row[2])
     end
   end
+end
 
-  it("counts the recorded steps", function()
-    check(recorded.steps, result_of)
-  end)
+-- Returns the largest n below 'fails' with which 'body' succeeds.
+local function most_for(body, fails, message)
+  local fits = 1
+  while fails - fits > 1 do
+    local middle = math.floor((fits + fails) / 2)
+    if type(result_of(body, middle)) == "number" then
+      fits = middle
+    else
+      fails = middle
+    end
+  end
+  assert.equal(message, result_of(body, fails))
+  return fits
+end
 
-  it("allows the recorded depths", function()
-    check(recorded.depths, function(call)
-      local body = "local function f() n = n - 1 if n > 0 then " .. call
-        .. " end end f()"
-      local fits, fails = 1, 256
-      while fails - fits > 1 do
-        local levels = math.floor((fits + fails) / 2)
-        if type(result_of(body, levels)) == "number" then
-          fits = levels
-        else
-          fails = levels
-        end
-      end
-      assert.equal("too many nested calls: a recursion without end?",
-        result_of(body, fails))
-      return fits
+for semantics = 5, 6 do
+  describe("raft.atomic under semantics " .. semantics, function()
+    before_each(function()
+      machine = assert(workshop.open(MACHINE, { semantics = semantics }))
     end)
-  end)
+    after_each(function()
+      machine:close()
+    end)
 
-  it("has the recorded error at the limit", function()
-    assert.matches("^more than %d+ steps: a loop without end%?$",
-      result_of "atomic.limit(9) repeat until false")
+    it("counts the recorded steps", function()
+      check(recorded.steps, result_of)
+    end)
+
+    it("allows the recorded depths", function()
+      local rows = {}
+      for i, row in ipairs(recorded.depths) do
+        local depth = semantics == 6 and added.depths[row[2]]
+        rows[i] = depth and { depth, row[2] } or row
+      end
+      check(rows, function(call)
+        return most_for("local function f() n = n - 1 if n > 0 then " .. call
+          .. " end end f()", 256,
+          "too many nested calls: a recursion without end?")
+      end)
+    end)
+
+    it("has the recorded error at the limit", function()
+      assert.matches("^more than %d+ steps: a loop without end%?$",
+        result_of "atomic.limit(9) repeat until false")
+    end)
+
+    if semantics == 6 then
+      it("counts the steps that it adds", function()
+        check(added.steps, result_of)
+      end)
+
+      it("allows the recorded numbers of values", function()
+        check(added.values, function(call)
+          return most_for("local function f(left, ...) if left > 0 then "
+            .. call .. " end end f(40, unpack(list, 1, n))", 32768,
+            "too many values on the stack: pass a table instead of '...'")
+        end)
+      end)
+    end
   end)
-end)
+end

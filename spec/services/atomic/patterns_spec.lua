@@ -51,7 +51,7 @@ local BYTES = { "a", "a", "a", "b", "b", "c", " ", " ", "1", "A", "(", ")", "]",
   "-", "^", "%", "\0", "\n", "\200", "$", "g", "z" }
 local SINGLES = { "a", "a", "b", ".", ".", " ", "%a", "%s", "%S", "%w", "%W",
   "%d", "%p", "%z", "%g", "%%", "%(", "[ab]", "[^a]", "[a-c]", "[%s%d]", "[]]",
-  "[^]a]", "[a-]", "[%a-z]", "[ -%%]", "[b-\255]" }
+  "[^]a]", "[a-]", "[%a-z]", "[ -%%]", "[b-\255]", "[%]a]", "[%%%]]" }
 local OTHERS = { "()", "%b()", "%baa", "%f[%w]", "%f[^a]", "%f[%z]", "%1", "%2" }
 local DAMAGE = { "(", ")", "[", "]", "[^", "%", "%b", "%f", "%0", "^", "$", "*",
   "+", "-", "?", "\0", "a", "b" }
@@ -171,7 +171,7 @@ end)
 describe("a pattern under raft.atomic", function()
   local function run(body, semantics)
     local rig = Rig.of(assert(workshop.open(workshop.around(
-      "atomic.limit(2000) " .. body .. " return 'fits'", [[
+      "atomic.limit(1500) " .. body .. " return 'fits'", [[
       local atomic = require "raft.atomic"
       local s = "a" .. (" "):rep(3000) .. "b"
       local set, empties = "[" .. ("x"):rep(3000) .. " ]", ("%1"):rep(3000)]]),

@@ -227,6 +227,10 @@ function rewrite.source(source, revision)
   local draft = { tokens = syntax.tokens, texts = {}, barrier = barrier,
     globals = HAS_ENV and "_ENV" or barrier .. "_globals" }
   local step = barrier .. "();"
+  local vararg_step = step
+  if revision >= 6 and not HAS_ARG then -- the stack of Lua 5.1 has no limit
+    vararg_step = barrier .. "(nil,nil,nil,nil);"
+  end
   for i, token in ipairs(draft.tokens) do
     draft.texts[i] = sub(source, token.first, token.last)
   end
@@ -234,7 +238,9 @@ function rewrite.source(source, revision)
     reveal_global_arg(draft, syntax.names)
   end
   for _, at in ipairs(syntax.bodies) do
-    append(draft, at, step)
+    local has_varargs = draft.texts[at] == ")" -- Lua 5.5 can name them
+      and (draft.texts[at - 1] == "..." or draft.texts[at - 2] == "...")
+    append(draft, at, has_varargs and vararg_step or step)
   end
   for _, at in ipairs(syntax.jumps) do
     prepend(draft, at, step)
@@ -255,7 +261,7 @@ function rewrite.source(source, revision)
   end
   -- Lua 5.1 gives a function the table 'arg' unless that function uses '...'.
   return format("local %s,%s=... return function(...) do local _=... end %s",
-    barrier, draft.globals, step) .. join(draft, source) .. "\nend"
+    barrier, draft.globals, vararg_step) .. join(draft, source) .. "\nend"
 end
 
 return rewrite
