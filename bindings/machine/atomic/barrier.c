@@ -9,7 +9,7 @@
 **   (true, steps)       a statement makes tables or functions
 **   (name, value)       the caller's upvalue loses this value
 **   (table, key, name)  a field is set; 'name' is for Lua's error, or nil
-**   (nil, nil, nil, nil)  a call of a function with "...", from revision 6 on */
+**   four times nil      a call of a function with "...", from revision 6 on */
 
 #include <string.h>
 

@@ -196,6 +196,14 @@ static inline bool pass_bytes (struct attempt *self, const char *end) {
   } else if (*end != '-') {
     self->at = run_end (self->L, self->search, item, end, self->at + 1);
     shortest += *end == '+';
+    /* No shorter run reaches the subject's end. Paying for them untried makes a
+    ** slow trim fail sooner. */
+    if (end[1] == '$' && end + 2 == self->search->pattern_end
+        && self->at != self->search->end) {
+      self->search->credit
+        -= PATTERN_WORK_PER_ITEM * (int64_t)(self->at - shortest);
+      shortest = self->at;
+    }
   }
   deepen (self);
   *self->top++ = (struct choice){ item, end, shortest, self->at, self->depth,

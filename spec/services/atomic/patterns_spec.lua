@@ -52,7 +52,8 @@ local BYTES = { "a", "a", "a", "b", "b", "c", " ", " ", "1", "A", "(", ")", "]",
 local SINGLES = { "a", "a", "b", ".", ".", " ", "%a", "%s", "%S", "%w", "%W",
   "%d", "%p", "%z", "%g", "%%", "%(", "[ab]", "[^a]", "[a-c]", "[%s%d]", "[]]",
   "[^]a]", "[a-]", "[%a-z]", "[ -%%]", "[b-\255]", "[%]a]", "[%%%]]" }
-local OTHERS = { "()", "%b()", "%baa", "%f[%w]", "%f[^a]", "%f[%z]", "%1", "%2" }
+local OTHERS = { "()", "%b()", "%baa", "%f[%w]", "%f[^a]", "%f[%z]", "%1",
+  "%2" }
 local DAMAGE = { "(", ")", "[", "]", "[^", "%", "%b", "%f", "%0", "^", "$", "*",
   "+", "-", "?", "\0", "a", "b" }
 local QUANTIFIERS = { "", "", "*", "+", "-", "?" }
@@ -110,7 +111,8 @@ describe("patterns under raft.atomic equal Lua's", function()
   local rig
   before_each(function()
     rig = Rig.of(assert(workshop.open(workshop.around("return show(command)",
-      ('require "raft.atomic" local show = load(%q, "=show")()'):format(SHOW)))))
+      ('require "raft.atomic" local show = load(%q, "=show")()')
+        :format(SHOW)))))
   end)
   after_each(function()
     rig.machine:close()
@@ -137,7 +139,8 @@ describe("patterns under raft.atomic equal Lua's", function()
       all = all .. string.char(byte)
     end
     for name in all:gmatch "." do
-      compare { name = "gsub", subject = all, pattern = "%" .. name, third = "" }
+      compare { name = "gsub", subject = all, pattern = "%" .. name,
+        third = "" }
     end
   end)
 

@@ -97,14 +97,17 @@ local ALIKE = {
 
 describe("raft.atomic keeps the meaning of", function()
   local plain, atomic
-  before_each(function()
-    plain = Rig.of(assert(workshop.open(RUNNER)))
-    atomic = Rig.of(assert(workshop.open('require "raft.atomic"' .. RUNNER)))
-  end)
-  after_each(function()
+  local function open(options)
+    plain = Rig.of(assert(workshop.open(RUNNER, options)))
+    atomic = Rig.of(assert(workshop.open('require "raft.atomic"' .. RUNNER,
+      options)))
+  end
+  local function close()
     plain.machine:close()
     atomic.machine:close()
-  end)
+  end
+  before_each(function() open() end)
+  after_each(close)
 
   local function send(rig, command)
     local answer, message = rig:apply { command = command }
@@ -156,6 +159,12 @@ describe("raft.atomic keeps the meaning of", function()
 
   for _, form in ipairs(FUNCTIONS) do
     it(form .. " #slow", function()
+      -- Here the sandbox wraps these functions, which shows in their errors.
+      -- From revision 6 on, raft.atomic has Lua's own (patterns_spec.lua).
+      if _VERSION == "Lua 5.1" and form:find " pattern" then
+        close()
+        open { semantics = 5 }
+      end
       helper.check(form:find "^table" and 50 or 15, function(random)
         compare(random, call_of(random, form))
       end)

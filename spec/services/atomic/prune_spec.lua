@@ -26,7 +26,8 @@ local function state() return show { up, t, list, map } end
 
 local function open(body, options)
   return Rig.of(assert(workshop.open(workshop.around(
-    "if command[1] == 'state' then return state() end " .. body, TOP), options)))
+    "if command[1] == 'state' then return state() end " .. body, TOP),
+    options)))
 end
 
 describe("a command of raft.atomic needs little memory for", function()

@@ -101,7 +101,8 @@ describe("a recursion over '...'", function()
   for _, step in ipairs {
     "return 1 + f(...)", "pcall(f, ...)", "xpcall(f, type, ...)",
     "print(...) f(...)", "coroutine.wrap(type)(...) f(...)",
-    "f(1, 2, 3, 4, 5, 6, 7, 8, ...)", "local a" .. (", a"):rep(150) .. " f(...)",
+    "f(1, 2, 3, 4, 5, 6, 7, 8, ...)",
+    "local a" .. (", a"):rep(150) .. " f(...)",
     "local function g() pcall(g, unpack(list)) end g()",
   } do
     it("is an ordinary error: " .. step:sub(1, 50) .. " #slow", function()
