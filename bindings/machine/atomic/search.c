@@ -48,7 +48,6 @@ static bool find_plain (const struct pattern_search *search, size_t offset,
     return false;
   }
   match->whole = (struct pattern_span){ start, start + size };
-  match->count = 0;
   return true;
 }
 
@@ -60,6 +59,7 @@ static int search_once (lua_State *L, bool is_find) {
   uint64_t steps = 0;
   int results = 1;
   bool is_found;
+  match.count = 0;
   machine_pattern_read (L, &search);
   position = luaL_optinteger (L, 3, 0);
   offset = offset_of (&search, position);

@@ -85,8 +85,8 @@ describe("an atomic machine", function()
   end)
 
   it("that has halted can be opened with other code", function()
-    local path = workshop.write(workshop.around("string.rep('x', 2e7)",
-      ATOMIC .. "atomic.limit(9)"))
+    local path = workshop.write(workshop.around("return s" .. (" .. s"):rep(19),
+      ATOMIC .. "atomic.limit(9) local s = ('x'):rep(1e6)"))
     finally(function() os.remove(path) end)
     local machine = assert(core.machine_open { machine = path, memory = 16e6 })
     assert.is_nil(machine:apply { { command = 1 } })
