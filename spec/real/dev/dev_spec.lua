@@ -117,7 +117,8 @@ describe("luaraft dev #long", function ()
 
   it("names the line of an endless loop, and the way out", function ()
     add "function Seats.command:spin() while true do end end"
-    Runner.edit(seats, 'require "raft.atomic"', "") -- it would end the loop
+    Runner.edit(seats, 'require "raft.atomic"', -- it would end the loop
+      "{ limit_strings = function() end }")
     local dev = start { "--keep", "data" }
     dev:type "book A3 ann"
     dev.child:write "spin\n"
