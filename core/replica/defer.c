@@ -1,28 +1,52 @@
 /* SPDX-License-Identifier: MIT
 **
 ** defer.c - leaves the leadership to a member with a sound state, when
-** machine/standing.c says so. */
+** machine/standing.c says so.
+**
+** Rule: a leader that must leave refuses all calls, and tries the sound voters
+**       in turn. They may all be unable to win, so it serves again after
+**       TRANSFERS_MAX attempts. It then makes one attempt every RETRY_US. */
 
 #include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/requests/requests.h"
 #include "replica/top.h"
 
-/* A transfer that has failed is repeated at once, because this leader refuses
-** all calls anyway. */
+#define TRANSFERS_MAX 10
+#define RETRY_US (30 * RAFT_SECOND)
+
+/* Counts attempts, since a transfer succeeds as soon as this member steps down.
+** The successor can still lose its election. */
 static bool maybe_transfer (struct replica *replica) {
   struct raft_status raft;
   struct raft_detail why;
+  raft_id successor;
   raft_get_status (replica->raft, &raft);
-  return raft.transferee == RAFT_ID_NONE
-         && replica_transfer (replica, replica_standing_successor (replica),
-                              &why) == RAFT_OK;
+  if (raft.transferee != RAFT_ID_NONE) {
+    return false;
+  }
+  successor = replica_standing_successor (replica, replica->handovers);
+  replica->handovers++;
+  replica->handover_at = replica->now;
+  return replica_transfer (replica, successor, &why) == RAFT_OK;
+}
+
+static enum raft_deference wanted_deference (const struct replica *replica) {
+  if (replica->role == RAFT_LEADER && replica->handovers >= TRANSFERS_MAX
+      && replica->now < replica->handover_at + RETRY_US) {
+    return RAFT_DEFERS_NOT;
+  }
+  return replica_standing_deference (replica);
 }
 
 bool replica_process_deference (struct replica *replica) {
-  enum raft_deference wanted = replica_standing_deference (replica);
+  enum raft_deference wanted = wanted_deference (replica);
   bool must_leave
     = wanted == RAFT_DEFERS_WHOLLY && replica->role == RAFT_LEADER;
+  if (replica->handovers > 0
+      && replica_standing_is_sound (replica, replica->leader)) {
+    replica->handovers = 0;
+  }
   if (wanted != replica->deference) {
     struct raft_event event
       = { .kind = RAFT_EVENT_DEFER, .as.deference = wanted };

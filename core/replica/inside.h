@@ -81,6 +81,8 @@ struct replica {
   raft_id leader;
   raft_index commit;
   enum raft_deference deference; /* as the engine knows it */
+  uint32_t handovers;            /* defer.c's attempts since a sound leader */
+  raft_time handover_at;         /* the time of the latest one */
   struct raft_entry *entries;    /* scratch array, see replica_entries */
   size_t entry_capacity;
   uint64_t entry_seed;           /* 0, or see replica_seed_entries */

@@ -73,7 +73,7 @@ static bool is_unfit (const struct raft_status *raft, raft_id id) {
   return false;
 }
 
-static bool is_sound_peer (const struct replica *replica, raft_id id) {
+bool replica_standing_is_sound (const struct replica *replica, raft_id id) {
   const struct replica_peer *peer = replica_peer_of (replica, id);
   return peer != NULL && peer->link == LINK_UP
          && peer->standing.kind == STANDING_SOUND;
@@ -83,18 +83,19 @@ static bool has_sound_majority (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
   uint32_t count = replica_standing_may_vote (replica);
   for (uint32_t i = 0; i < voters->count; i++) {
-    count += is_sound_peer (replica, voters->ids[i]);
+    count += replica_standing_is_sound (replica, voters->ids[i]);
   }
   return count > voters->count / 2;
 }
 
-raft_id replica_standing_successor (const struct replica *replica) {
+raft_id replica_standing_successor (const struct replica *replica,
+                                    uint32_t turn) {
   const struct raft_id_set *voters = replica_voters (replica);
   struct raft_status raft;
   raft_get_status (replica->raft, &raft);
   for (uint32_t i = 0; i < voters->count; i++) {
-    raft_id id = voters->ids[i];
-    if (is_sound_peer (replica, id) && !is_unfit (&raft, id)) {
+    raft_id id = voters->ids[(turn + i) % voters->count];
+    if (replica_standing_is_sound (replica, id) && !is_unfit (&raft, id)) {
       return id;
     }
   }
@@ -104,7 +105,7 @@ raft_id replica_standing_successor (const struct replica *replica) {
 enum raft_deference replica_standing_deference (const struct replica *replica) {
   bool differs = replica->machine->standing.differs_from != 0;
   if ((!differs && !is_replaying (replica)) || !has_feature (replica)
-      || replica_standing_successor (replica) == RAFT_ID_NONE) {
+      || replica_standing_successor (replica, 0) == RAFT_ID_NONE) {
     return RAFT_DEFERS_NOT;
   }
   return differs ? RAFT_DEFERS_WHOLLY : RAFT_DEFERS_ELECTION;

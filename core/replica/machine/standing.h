@@ -54,8 +54,11 @@ struct wire_standing replica_standing (const struct replica *replica);
 bool replica_standing_may_vote (const struct replica *replica);
 /* Returns how far this member must leave the leadership to others. */
 enum raft_deference replica_standing_deference (const struct replica *replica);
-/* Returns a voter with a sound state that can lead, or 0. */
-raft_id replica_standing_successor (const struct replica *replica);
+/* Returns whether another member is connected, and has a sound state. */
+bool replica_standing_is_sound (const struct replica *replica, raft_id id);
+/* Returns a sound voter that can lead, or 0. 'turn' rotates through them. */
+raft_id replica_standing_successor (const struct replica *replica,
+                                    uint32_t turn);
 void replica_standing_map (const struct replica *replica,
                            struct status_map *map);
 

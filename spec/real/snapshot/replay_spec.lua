@@ -120,6 +120,32 @@ describe("real: a replay", function ()
     end)
   end
 
+  it("raises no alarm with the record of a copy's other history", function ()
+    local function run(method, times)
+      start()
+      local client = cluster:client()
+      for _ = 1, times do
+        assert(client:propose { method, "a", 1 })
+      end
+      client:close()
+      assert.is_nil(cluster:status(1).replay_differs_from)
+      stop()
+    end
+    new(1)
+    cluster.member.machine = "raft.kv"
+    run("set", 1)
+    sh("cp -a %s %s.one; cp -a %s %s.two", dir, dir, dir, dir)
+    run("add", 20)
+    sh("mv %s %s.old; mv %s.one %s", dir, dir, dir, dir)
+    sh("cp %s.old/results %s", dir, dir) -- its entry is beyond the log
+    run("set", 40)
+    sh("rm -r %s; mv %s.two %s", dir, dir, dir)
+    run("set", 1)
+    run("set", 40)
+    sh("cp %s.old/results %s", dir, dir) -- its entry has another term
+    run("set", 1)
+  end)
+
   it("is checked against the record of version 1.2.0", function ()
     new(1)
     sh("rm %s/*; tar xzf %s -C %s", dir, SAMPLE, dir)

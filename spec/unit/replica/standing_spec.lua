@@ -10,7 +10,11 @@ local PROBE, STANDING = 64, 2048
 local NEVER = 1000 -- a hash_interval that these specs do not reach
 
 describe("replica: the standing of a member", function ()
-  local made, leader, second, third, last
+  local made, leader, second, third, last, count
+
+  before_each(function ()
+    count = 3
+  end)
 
   local function page(id)
     return harness.client(made, id):ask("status", {}).result
@@ -27,17 +31,17 @@ describe("replica: the standing of a member", function ()
   end
 
   local function start(hash_interval, limits, features)
-    made = probe.cluster { members = 3, hash_interval = hash_interval,
+    made = probe.cluster { members = count, hash_interval = hash_interval,
       limits = limits }
     assert(made:init())
-    for id = 1, 3 do
+    for id = 1, count do
       made:set_version(id, 1, 1,
         (features or harness.FORMAT_2) + PROBE + STANDING)
       made:set_source(id, "one")
       made:start(id)
     end
     made:run(3e6)
-    leader = harness.leader(made, 3)
+    leader = harness.leader(made, count)
     second, third = leader % 3 + 1, (leader + 1) % 3 + 1
     harness.fill(made, leader, 10)
     made:run(1e6)
@@ -47,8 +51,8 @@ describe("replica: the standing of a member", function ()
   -- The harness does not measure new links, with which probes begin.
   local function run(us)
     made:run(1e4)
-    for id = 1, 3 do
-      for other = 1, 3 do
+    for id = 1, count do
+      for other = 1, count do
         if other ~= id and made:state(id) == "up" then
           made:round_trip(id, other, 100)
         end
@@ -105,6 +109,11 @@ describe("replica: the standing of a member", function ()
   it("raises no alarm if a database makes it skip entries", function ()
     start(4)
     made:keep_machine(second, true)
+    restart(0, second)
+    assert.equal("", critical(second))
+    harness.fill(made, leader, 2)
+    run()
+    made:keep_machine(second, false)
     restart(0, second)
     assert.equal("", critical(second))
   end)
@@ -188,6 +197,96 @@ describe("replica: the standing of a member", function ()
     made:hold_disk(third, false)
     run()
     assert.equal(third, harness.leader(made, 3))
+  end)
+
+  describe("with a sound voter that cannot win", function ()
+    -- Cuts or restores the links of a member, except that to the leader.
+    local function cut(member, is_cut)
+      for id = 1, 5 do
+        if id ~= member and id ~= leader and member ~= leader then
+          made:cut(member, id, is_cut)
+        end
+      end
+    end
+
+    local function serves()
+      local answer = harness.client(made, leader):apply "x"
+      return answer ~= nil and answer.result ~= nil
+    end
+
+    -- Of the running members, only 1 is sound. Only the leader can win.
+    before_each(function ()
+      count = 5
+      start(NEVER)
+      restart(1, 3, 4, 5)
+      made:kill(1)
+      made:kill(2)
+      run(5e6)
+      leader = harness.leader(made, 5)
+      for id = 1, 5 do
+        cut(id, true)
+      end
+      restart(0, 1)
+    end)
+
+    it("serves, and tries again later", function ()
+      assert.is_false(serves())
+      made:run(15e6)
+      assert.is_true(serves())
+      cut(1, false)
+      made:run(35e6)
+      assert.equal(1, harness.leader(made, 5))
+      made:kill(1)
+      cut(1, true)
+      run(5e6)
+      restart(0, 1)
+      assert.is_false(serves()) -- it has all its attempts again
+    end)
+  end)
+
+  local function rebuild_differently(id)
+    made:skew(id, last)
+    harness.client(made, id, 2):query("runaway", "stale")
+  end
+
+  it("is found by a rebuild", function ()
+    start(NEVER)
+    rebuild_differently(leader)
+    run()
+    assert.equal("replay_differs", critical(leader))
+    assert.not_equal(leader, harness.leader(made, 3))
+  end)
+
+  it("tries the next sound voter if one does not catch up", function ()
+    start(NEVER, { sync_stall_us = 60e6 })
+    made:hold_disk(math.min(second, third), true)
+    harness.fill(made, leader, 1)
+    rebuild_differently(leader)
+    run()
+    assert.equal(math.max(second, third), harness.leader(made, 3))
+  end)
+
+  it("serves at once if the only sound voter has stalled", function ()
+    start(NEVER)
+    restart(1, second)
+    made:hold_disk(third, true)
+    harness.fill(made, leader, 1)
+    run(20e6)
+    rebuild_differently(leader)
+    assert.truthy(harness.client(made, leader):apply "x".result)
+  end)
+
+  it("is no longer reported once the member is removed", function ()
+    start(4)
+    restart(1, third)
+    made:kill(third)
+    assert.equal("peer_differs", critical(second))
+    harness.client(made, leader, 2):order("set_members",
+      { { voters = { leader, second } } })
+    run()
+    assert.equal("", critical(leader) .. critical(second))
+    restart(0, leader, second)
+    assert.equal("", critical(leader) .. critical(second))
   end)
 
   it("is passed on by a snapshot", function ()
