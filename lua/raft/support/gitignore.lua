@@ -48,7 +48,7 @@ end
 ---@param dir string
 function gitignore.hide_member(dir)
   if is_in_repository(dir) then
-    gitignore.offer(dir, gitignore.DATA .. "/lock\n/.gitignore\n")
+    gitignore.offer(dir, gitignore.DATA .. "/lock\n/results\n/.gitignore\n")
   end
 end
 
