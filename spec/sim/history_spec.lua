@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members that keep a third snapshot and its log, under faults. The profiles
+-- Members that keep a third snapshot and its log, under faults. These profiles
 -- lack that option, because recorded runs depend on each removal of a file.
 
 local helper = require "spec.support.helper"

@@ -373,12 +373,13 @@ profiles.format_switch = changing { older = 2 + 4, spares = 2, change = 2,
   crash = 6, kill = 3, set_back = 1, rot = 1, disk_failure = 1 }
 
 --- Every fault, among members that tell each other whether they have checked
---- their replays.
+--- their replays, and that keep their history.
 profiles.replays = {}
 for name, value in pairs(profiles.everything) do
   profiles.replays[name] = value
 end
 profiles.replays.features = 2048 -- STANDING in core/wire/version.h
+profiles.replays.keeps_history = 1
 
 for _, profile in pairs(profiles) do
   profile.settings = settings.REAL
