@@ -3,6 +3,7 @@
 -- invariants.lua - calls the invariants of a service, for luaraft state
 -- --check. Like look.lua, this runs in the machine's own Lua state.
 
+local complaint = require "raft.machine.complaint"
 local error_text = require "raft.machine.error_text"
 
 local invariants = {}
@@ -22,20 +23,16 @@ local function all_of(instance)
   return library.invariants_of(getmetatable(instance))
 end
 
--- Takes the results of pcall. The rule is that of machine/watch/invariants.lua.
-local function complaint(ok, ...)
-  local first, message = ...
+local function text_of(value)
+  return error_text.text(value, tostring)
+end
+
+-- Takes the results of pcall.
+local function judge(ok, ...)
   if not ok then
-    return error_text.text(first, tostring)
-  elseif select("#", ...) == 0 or first == true then
-    return nil
-  elseif first then
-    return "expected true or no result, got "
-      .. error_text.text(first, tostring)
-  elseif message ~= nil then
-    return error_text.text(message, tostring)
+    return text_of(...)
   end
-  return "it returned " .. tostring(first)
+  return complaint.of(text_of, text_of, select("#", ...), ...)
 end
 
 --- Returns the name, file and line of each invariant.
@@ -62,9 +59,9 @@ function invariants.check(instance, number, time_us)
   library.running.begin()
   library.running.time, library.running.is_reading = time_us, true
   if library.call_invariant then -- the library of an old version lacks it
-    return complaint(pcall(library.call_invariant, instance, check))
+    return judge(pcall(library.call_invariant, instance, check))
   end
-  return complaint(pcall(check, instance))
+  return judge(pcall(check, instance))
 end
 
 return invariants

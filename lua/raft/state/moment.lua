@@ -66,8 +66,8 @@ function moment.read(value, least)
      and value <= quantity.MAX then
     return { index = math.floor(value) }
   end
-  return messages.expected(('an index from %d, or a time such as "1h ago" or'
-    .. ' "2031-05-17T09:30:00Z"'):format(least), value)
+  return messages.expected(('an index from %d, or a time such as "5min ago",'
+    .. ' "1h ago" or "2031-05-17T09:30:00Z"'):format(least), value)
 end
 
 return moment

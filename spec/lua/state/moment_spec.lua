@@ -25,5 +25,6 @@ describe("state: a moment", function ()
       assert.matches("^expected an index from 1, or a time",
         (select(2, moment.read(value, 1))))
     end
+    assert.matches('"5min ago"', (select(2, moment.read("5m ago", 1))))
   end)
 end)

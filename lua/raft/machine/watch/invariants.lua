@@ -2,10 +2,8 @@
 --
 -- invariants.lua - checks the invariants of a service (service/invariants.lua)
 -- after each entry, restore and upgrade. A broken one fails the run.
---
--- An invariant holds if it returns true or nothing. Any other result is more
--- likely a mistake than a yes: a message, a count, or nil from a typo.
 
+local complaint = require "raft.machine.complaint"
 local Survey = require "raft.machine.watch.survey"
 
 local invariants = {}
@@ -73,16 +71,13 @@ local function check(watcher, invariant, instance, styles)
       report(watcher, invariant, "is broken", host.error_text(first),
         host.origin(first).traceback)
     end
-  elseif count == 0 or first == true then
-    check_style(watcher, invariant, styles, count)
-  elseif not first and message ~= nil then
-    report(watcher, invariant, "is broken", host.error_text(message))
-  elseif not first then
-    report(watcher, invariant, "is broken",
-      "it returned " .. watcher.show(first))
+    return
+  end
+  local why = complaint.of(watcher.show, host.error_text, count, first, message)
+  if why then
+    report(watcher, invariant, "is broken", why)
   else
-    report(watcher, invariant, "is broken",
-      "expected true or no result, got " .. watcher.show(first))
+    check_style(watcher, invariant, styles, count)
   end
 end
 
