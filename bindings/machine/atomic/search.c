@@ -111,6 +111,8 @@ static int next_match (lua_State *L) {
   if (machine_pattern_next (L, search, &match)) {
     results = match.count > 0 ? match.count : 1;
     (void)machine_pattern_push (L, search, &match, results);
+  } else {
+    search->from = search->end + 1; /* a further call searches nothing */
   }
   return results;
 }

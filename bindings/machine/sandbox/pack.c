@@ -68,9 +68,9 @@ static double fix_format (lua_State *L, struct lua_machine *self) {
   return sum + number;
 }
 
-static double string_bytes (lua_State *L) {
+static double string_bytes (lua_State *L, int first) {
   double bytes = 0;
-  for (int at = lua_gettop (L); at > 0; at--) {
+  for (int at = lua_gettop (L); at >= first; at--) {
     if (lua_type (L, at) == LUA_TSTRING) {
       bytes += (double)lua_rawlen (L, at);
     }
@@ -80,11 +80,15 @@ static double string_bytes (lua_State *L) {
 
 static int pack_pack (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, MACHINE);
-  double bytes = fix_format (L, self);
-  bytes += string_bytes (L);
+  double sizes = fix_format (L, self), strings = string_bytes (L, 2);
+  double bytes = sizes + strings + (double)lua_rawlen (L, 1);
   if (bytes > PACKED_MAX) {
     return luaL_error (L, "resulting string too large");
   }
+  /* Their sum would count a string of a fixed size twice. */
+  machine_steps_admit (L, &self->steps,
+                       (uint64_t)(sizes > strings ? sizes : strings),
+                       STEP_SCANNED_BYTES);
   machine_steps_take (L, &self->steps, (uint64_t)bytes / STEP_SCANNED_BYTES);
   for (int at = lua_gettop (L); at > 1; at--) {
     if (lua_type (L, at) == LUA_TNUMBER && isnan (lua_tonumber (L, at))) {
@@ -92,7 +96,9 @@ static int pack_pack (lua_State *L) {
       lua_replace (L, at);
     }
   }
-  return machine_sandbox_call (L, self, ORIGINAL, 1, "pack");
+  (void)machine_sandbox_call (L, self, ORIGINAL, 1, "pack");
+  machine_steps_admit_long (L, &self->steps, lua_rawlen (L, -1), 0);
+  return 1;
 }
 
 static int pack_size (lua_State *L) {
@@ -105,10 +111,12 @@ static int pack_unpack (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, MACHINE);
   int count;
   (void)fix_format (L, self);
+  /* The format has at least one byte for each result. */
+  machine_steps_check_results (L, &self->steps, (int)lua_rawlen (L, 1));
   count = machine_sandbox_call (L, self, ORIGINAL, 1, "unpack");
   luaL_checkstack (L, LUA_MINSTACK, "too many results");
   machine_steps_take (L, &self->steps,
-                      (uint64_t)string_bytes (L) / STEP_COPIED_BYTES);
+                      (uint64_t)string_bytes (L, 1) / STEP_COPIED_BYTES);
   return count;
 }
 

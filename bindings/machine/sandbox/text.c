@@ -230,8 +230,11 @@ static int text_rep (lua_State *L) {
   } else if (size + separator == 0 && lua_tointeger (L, 2) > 0) {
     /* Lua goes through all the rounds, even for an empty result. */
     take_text_steps (L, (uint64_t)lua_tointeger (L, 2) / STEP_SCANNED_BYTES);
-  } else if (size > 0 && count > 1) {
-    admit_text (L, (uint64_t)count * size);
+  } else if (size + separator > 0 && count > 1) {
+#if LUA_VERSION_NUM == 501 && !defined LUA_JITLIBNAME
+    separator = 0; /* its rep has none */
+#endif
+    admit_text (L, (uint64_t)count * (size + separator) - separator);
   }
   return call_original (L, "rep");
 }
@@ -244,14 +247,8 @@ static size_t add_element (lua_State *L, luaL_Buffer *buffer, lua_Integer at) {
   size_t size = 0;
   int type = lua_type (L, -1);
   if (type == LUA_TSTRING) {
-#if LUA_VERSION_NUM >= 503 /* faster than asking for the size */
-    size_t before = buffer->n;
-    luaL_addvalue (buffer);
-    size = buffer->n - before;
-#else
     size = lua_rawlen (L, -1);
     luaL_addvalue (buffer);
-#endif
   } else if (type == LUA_TNUMBER) {
     const char *text = number_text (L, -1, room);
     lua_pop (L, 1);

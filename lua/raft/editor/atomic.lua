@@ -18,8 +18,8 @@ local atomic = {}
 function atomic.limit(steps) end
 
 --- At the top of a file, limits the results of `string.gsub`, `string.format`,
---- `string.rep` and `table.concat` in handlers. A longer one is the error
---- `resulting string too large`. It needs revision 6 of the sandbox.
+--- `string.pack`, `string.rep` and `table.concat` in handlers. A longer one is
+--- the error `resulting string too large`. It needs revision 6 of the sandbox.
 ---@param bytes integer? from 1 MiB to 64 MiB; default 64 MiB
 function atomic.limit_strings(bytes) end
 

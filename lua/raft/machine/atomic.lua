@@ -61,6 +61,14 @@ local function replace_functions(made, in_c)
   end
 end
 
+local function replace_warn(globals, in_c)
+  local warn = globals.warn
+  function globals.warn(...)
+    in_c.check_varargs(1) -- print checks the further copies
+    return warn(...)
+  end
+end
+
 local function replace_patterns(made, in_c)
   in_c.set_patterns(made.content[made.globals.string], string.gsub, {
     has_g = string.find("!", "%g") ~= nil,
@@ -228,6 +236,7 @@ function atomic.install(loader)
   replace_functions(made, in_c)
   if loader.host.semantics >= 6 then
     replace_patterns(made, in_c)
+    replace_warn(made.globals, in_c)
     in_c.limit_sizes()
   end
   replace_coroutines(made.content[made.globals.coroutine], in_c)

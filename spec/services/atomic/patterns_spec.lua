@@ -197,6 +197,10 @@ describe("a pattern under raft.atomic", function()
     end)
   end
 
+  it("takes no more steps once gmatch has ended", function()
+    assert.equal("fits", run "local f = s:gmatch 'x' for _ = 1, 99 do f() end")
+  end)
+
   it("fits if it trims as the manual says", function()
     assert.equal("fits", run "s:match('^.*%S', s:find '%S' or 1)")
   end)

@@ -6,6 +6,7 @@ local Rig = require "spec.services.rig"
 local workshop = require "spec.support.workshop"
 
 local IS_LUAJIT = rawget(_G, "jit") ~= nil
+local HAS_PACK = _VERSION ~= "Lua 5.1"
 local TOP = [[
 local atomic = require "raft.atomic"
 local function list_of(count, value)
@@ -69,6 +70,31 @@ describe("atomic.limit_strings", function()
     end)
   end
 
+  if HAS_PACK or IS_LUAJIT then
+    it("counts the separator of rep before it builds", function()
+      for _, body in ipairs { "(''):rep(1000, s)", "('x'):rep(1000, s)" } do
+        assert.matches("too large$", outcome("return " .. body,
+          "atomic.limit_strings(2 ^ 20)", { memory = 12e6 }))
+      end
+      assert.equal(2 ^ 21, outcome("return #(''):rep(2, ('x'):rep(2 ^ 21))",
+        "atomic.limit_strings(2 ^ 21)"))
+    end)
+  end
+
+  if HAS_PACK then
+    it("holds for string.pack", function()
+      local function packed(arguments)
+        return outcome("return #string.pack(" .. arguments .. ")",
+          "atomic.limit_strings(2e6)", { memory = 12e6 })
+      end
+      assert.equal(2e6, packed "'c2000000', s:rep(40)")
+      assert.matches("too large$", packed "'z', s:rep(40)")
+      assert.matches("too large$", packed "'c50000000', ''")
+      assert.matches("too large$",
+        packed "('z'):rep(999), unpack(list_of(999, s))")
+    end)
+  end
+
   it("allows 64 MiB by default, and is opt-in #slow", function()
     local body = "return #s:sub(1, %d):gsub('0', s:sub(1, 8192))"
     local top = "atomic.limit_strings()"
@@ -112,6 +138,23 @@ describe("a recursion over '...'", function()
         assert.truthy(message:find "^too many" or message:find "^more than"
           or message:find "too many results to unpack$", message)
       end
+    end)
+  end
+
+  if HAS_PACK then
+    it("leaves room for warn", function()
+      assert.matches("^too many values", outcome(
+        "local function f(...) warn(...) end f(unpack(list))",
+        "local list = list_of(400000, 1)"))
+    end)
+
+    it("leaves room for the results of string.unpack", function()
+      assert.matches("^too many values", outcome [[
+        local function f(n, ...)
+          if n > 0 then f(n - 1, ...) end
+          string.unpack(("b"):rep(99000), s .. s)
+        end
+        f(91, s:byte(1, 10000))]])
     end)
   end
 
