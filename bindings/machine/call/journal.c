@@ -12,10 +12,11 @@
 /* A longer list is replaced after use, to free its memory. */
 #define JOURNAL_KEPT_VALUES 1024
 #define NEWINDEX_CHAIN_MAX 2000 /* no Lua follows a longer chain */
-/* By how much the memory grows before the journal is pruned. The second keeps
+/* By how much the memory grows before the journal is pruned. The last two keep
 ** the time for pruning proportional to that for allocating. */
 #define PRUNE_BYTES (1024 * 1024)
 #define PRUNE_BYTES_PER_VALUE 128
+#define PRUNE_BYTES_PER_MOVE 8
 
 void machine_journal_new (lua_State *L, struct machine_journal *journal) {
   lua_createtable (L, JOURNAL_KEPT_VALUES, 0);
@@ -28,6 +29,7 @@ int machine_journal_enter (struct lua_machine *self) {
   struct machine_journal *journal = &self->journal;
   int outer = journal->floor;
   if (journal->units++ == 0) {
+    journal->moved = 0;
     journal->least_bytes = self->bytes;
   }
   journal->floor = journal->size;
@@ -73,7 +75,8 @@ void machine_journal_pop (lua_State *L, struct machine_journal *journal) {
 static void maybe_prune (lua_State *L, struct lua_machine *self) {
   struct machine_journal *journal = &self->journal;
   uint64_t due = journal->least_bytes + PRUNE_BYTES
-                 + PRUNE_BYTES_PER_VALUE * (uint64_t)journal->size;
+                 + PRUNE_BYTES_PER_VALUE * (uint64_t)journal->size
+                 + PRUNE_BYTES_PER_MOVE * journal->moved;
   if (self->bytes < journal->least_bytes) {
     journal->least_bytes = self->bytes;
   } else if (self->bytes > due && lua_checkstack (L, LUA_MINSTACK)) {

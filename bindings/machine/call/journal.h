@@ -36,6 +36,7 @@ struct machine_journal {
   /* The machine's lowest memory use since the latest pruning, or since the
   ** outermost unit began. */
   uint64_t least_bytes;
+  uint64_t moved; /* elements whose shifts the latest pruning has followed */
   int list;  /* its key in the registry */
 };
 

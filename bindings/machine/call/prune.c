@@ -13,7 +13,7 @@
 #define WEAK_LIST 0 /* its key in the journal's list */
 #define SMALL_BYTES 40
 
-/* All but 'size' are stack indexes. */
+/* All but the last two are stack indexes. */
 struct pruning {
   int list, weak;
   /* For a table with a large old value: the set of its keys that an earlier
@@ -21,6 +21,7 @@ struct pruning {
   int seen;
   int first, second, third; /* the current record */
   int size;                 /* values before that record */
+  uint64_t *moved;          /* that of the journal */
 };
 
 static int number_of (int size) {
@@ -100,7 +101,8 @@ static void prune_field (lua_State *L, const struct pruning *self) {
     return;
   }
   lua_pushvalue (L, self->second);
-  if (!binding_raw_get (L, keys)) {
+  lua_rawget (L, keys);
+  if (!lua_toboolean (L, -1)) {
     lua_pushvalue (L, self->second);
     lua_pushboolean (L, true);
     lua_rawset (L, keys);
@@ -117,9 +119,12 @@ static void prune_shift (lua_State *L, const struct pruning *self) {
   int last = (int)lua_tointeger (L, self->second), step = first < last ? 1 : -1;
   weaken (L, self, self->third);
   if (push_seen (L, self, self->third)) {
+    *self->moved += (uint64_t)((last - first) * step);
     for (int at = last; at != first; at -= step) {
       lua_rawgeti (L, -1, at - step);
-      lua_rawseti (L, -2, at);
+      lua_pushboolean (L, lua_toboolean (L, -1)); /* nil causes rehashes */
+      lua_rawseti (L, -3, at);
+      lua_pop (L, 1);
     }
     lua_pushboolean (L, true);
     lua_rawseti (L, -2, first);
@@ -168,11 +173,11 @@ static void visit_records (lua_State *L, const struct machine_journal *journal,
   }
 }
 
-void machine_prune_journal (lua_State *L,
-                            const struct machine_journal *journal) {
+void machine_prune_journal (lua_State *L, struct machine_journal *journal) {
   int top = lua_gettop (L);
   struct pruning self = { top + 1, top + 2, top + 3, top + 4, top + 5, top + 6,
-                          0 };
+                          0, &journal->moved };
+  journal->moved = 0;
   lua_rawgeti (L, LUA_REGISTRYINDEX, journal->list);
   lua_rawgeti (L, self.list, WEAK_LIST);
   if (lua_isnil (L, self.weak)) {

@@ -201,6 +201,18 @@ describe("a pattern under raft.atomic", function()
     assert.equal("fits", run "local f = s:gmatch 'x' for _ = 1, 99 do f() end")
   end)
 
+  it("pays once for a gsub that it measures first", function()
+    local rig = Rig.new [[local atomic = require "raft.atomic"
+      local s, long = "y" .. ("x"):rep(999), ("z"):rep(2 ^ 21)
+      function S.command:steps(is_long)
+        local before = atomic.steps()
+        s:gsub("x*y", is_long and long or "")
+        return atomic.steps() - before
+      end]]
+    assert.equal(2 ^ 21 / 64, rig:run("steps", true) - rig:run("steps", false))
+    rig.machine:close()
+  end)
+
   it("fits if it trims as the manual says", function()
     assert.equal("fits", run "s:match('^.*%S', s:find '%S' or 1)")
   end)

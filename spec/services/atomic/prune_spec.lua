@@ -37,10 +37,11 @@ describe("a command of raft.atomic needs little memory for", function()
     "pcall(function() up = text end)", "local row = {} row.text = text",
     "local row = { text } table.insert(row, 1, i) setmetatable(row, {})",
     "table.insert(list, text) table.remove(list, 1)",
+    "atomic._call('write', type, type, 1) t.text = text",
   } do
     it(write, function()
-      local rig = open("for i = 1, 800 do local text = LONG .. i " .. write
-        .. " end error('end', 0)", { memory = 20e6 })
+      local rig = open("for i = 1, 1600 do local text = LONG .. i " .. write
+        .. " end error('end', 0)", { memory = 40e6 })
       local before = assert(rig:run "state")
       assert.same({ nil, "end" }, { rig:run() })
       assert.equal(before, rig:run "state")
@@ -92,6 +93,26 @@ describe("a pruned journal", function()
     local rig = open [[for i = 1, 100 do up = LONG .. i t.text = up end
       return { atomic.steps(), #up, #t.text }]]
     assert.same({ 1 + 100 * (1 + 781 + 16) + 7, 50003, 50003 }, rig:run())
+    rig.machine:close()
+  end)
+
+  -- Pruning follows the shifts of a list only if its elements are large.
+  it("does not repeat a long queue's shifts for each megabyte #slow", function()
+    local rig = open [[if command[1] then
+        for i = 1, 3000 do list[i] = command[1] end
+        return true
+      end
+      while table.remove(list, 1) do end
+      for i = 1, 300 do t.text = HUGE .. i end
+      return true]]
+    local function seconds(element)
+      assert(rig:run(element))
+      local start = os.clock()
+      assert(rig:run())
+      return os.clock() - start
+    end
+    local small, large = seconds "x", seconds(("x"):rep(50))
+    assert.is_true(large < 8 * small)
     rig.machine:close()
   end)
 
