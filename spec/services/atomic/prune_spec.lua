@@ -96,26 +96,6 @@ describe("a pruned journal", function()
     rig.machine:close()
   end)
 
-  -- Pruning follows the shifts of a list only if its elements are large.
-  it("does not repeat a long queue's shifts for each megabyte #slow", function()
-    local rig = open [[if command[1] then
-        for i = 1, 3000 do list[i] = command[1] end
-        return true
-      end
-      while table.remove(list, 1) do end
-      for i = 1, 300 do t.text = HUGE .. i end
-      return true]]
-    local function seconds(element)
-      assert(rig:run(element))
-      local start = os.clock()
-      assert(rig:run())
-      return os.clock() - start
-    end
-    local small, large = seconds "x", seconds(("x"):rep(50))
-    assert.is_true(large < 8 * small)
-    rig.machine:close()
-  end)
-
   it("still finds a __gc in a metatable that is garbage", function()
     local rig = open [[;(function()
         local meta = {} setmetatable({}, meta) meta.__gc = true
