@@ -37,10 +37,11 @@ describe("a command of raft.atomic needs little memory for", function()
     "pcall(function() up = text end)", "local row = {} row.text = text",
     "local row = { text } table.insert(row, 1, i) setmetatable(row, {})",
     "table.insert(list, text) table.remove(list, 1)",
+    "atomic._call('write', type, type, 1) t.text = text",
   } do
     it(write, function()
-      local rig = open("for i = 1, 800 do local text = LONG .. i " .. write
-        .. " end error('end', 0)", { memory = 20e6 })
+      local rig = open("for i = 1, 1600 do local text = LONG .. i " .. write
+        .. " end error('end', 0)", { memory = 40e6 })
       local before = assert(rig:run "state")
       assert.same({ nil, "end" }, { rig:run() })
       assert.equal(before, rig:run "state")
