@@ -58,6 +58,12 @@ local function list_reads(syntax, writes)
       is_no_read[assignment.value] = true -- the watcher follows it there
     end
   end
+  for _, call in ipairs(syntax.calls) do
+    if call.base.name == "put" and read_path(call.base).name == "self"
+       and call.arguments[1] then
+      is_no_read[call.arguments[1]] = true -- and into a collection
+    end
+  end
   for _, node in ipairs(syntax.names) do
     if node.variable and not is_no_read[node] then
       reads[node.variable] = reads[node.variable] or {}
