@@ -67,6 +67,12 @@ describe("luaraft init and serve", function ()
       .. "/precious; echo")))
   end)
 
+  it("accept a directory in which only the file results is left", function ()
+    write("results", "")
+    assert.equal(0, (Cluster.sh(("%s init --id 1 --dir %s --members %s"):format(
+      Cluster.COMMAND, folder, members(7101)))))
+  end)
+
   it("refuse a directory that cannot be made", function ()
     write("file", "x")
     for _, name in ipairs { "/file", "/file/1" } do
