@@ -38,6 +38,8 @@ local CASES = {
     words = member("raft.services", "job") },
   { name = "template", unit = "a command of the template", size = 3200,
     words = member(SEATS, "book") },
+  { name = "records", unit = "a transaction of pgbench", size = 1600,
+    words = member("scripts/bench.d/lib/bank.lua", "pay") },
   { name = "scenario", unit = "a seed of everything.lua", size = 1,
     words = seeds "scripts/chaos/everything.lua" },
   { name = "sim", unit = "a seed of the template", size = 1,

@@ -16,9 +16,10 @@ local costs = require("lib.costs")
 local load = require("lib.load")
 local peers = require("lib.peers")
 local shell = require("raft.support.shell")
+local turns = require("lib.turns")
 
 local SECONDS, UNDER_WAY, CONTENDERS, WATCHERS = 2, 64, 50, 1000
-local ROUNDS, IDLE_ROUNDS = 3, 7
+local IDLE_ROUNDS = 7
 local IDLE_MACHINE = "scripts/bench.d/lib/timers.lua"
 local PER_CLIENT = 500 -- waiting calls; a connection may have 1,024 requests
 local PER_COMMAND = 1000 -- timers
@@ -77,28 +78,6 @@ local function event_ms(cluster)
   return load.percentile(times, 0.5)
 end
 
--- Prints the medians of two lists of figures, and that of their ratios.
-local function print_row(title, own, other)
-  local ratios = {}
-  for round = 1, #own do
-    ratios[round] = own[round] / other[round]
-  end
-  print(("%-48s%10.1f%10.1f%7.2f (%.2f to %.2f)"):format(title,
-    load.percentile(own, 0.5), load.percentile(other, 0.5),
-    load.percentile(ratios, 0.5), load.percentile(ratios, 0),
-    load.percentile(ratios, 1)))
-  io.flush()
-end
-
--- Runs two measurements in turns.
-local function compare(title, ours, theirs)
-  local own, other = {}, {}
-  for round = 1, ROUNDS do
-    own[round], other[round] = ours(), theirs()
-  end
-  print_row(title, own, other)
-end
-
 local function compare_with_etcd(cluster, client)
   local program = dir .. "/etcd_services"
   assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
@@ -111,13 +90,13 @@ local function compare_with_etcd(cluster, client)
   end
   etcd_load("propose", UNDER_WAY, 1) -- warms up
   load.run(client, "propose", UNDER_WAY, 1)
-  compare("puts per second, 64 under way; etcd",
+  turns.compare("puts per second, 64 under way; etcd",
     function() return load.run(client, "propose", UNDER_WAY, SECONDS).rate end,
     function() return etcd_load("propose", UNDER_WAY, SECONDS).rate end)
-  compare("hand-overs per second, 50 contenders; etcd",
+  turns.compare("hand-overs per second, 50 contenders; etcd",
     function() return hand_overs(client) end,
     function() return etcd("lock", CONTENDERS) end)
-  compare("ms until 1,000 watchers have an event; etcd",
+  turns.compare("ms until 1,000 watchers have an event; etcd",
     function() return event_ms(cluster) end,
     function() return etcd("watch", WATCHERS) end)
 end
@@ -130,7 +109,7 @@ local function rates()
   compare_with_etcd(cluster, client)
   for _, name in ipairs { "redis", "redis_pipelined" } do
     local redis = peers[name] { dir = dir, cluster = cluster }
-    compare("jobs per second, 64 under way; " .. name,
+    turns.compare("jobs per second, 64 under way; " .. name,
       function() return load.jobs(client, UNDER_WAY) end,
       function() return redis("jobs", UNDER_WAY, SECONDS).rate end)
   end
@@ -157,7 +136,7 @@ end
 -- measure(client) returns a rate and a count.
 local function compare_clusters(noun, clusters, measure)
   local by_clock, by_processor = { {}, {} }, { {}, {} }
-  for round = 0, ROUNDS do -- round 0 warms up
+  for round = 0, turns.ROUNDS do -- round 0 warms up
     for i, cluster in ipairs(clusters) do
       local client, before = cluster:client("60s"), load.processor_time(cluster)
       local rate, count = measure(client)
@@ -166,8 +145,9 @@ local function compare_clusters(noun, clusters, measure)
       client:close()
     end
   end
-  print_row(noun .. " per second, 64 under way", by_clock[1], by_clock[2])
-  print_row(noun .. " per second of the members' processor time",
+  turns.print_row(noun .. " per second, 64 under way", by_clock[1],
+    by_clock[2])
+  turns.print_row(noun .. " per second of the members' processor time",
     by_processor[1], by_processor[2])
 end
 

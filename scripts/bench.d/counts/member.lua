@@ -35,6 +35,14 @@ if job == "set" then
   end)
 elseif job == "book" then
   send(function(number) return { "book", "s" .. number, "n" .. number } end)
+elseif job == "pay" then
+  for name, last in pairs { accounts = 1000, tellers = 100, branches = 10 } do
+    assert(client:propose { "fill", name, 1, last })
+  end
+  send(function(number)
+    local at = number * STRIDE
+    return { "pay", at % 1000 + 1, at % 100 + 1, at % 10 + 1, at % 9999 - 5000 }
+  end)
 else
   send(function() return { "put", "mail", load.JOB } end)
   local taken = send(function() return { "take", "mail", "1h" } end)

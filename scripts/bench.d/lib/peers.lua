@@ -40,6 +40,8 @@ local function start(place, name, words)
     path, path))
 end
 
+peers.host_of, peers.start = host_of, start
+
 -- Reads "rate p50 p99" from the results of shell.finish.
 local function figures_of(_, text)
   local rate, p50, p99 = text:match("^(%S+) (%S+) (%S+)")

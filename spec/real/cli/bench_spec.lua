@@ -47,6 +47,14 @@ describe("scripts/bench counts #once #full", function ()
   end)
 end)
 
+describe("scripts/bench pgbench #once #full", function ()
+  it("prints both throughputs, and the version of PostgreSQL", function ()
+    local code, out = Cluster.sh "scripts/bench pgbench"
+    assert.equal(0, code, out)
+    assert.matches("PostgreSQL [%d.]+ +[1-9][%d.]+ +[1-9][%d.]+ ", out)
+  end)
+end)
+
 describe("scripts/bench search #once #full", function ()
   it("prints the calls per second of two services", function ()
     local code, out = Cluster.sh "scripts/bench search 100ms"
