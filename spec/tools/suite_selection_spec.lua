@@ -45,15 +45,34 @@ local function stages_by_file(level)
 end
 
 describe("the specs of scripts/test #once", function ()
-  it("are all files, each once on Lua 5.4, from the default on", function ()
+  it("are all files, each once on Lua 5.4, from --all on", function ()
     local _, listed = Cluster.sh "find spec -name '*_spec.lua'"
-    for _, level in ipairs { "default", "all", "full" } do
+    for _, level in ipairs { "all", "full" } do
       local found = stages_by_file(level)
       for path in listed:gmatch "[^\n]+" do
         local first = path:find "^spec/real/" and "real " or "5.4 "
         local names = " " .. assert(found[path], path)
         assert.equal(1, select(2, names:gsub(" " .. first, "")), path)
       end
+    end
+  end)
+
+  it("leave out only the slowest by default, and no directory", function ()
+    local slowest, is_run = selection.slowest(), {}
+    local found, quick = stages_by_file "default", stages_by_file "quick"
+    for _, path in ipairs(selection.files()) do
+      local directory = path:match "^(.*)/"
+      is_run[directory] = is_run[directory] or not slowest[path]
+      if slowest[path] then
+        assert.equal(quick[path], found[path], path)
+      else
+        assert.is_string(found[path], path)
+      end
+      slowest[path] = nil
+    end
+    assert.same({}, slowest)
+    for directory, has_file in pairs(is_run) do
+      assert.is_true(has_file, directory)
     end
   end)
 
@@ -182,8 +201,8 @@ describe("the stages of scripts/test #once", function ()
   end)
 
   it("have one build by default", function ()
-    assert.same({ 0, "setup build-gcc types specs-real specs-5.4 demo tidy"
-      .. " luacheck python javascript " }, { list "" })
+    assert.same({ 0, "setup build-gcc specs-real specs-5.4 demo tidy"
+      .. " luacheck " }, { list "" })
   end)
 
   it("install the packages of their level, or nothing", function ()

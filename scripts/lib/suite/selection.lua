@@ -87,6 +87,18 @@ function selection.is_real(path)
   return path:find "^spec/real/" ~= nil
 end
 
+--- Returns the set of the files that run only their quick specs below "all".
+---@return table<string, true>
+function selection.slowest()
+  local paths = {}
+  for line in io.lines "scripts/lib/suite/slowest.txt" do
+    if line:find "^spec/" then
+      paths[line] = true
+    end
+  end
+  return paths
+end
+
 --- Returns whether a tag occurs in a spec file.
 ---@param path string
 ---@param tag string without "#"

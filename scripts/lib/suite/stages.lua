@@ -21,7 +21,7 @@ local stages = {}
 ---@field budget { name: string, minutes: number }? shared by several stages
 
 --- The minutes that each level should take on two cores, without downloads.
-stages.GOALS = { quick = 1, default = 8, all = 20, full = 120 }
+stages.GOALS = { quick = 1, default = 8, all = 60, full = 120 }
 
 -- The minutes of processor time for each part of the level "full".
 local BUDGETS = {
@@ -182,11 +182,19 @@ local function add_specs(add, context)
     add("specs-5.4", specs(context, { only = is_not_real, rock = true }),
       { "rock-5.4" }, { "types" })
     return
-  elseif context.level == "default" then
-    add("specs-real", specs(context, { only = selection.is_real }),
+  end
+  local is_slowest = selection.slowest()
+  local usual = { specs_level = context.level, files = {} }
+  local brief = { specs_level = "quick", files = {} }
+  for _, path in ipairs(context.files) do
+    table.insert(is_slowest[path] and brief.files or usual.files, path)
+  end
+  if context.level == "default" then
+    add("specs-real", specs(usual, { only = selection.is_real }),
       { "build-gcc" })
   end
-  add("specs-5.4", specs(context, { only = is_not_real }), { "build-gcc" })
+  add("specs-5.4", joined(specs(usual, { only = is_not_real }),
+    specs(brief, {})), { "build-gcc" })
 end
 
 local function add_variants(add, context)
@@ -224,13 +232,13 @@ local function add_linters(add, context)
     add("tidy", job "scripts/tidy", { "build-gcc" })
   end
   add("luacheck", step "lint")
-  add("python", job "scripts/python")
   if context.level == "all" or context.level == "full" then
+    add("python", job "scripts/python")
+    add("javascript", job "scripts/javascript")
     add("go", job "scripts/golang", { "build-gcc" })
     add("cppcheck", job "scripts/lib/lint/cppcheck")
     add("actionlint", job("scripts/lib/lint/actionlint", context.no_setup))
   end
-  add("javascript", job "scripts/javascript")
 end
 
 -- ---- what the level "full" adds -------------------------------------------
@@ -337,12 +345,10 @@ function stages.of(level, may_install, files)
   if context.has_rocks then
     add("build-gcc", step "build_every_lua")
     add_builds(add, context)
-  else
-    add("build-gcc", step "build_lua_54")
-  end
-  if level ~= "quick" then
     -- It installs the language server, which editor_spec.lua needs too.
     add("types", job("scripts/types", context.no_setup))
+  else
+    add("build-gcc", step "build_lua_54")
   end
   add_specs(add, context)
   if level ~= "quick" then
