@@ -37,38 +37,36 @@ local SCRIPT = ([[
 \set d random(-5000, 5000)
 select pay(:a, :t, :b, :d)]]):format(ROWS.accounts, ROWS.tellers, ROWS.branches)
 
----@return string output of a command that must succeed
-local function run(...)
-  return (select(2, assert(shell.finish(...))))
-end
-
 assert(shell.run("scripts/setup bench >&2"))
 local dir = arg[1]
 local cluster = load.cluster { dir = dir,
   machine = "scripts/bench.d/lib/bank.lua" }
 local place, client = { dir = dir, cluster = cluster }, cluster:client("60s")
-local bin = run("ls -dv /usr/lib/postgresql/*/bin/ | tail -n 1")
+local _, bin = shell.finish("ls -dv /usr/lib/postgresql/*/bin/ | tail -n 1")
 local data = dir .. "/postgres/"
 local primary = { "-h", peers.host_of(place), "-p", PORT + 1, "-U", "postgres" }
 
 local function sql(text)
-  return run("%spsql -XqAt %s -c %s", bin, primary, text)
+  local _, rows = assert(shell.finish("%spsql -XqAt %s -c %s", bin, primary,
+    text))
+  return rows
 end
 
 local function start_postgres()
   local user = {}
-  run("mkdir -- %s", data)
-  if run("id -u") == "0" then -- PostgreSQL refuses to run as root
+  assert(shell.run("mkdir -- %s", data))
+  if shell.run("test $(id -u) = 0") then -- PostgreSQL refuses to run as root
     user = { "setpriv", "--reuid=postgres", "--regid=postgres",
       "--clear-groups" }
-    run("chmod o+x -- %s && chown postgres -- %s", dir, data)
+    assert(shell.run("chmod o+x -- %s && chown postgres -- %s", dir, data))
   end
   for id = 1, 3 do
     if id == 1 then
-      run("%s %sinitdb -A trust -U postgres %s", user, bin, data .. id)
+      assert(shell.finish("%s %sinitdb -A trust -U postgres %s", user, bin,
+        data .. id))
     else
-      run("%s %spg_basebackup %s -c fast -R -D %s", user, bin, primary,
-        data .. id)
+      assert(shell.finish("%s %spg_basebackup %s -c fast -R -D %s", user, bin,
+        primary, data .. id))
     end
     peers.start(place, "postgres" .. id, { user, bin .. "postgres", "-D",
       data .. id, "-h", peers.host_of(place), "-p", PORT + id, "-k", data,
@@ -81,7 +79,7 @@ local function start_postgres()
   end
   return function()
     for id = 1, 3 do
-      run("%s %spg_ctl -D %s -m immediate stop", user, bin, data .. id)
+      shell.finish("%s %spg_ctl -D %s -m immediate stop", user, bin, data .. id)
     end
   end
 end
@@ -98,8 +96,8 @@ local function ours()
 end
 
 local function theirs()
-  local text = run("printf %%s %s | %spgbench %s -n -M prepared -c %d -T %d"
-    .. " -f - postgres", SCRIPT, bin, primary, IN_FLIGHT, SECONDS)
+  local _, text = shell.finish("printf %%s %s | %spgbench %s -n -M prepared"
+    .. " -c %d -T %d -f - postgres", SCRIPT, bin, primary, IN_FLIGHT, SECONDS)
   return assert(tonumber(text:match "tps = ([%d.]+)"), text)
 end
 
