@@ -206,9 +206,10 @@ int binding_sim_end_turn (lua_State *L) {
 }
 
 int binding_sim_restart_turn (lua_State *L) {
+  lua_Number extra = luaL_optnumber (L, 1, 0);
   struct turn *turn = get_turn (L);
   if (turn->thread != NULL) {
-    turn->count = 0;
+    turn->count = -extra;
     begin_turn (turn);
   }
   return 0;

@@ -17,11 +17,11 @@ local core = require "raft.core"
 local coverage = require "raft.coverage"
 local random = require "raft.support.random"
 local lint_source = require "raft.lint.source"
-local machine = require "raft.machine"
 local migration = require "raft.lint.migration"
 local options = require "raft.support.options"
 local replay = require "raft.lint.replay"
 local slips = require "raft.lint.slips"
+local subject = require "raft.testing.subject"
 local waits = require "raft.lint.waits"
 local shell = require "raft.support.shell"
 
@@ -119,6 +119,11 @@ local function test_cluster(drive, path, given, commands, has_time)
   if result.violation and result.violation.name == "invariant" then
     return drive:found_broken(result.violation.text, result.violation.traceback)
   elseif result.violation then
+    local problem = subject.size_problem { machine = path,
+      sandbox = given.sandbox, options = given.machine_options }
+    if problem then
+      return drive:found("unusable", problem)
+    end
     return drive:found("diverges", "in a cluster with crashes: "
       .. result.violation.text)
   end
@@ -177,6 +182,9 @@ local function remarks_of(path, given, drive, commands)
       text = "a second result is dropped: the client gets the first, even nil,"
         .. " as a success; return a table, or refuse with error(message, 0)" }
   end
+  for _, text in ipairs(commands.handlers:misordered()) do
+    remarks[#remarks + 1] = { place = path, text = text }
+  end
   if drive.stateless then
     remarks[#remarks + 1] = { place = path, text = "neither digest() nor"
       .. " snapshot(): states were not compared" }
@@ -233,13 +241,13 @@ end
 ---@return string? message
 function lint.run(given)
   given = options.check("raft.lint", given, SCHEMA, 2)
-  local path, message = machine.find(given.machine, package.path)
-  if not path then
-    return nil, message
+  local machine, path = subject.find(given.machine)
+  if not machine then
+    return nil, path
   end
-  local drive = Drive.new(path, given)
-  local commands = Commands.new(path, given)
-  local ran, problem = pcall(run_tests, drive, path, given, commands)
+  local drive = Drive.new(machine, given)
+  local commands = Commands.new(machine, given)
+  local ran, problem = pcall(run_tests, drive, machine, given, commands)
   local remarks = remarks_of(path, given, drive, commands)
   if given.sandbox and drive.handles[1] then
     drive.watchers:note(slips.find(drive.handles[1]))

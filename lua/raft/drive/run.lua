@@ -9,7 +9,6 @@ local Commands = require "raft.lint.commands"
 local core = require "raft.core"
 local draw_steps = require("raft.drive.steps").draw
 local evidence = require "raft.scenario.evidence"
-local files = require "raft.machine.files"
 local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
@@ -51,9 +50,9 @@ local READS = { "linear", "follower" }
 ---@param read DriveOptions
 ---@return DriveRun
 function Run.new(cluster, read)
-  local path = assert(files.find(cluster.versions.machine.machine,
-    package.path))
-  local commands = Commands.new(path, { seed = 1, sandbox = read.sandbox })
+  local machine = cluster.versions.machine
+  local commands = Commands.new(machine.machine, { seed = 1,
+    sandbox = read.sandbox, instructions = machine.instructions })
   local self = setmetatable({ cluster = cluster, commands = commands, free = {},
     named = {}, busy = 0, notes_read = 0, is_random = read.steps == nil,
     report = { steps = {}, texts = {},

@@ -10,14 +10,20 @@
 
 local Handlers = require "raft.lint.handlers"
 local bare = require "raft.machine.bare"
+local files = require "raft.machine.files"
 local input = require "raft.support.input"
+local limits = require "raft.support.limits"
 local lint_source = require "raft.lint.source"
 local random = require "raft.support.random"
+local subject = require "raft.testing.subject"
 
 ---@class raft.lint.Commands
 ---@field generator table random numbers
+---@field machine string from subject.find
+---@field path string
+---@field problem string? why the machine could not be described
 ---@field text string source of the machine's file
----@field vocabulary table see lint_source.vocabulary
+---@field vocabulary table see lint_source.vocabulary; set by the first guess
 ---@field handlers raft.lint.Handlers those of a service
 ---@field given integer how many requests the generator has got
 ---@field source raft.core.Machine? an instance that runs the machine's
@@ -38,35 +44,50 @@ local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
 -- Returns the source of the machine and of the modules that it requires. If a
 -- string literal in the machine's source names a module, this function assumes
 -- that the machine requires that module.
-local function texts_of(path)
-  local texts = { (input.read(path)) }
-  local folder = path:match("^(.*/)[^/]*$") or "./"
+local function texts_of(machine, path)
+  local texts, seen = { (input.read(path)) }, {}
+  local beside = files.folder(path) .. "?.lua"
+  if machine ~= path and not machine:find "^raft%." then
+    beside = files.beside(machine, path)
+  end
   local _, strings = lint_source.read(texts[1])
   for _, name in ipairs(strings) do
-    if name:find("^[%a_][%w_.]*$") then
-      local inner = name:gsub("%.", "/")
-      local beside = input.read(folder .. inner .. ".lua")
-        or (name == "raft.kv" or name:find "^raft%.services") and input.read(
-          (require("raft.machine").find(name, package.path)) or "")
-      texts[#texts + 1] = beside or nil
+    if not seen[name] and name:find("^[%a_][%w_.]*$") then
+      seen[name] = true
+      local found = files.search(name, beside)
+      if not found and (name == "raft.kv" or name:find "^raft%.services") then
+        found = files.search(name, package.path)
+      end
+      texts[#texts + 1] = found and input.read(found)
     end
   end
   return texts
 end
 
+-- Reading a large source takes long, and most services never need its words.
+local function vocabulary_of(self)
+  self.vocabulary = self.vocabulary or limits.uncounted(function()
+    return lint_source.vocabulary(texts_of(self.machine, self.path))
+  end)
+  return self.vocabulary
+end
+
 --- Makes a generator of commands.
----@param path string the machine's file
----@param options { seed: integer, sandbox: boolean }
+---@param name string a module name, or the path of the machine's file
+---@param options { seed: integer, sandbox: boolean, instructions: integer? }
 ---@return raft.lint.Commands
-function Commands.new(path, options)
-  local texts = texts_of(path)
-  local self = setmetatable({
-    generator = random.new(options.seed), text = texts[1],
-    vocabulary = lint_source.vocabulary(texts), given = 0,
+function Commands.new(name, options)
+  local machine, path = assert(subject.find(name))
+  local self = setmetatable({ generator = random.new(options.seed),
+    machine = machine, path = path, text = input.read(path), given = 0,
   }, Commands)
-  local source = bare.generator(path, options.sandbox)
-  local description = source and bare.describe(source)
-  self.handlers = Handlers.new(description)
+  local source, problem = subject.load { machine = machine,
+    sandbox = options.sandbox, instructions = options.instructions }
+  local description
+  if source then
+    description, problem = bare.describe(source)
+  end
+  self.handlers, self.problem = Handlers.new(description), problem
   self.callers = description and description.callers
   if description and description.has_commands then
     self.source = source
@@ -131,7 +152,7 @@ end
 -- expects.
 local function guess(self)
   local kind = self.generator:number(12)
-  local vocabulary = self.vocabulary
+  local vocabulary = vocabulary_of(self)
   if vocabulary.is_list and kind > 1 then
     return list(self, 0)
   elseif #vocabulary.fields > 0 and kind > 1 then
@@ -167,7 +188,9 @@ end
 ---@return string? message the machine's generator raised this error
 ---@return boolean? is_question
 function Commands:draw()
-  if not self.source then
+  if self.problem then
+    return nil, self.problem -- a guess might bypass the machine's generator
+  elseif not self.source then
     return invent(self, "command")
   end
   local drawn, message = request(self, self:random_bits(), {})

@@ -62,6 +62,34 @@ function Handlers:find(command, noun)
   end
 end
 
+local function is_misordered(handler)
+  for i, declared in ipairs(handler.parameters) do
+    for j, written in ipairs(handler.written or {}) do
+      if declared == written and i ~= j then
+        return true
+      end
+    end
+  end
+  return false
+end
+
+--- Describes the handlers that take a declared name at another position.
+---@return string[] remarks
+function Handlers:misordered()
+  local texts = {}
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(self[noun]) do
+      if is_misordered(handler) then
+        texts[#texts + 1] = ("%s declares (%s), but its handler takes (%s);"
+          .. " arguments are passed by position"):format(handler.name,
+          table.concat(handler.parameters, ", "),
+          table.concat(handler.written, ", "))
+      end
+    end
+  end
+  return texts
+end
+
 local function keep(list, value)
   table.insert(list, 1, value)
   list[KEPT + 1] = nil

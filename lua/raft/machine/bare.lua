@@ -9,7 +9,6 @@ local bare = {}
 
 -- The default limit for one call. An endless loop ends after a few seconds.
 local INSTRUCTIONS = 2 ^ 30
-local GENERATOR_INSTRUCTIONS = 10000000
 
 ---@class raft.machine.BareVersion
 ---@field code string as the log stores it
@@ -51,27 +50,16 @@ function bare.read(options, version, read)
   return value
 end
 
---- Loads the files of a machine without calling its new(). The result answers
---- the queries of machine/generator.lua.
----@param path string
----@param sandbox boolean?
----@return raft.core.Machine? generator
----@return string? message
-function bare.generator(path, sandbox)
-  local generator, message = bare.open { machine = path, sandbox = sandbox,
-    commands = true, instructions = GENERATOR_INSTRUCTIONS }
-  return generator, message
-end
-
 --- Returns the handlers of a machine that was opened with 'commands'.
 ---@param generator raft.core.Machine
 ---@return raft.machine.Description?
+---@return string? message
 function bare.describe(generator)
   local status, description = generator:query(true)
   if status == "ok" then
     return description
   end
-  return nil
+  return nil, tostring(description)
 end
 
 --- Returns a machine's message without its subject, for a caller that names the

@@ -136,6 +136,7 @@ end
 --- Returns the search path for modules that a machine requires. It covers the
 --- directory that contains the machine's package, then the machine's own
 --- directory: "lib/" and "lib/shop/" for "shop.orders" in lib/shop/orders.lua.
+--- For "shop" in lib/shop/init.lua, the machine's own directory comes first.
 ---@param name string
 ---@param path string
 ---@return string
@@ -149,6 +150,11 @@ function files.beside(name, path)
     if root ~= folder then
       templates = root .. "?.lua;" .. root .. "?/init.lua;" .. templates
     end
+  end
+  local ending = "/" .. inner .. "/init.lua"
+  if string_sub(path, -#ending) == ending then
+    local root = string_sub(path, 1, -#ending)
+    templates = templates .. ";" .. root .. "?.lua;" .. root .. "?/init.lua"
   end
   return templates
 end

@@ -35,16 +35,24 @@ local ANY = {} -- the key of the successes of all names
 ---@field has_guard boolean
 ---@field takes_more boolean? it may use arguments beyond its parameters
 ---@field types raft.arguments.Type[]? of the parameters, if they are declared
+---@field written string[]? the handler's own names for declared parameters
+
+local function line_starts(text)
+  local starts = { 1 }
+  for at in gmatch(text, "\n()") do
+    starts[#starts + 1] = at
+  end
+  return starts
+end
 
 -- Lua 5.1 cannot name the parameters of a function, but it knows the line at
 -- which they are written.
 local function parameters_of(handler, sources)
   local info = getinfo(handler, "S")
-  local source, at = sources[info.source] or "", 1
-  for _ = 2, info.linedefined do
-    at = (find(source, "\n", at, true) or #source) + 1
-  end
-  local head, list = match(source, "function([^(]*)%(([^)]*)%)", at)
+  local file = sources[info.source] or { text = "" }
+  file.starts = file.starts or line_starts(file.text)
+  local head, list = match(file.text, "function([^(]*)%(([^)]*)%)",
+    file.starts[info.linedefined] or #file.text + 1)
   local names = {}
   for name in gmatch(list or "", "[%a_][%w_]*") do
     insert(names, name)
@@ -76,6 +84,7 @@ end
 local function add_types(handlers, lists)
   for _, handler in ipairs(handlers) do
     if lists[handler.name] then
+      handler.written = handler.parameters
       handler.parameters, handler.types = {}, {}
       for i, argument in ipairs(lists[handler.name]) do
         handler.parameters[i], handler.types[i] = argument.name, argument.type
@@ -130,7 +139,7 @@ function generator.of(class, loader)
   local dispatch = loader.loaded and loader.loaded["raft.service.dispatch"]
   local callers = loader.loaded and loader.loaded["raft.callers"]
   for name, source in next, loader.sources do
-    sources[loading.chunk_of(loader, name)] = source
+    sources[loading.chunk_of(loader, name)] = { text = source }
   end
   local function apply(_, request, entry)
     if request.noted then

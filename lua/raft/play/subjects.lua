@@ -9,11 +9,11 @@ local limits = require "raft.support.limits"
 local picture = require "raft.scenario.result.picture"
 local program = require "raft.program"
 local scenario = require "raft.scenario"
-local scenario_machine = require "raft.scenario.machine"
 local shell = require "raft.support.shell"
 local sim = require "raft.sim"
 local source = require "raft.support.source"
 local stories = require "raft.play.stories"
+local test_subject = require "raft.testing.subject"
 local words = require "raft.report.film.words"
 
 ---@class PlayChoice what the user has asked for; all fields are optional
@@ -107,7 +107,7 @@ local function fresh(choice, title, given, head)
 end
 
 local function of_machine(choice, name)
-  local found, message = scenario_machine.find(name)
+  local found, message = test_subject.find(name)
   if not found then
     error(message, 0)
   end

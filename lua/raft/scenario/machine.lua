@@ -3,32 +3,9 @@
 -- machine.lua - finds the machine that a scenario names.
 
 local bare = require "raft.machine.bare"
+local subject = require "raft.testing.subject"
 
 local scenario_machine = {}
-
--- Finds a machine by its module or file name. Looks first in 'folder', the
--- directory of the scenario's file.
-local function find(name, folder)
-  local machine = require "raft.machine"
-  if folder and name:find("%.lua$") and name:sub(1, 1) ~= "/" then
-    local path = machine.find(folder .. name, package.path)
-    if path then
-      return path
-    end
-    return machine.find(name, package.path)
-  end
-  local templates = package.path
-  if folder then
-    templates = folder .. "?.lua;" .. templates
-  end
-  local path, message = machine.find(name, templates)
-  if path and not name:find("^raft%.") then
-    return path
-  end
-  return path and name, message
-end
-
-scenario_machine.find = find
 
 --- Returns the table with which raft.core opens the scenario's machine. Raises
 --- an error that begins with 'place' if the machine that the scenario names
@@ -44,7 +21,7 @@ function scenario_machine.of(read, folder, place)
   if read.driver or read.program or read.machine == "register" then
     return nil
   end
-  local name, message = find(read.machine, folder)
+  local name, message = subject.find(read.machine, folder)
   if not name then
     error(place .. message, 0)
   end

@@ -6,8 +6,8 @@ local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local coverage = require "raft.coverage"
 local options = require "raft.support.options"
-local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
+local subject = require "raft.testing.subject"
 local user_line = require "raft.support.user_line"
 local version = require "raft.upgrade.version"
 
@@ -112,7 +112,7 @@ function upgrade.run(cluster, name, given)
   local versions = cluster.versions
   local ok, o = pcall(options.check, WHERE, given, SCHEMA,
     scenario_options.NO_PLACE)
-  local path, message = scenario_machine.find(name, versions.folder)
+  local path, message = subject.find(name, versions.folder)
   if not ok or not path then
     user_line.raise(ok and WHERE .. ": " .. message or tostring(o))
   elseif not versions.machine then

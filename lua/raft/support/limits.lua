@@ -98,6 +98,20 @@ function limits.step()
   end
 end
 
+--- Calls luaraft's own code, whose instructions must not count as the user's.
+---@generic T
+---@param fn fun(): T
+---@return T
+function limits.uncounted(fn)
+  if not current then
+    return fn()
+  end
+  core.sim_watch_step(limits.LIMITS.judge.instructions)
+  local result = fn()
+  core.sim_watch_step()
+  return result
+end
+
 -- Calls the __tostring of an error object, if it has one. This runs user code.
 local function own_text(problem)
   local meta = getmetatable(problem)

@@ -8,8 +8,8 @@ local core = require "raft.core"
 local date = require "raft.unit.date"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
-local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
+local subject = require "raft.testing.subject"
 local user_line = require "raft.support.user_line"
 
 local arguments = {}
@@ -74,7 +74,7 @@ function arguments.machine(where, name, folder)
   if type(name) ~= "string" then
     refuse(where, "a Lua file or the name of a module", name)
   end
-  local path, message = scenario_machine.find(name, folder)
+  local path, message = subject.find(name, folder)
   if not path then
     user_line.raise(where .. ": " .. message)
   end

@@ -10,6 +10,7 @@ local history = require "raft.history"
 local scenario_cluster = require "raft.scenario.cluster"
 local sim = require "raft.sim"
 local settings = require "raft.sim.settings"
+local subject = require "raft.testing.subject"
 local user_line = require "raft.support.user_line"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
@@ -61,7 +62,10 @@ end
 local function await(self, condition)
   local step = 0
   repeat
-    assert(step < PATIENCE_US, "the simulated member does not answer")
+    if step >= PATIENCE_US then
+      error(subject.size_problem(self.cluster.versions.machine)
+        or "the simulated member does not answer", 0)
+    end
     self:pass(step)
     step = math.max(2 * step, 1)
   until condition(self.handle:status(ID))

@@ -8,12 +8,12 @@
 -- and writes audit.report. A line on its standard input ends the replay.
 
 local Questions = require "raft.chaos.audit.questions"
-local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local output = require "raft.support.output"
 local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
+local subject = require "raft.testing.subject"
 local version = require "raft.upgrade.version"
 
 ---@class Audit
@@ -35,8 +35,7 @@ local INTERRUPTED_US = 2 * 1000 * 1000 -- for catching up after Ctrl-C
 ---@param machine { machine: string, sandbox: boolean? }
 ---@return raft.machine.Description|table
 function Audit.describe(machine)
-  return bare.read({ machine = machine.machine, sandbox = machine.sandbox,
-    commands = true }, nil, bare.describe) or {}
+  return subject.describe(machine) or {}
 end
 
 ---@param cluster RealCluster

@@ -28,6 +28,7 @@ local scenario_subject = require "raft.scenario.result.subject"
 local seed_ranges = require "raft.cli.test.sim.seeds"
 local sim = require "raft.sim"
 local messages = require "raft.support.messages"
+local test_subject = require "raft.testing.subject"
 
 local subjects = {}
 
@@ -122,11 +123,13 @@ end
 
 -- Returns the kind of a file, or of a machine that is given as a module.
 local function kind_of(name, given)
-  local path = name
   if not files.is_path(name) and not core.file_look(name) then
-    path = files.find(name, package.path) or name
+    local machine, path = test_subject.find(name)
+    if machine then
+      return kind.of(path, not given.no_sandbox, machine)
+    end
   end
-  return kind.of(path, not given.no_sandbox)
+  return kind.of(name, not given.no_sandbox)
 end
 
 local function of_file(path, given)
