@@ -164,6 +164,23 @@ local function add(total, part, one)
   end
 end
 
+local SLICE_EVENT_BYTES = 1024 -- generous, for the Lua tables of a Slice
+
+-- Each timed-out enqueue multiplies the states of a queue. So a queue is first
+-- searched without those that nobody has read.
+local function solve_hard(part, model, setting)
+  local slice = model == models.queue
+    and part:events(1) * SLICE_EVENT_BYTES < setting.limits.bytes
+    and part:without_unread()
+  local first = slice and check_search.solve(slice, model, setting)
+  if first and first.verdict == "linearizable" then
+    return first
+  end
+  local whole = check_search.solve(part, model, setting, true)
+  whole.states = whole.states + (first and first.states or 0)
+  return whole
+end
+
 -- Searches all parts of the history (normally one part per key). Every part
 -- first gets a short search, so that a difficult part does not delay finding an
 -- obvious violation in another part.
@@ -193,7 +210,7 @@ local function search_all(parts, model, setting)
   limits.states = states
   for _, part in ipairs(hard) do
     if total.verdict ~= "not" then
-      add(total, part, check_search.solve(part, model, setting, true))
+      add(total, part, solve_hard(part, model, setting))
     end
   end
   return total

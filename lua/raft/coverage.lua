@@ -27,6 +27,7 @@ local SHOWN_RANGES = 6
 ---@field source string with line feeds, and without a byte order mark
 ---@field is_changed boolean the file has another text by now, or is gone
 ---@field rows { line: integer, count: integer }[] the lines that count
+---@field unread_line integer? where the parser gave up; then there are no rows
 
 ---@class raft.coverage.Summary
 ---@field lines integer how many lines count
@@ -35,10 +36,19 @@ local SHOWN_RANGES = 6
 ---@field files { path: string, lines: integer, ran: integer, changed: true?,
 --- missed: integer[][] }[] the same for each file. 'missed' has the first and
 --- last line of each range that never ran.
+---@field unmeasured string[]? the file and line of each unknown syntax. Those
+--- files have no lines that count.
+
+-- A text from the log has no path, and may be that of any file.
+local function may_be_same(path, other)
+  return path == other or path == "" or other == ""
+    or select(2, core.file_look(path)) == select(2, core.file_look(other))
+end
 
 local function entry_of(all, file)
   for _, known in ipairs(all) do
-    if known.name == file.name and known.source == file.source then
+    if known.name == file.name and known.source == file.source
+       and may_be_same(known.path, file.path) then
       return known
     end
   end
@@ -96,11 +106,14 @@ function coverage.lines(all)
   for _, file in ipairs(all) do
     local source = file.source:gsub("^\239\187\191", ""):gsub("\r\n?", "\n")
     -- A file without hits may not even compile.
-    local syntax = next(file.hits) and is_users(file) and parser.read(source)
-    if syntax then
+    if next(file.hits) and is_users(file) then
+      local syntax, unread_line = parser.read_known(source)
+      if unread_line then
+        syntax = parser.parse ""
+      end
       statements.count(syntax, file.hits)
       files[#files + 1] = { name = file.name, syntax = syntax, source = source,
-        path = file.path:gsub("^%./", ""),
+        path = file.path:gsub("^%./", ""), unread_line = unread_line,
         is_changed = input.read(file.path) ~= file.source }
     end
   end
@@ -131,16 +144,20 @@ end
 ---@param all raft.coverage.File[] the sum
 ---@return raft.coverage.Summary? summary nil: no file is the user's
 function coverage.summary(all)
-  local files, lines, ran = {}, 0, 0
+  local files, lines, ran, unmeasured = {}, 0, 0, nil
   for i, file in ipairs(coverage.lines(all)) do
     files[i] = summary_of(file)
     lines, ran = lines + files[i].lines, ran + files[i].ran
+    if file.unread_line then
+      unmeasured = unmeasured or {}
+      table.insert(unmeasured, file.path .. ":" .. file.unread_line)
+    end
   end
-  if lines == 0 then
+  if lines == 0 and not unmeasured then
     return nil
   end
-  return { lines = lines, ran = ran, files = files,
-    percent = math.floor(1000 * ran / lines) / 10 }
+  return { lines = lines, ran = ran, files = files, unmeasured = unmeasured,
+    percent = math.floor(1000 * ran / math.max(lines, 1)) / 10 }
 end
 
 --- Returns the line that `luaraft sim` and `luaraft lint` print.
@@ -166,6 +183,10 @@ function coverage.text(summary)
   end
   if #ranges > SHOWN_RANGES then
     text = ("%s and %d more"):format(text, #ranges - SHOWN_RANGES)
+  end
+  if summary.unmeasured then
+    text = text .. "; not measured, because of unknown syntax: "
+      .. table.concat(summary.unmeasured, ", ")
   end
   return printable.line(text) .. "\n"
 end

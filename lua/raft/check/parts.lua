@@ -283,6 +283,34 @@ function check_parts.slice(entries, events)
   return setmetatable({ entries = entries, events = events }, Slice)
 end
 
+--- Returns a queue's part without the enqueues of unknown outcome whose element
+--- nobody has dequeued. They may never have happened, so an order of the rest
+--- is an order of the part. The reverse does not hold.
+---@return Slice? slice nil: there are no such enqueues
+function Part:without_unread()
+  local all, entries, is_taken = self:list(1, (self:events(1))), {}, {}
+  for _, event in ipairs(all) do
+    if event > 0 then
+      entries[event] = self:entry(event)
+      if entries[event].action == "take" then
+        is_taken[entries[event].first] = true
+      end
+    end
+  end
+  local kept, events, index_of = {}, {}, {}
+  for _, event in ipairs(all) do
+    local entry = entries[event]
+    if event < 0 then
+      events[#events + 1] = -index_of[-event]
+    elseif entry.action ~= "append" or entry.operation.outcome == "ok"
+       or is_taken[entry.first] then
+      kept[#kept + 1] = entry
+      events[#events + 1], index_of[event] = #kept, #kept
+    end
+  end
+  return #events < #all and check_parts.slice(kept, events) or nil
+end
+
 --- Starts a search; see Part:open.
 function Slice:open(options)
   local actions, firsts, seconds, components = {}, {}, {}, {}

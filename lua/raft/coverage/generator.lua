@@ -63,6 +63,19 @@ local function add_definitions(all, syntax, prefix, returned)
   end
 end
 
+-- A function may give a class its generator while the files are loaded.
+local function add_nested_generators(all, syntax)
+  for _, write in ipairs(syntax.writes) do
+    local target, tokens = write.targets[1], syntax.tokens
+    if target.name == "commands" and target.base and target.base.is_in_function
+       and not target.is_method and (write.kind == "function"
+         or tokens[target.last + 2].kind == "function") then
+      define(all, ".commands", tokens,
+        { first = target.last, last = write.last })
+    end
+  end
+end
+
 local function add_mentions(all, tokens, prefix, returned)
   local is_module = { [returned] = true }
   for at, token in ipairs(tokens) do
@@ -116,6 +129,7 @@ function generator.tokens(files)
     local returned = tokens[math.max(#tokens - 1, 1)].text or ""
     define(all, file.name, tokens, { first = 1, last = #tokens })
     add_definitions(all, file.syntax, i .. " ", returned)
+    add_nested_generators(all, file.syntax)
     add_mentions(all, tokens, i .. " ", returned)
     for _, span in ipairs(file.syntax.spans) do
       has_run[tokens[span.first]] = span.within and (span.count or 0) > 0

@@ -9,6 +9,8 @@ local set_of = require("raft.support.list").set_of
 local statements = {}
 
 local NO_CODE = set_of "; :: break do repeat"
+local LOOPS = set_of "for while repeat ::"
+local CLOSES_LOOPS = _VERSION >= "Lua 5.4"
 
 -- Returns whether some Lua may compile a statement to nothing of its own.
 local function may_vanish(tokens, span)
@@ -29,21 +31,66 @@ local function may_vanish(tokens, span)
 end
 
 -- bindings/machine/call/lines.h explains the four places of a line.
+local function place_of(tokens, within, line, hits)
+  local place = 4 * line
+  if not within then -- raft.atomic wraps a file in a function at line 1
+    return hits[place] and place or place + 1
+  end
+  return place + (line == within.line and 1 or 0)
+    + (line == tokens[within.last].line and 2 or 0)
+end
+
 local function count_of(tokens, span, hits)
-  local within = span.within
-  for line = tokens[span.first].line, tokens[span.last].line do
-    local place = 4 * line
-    if not within then -- raft.atomic wraps a file in a function at line 1
-      place = hits[place] and place or place + 1
-    else
-      place = place + (line == within.line and 1 or 0)
-        + (line == tokens[within.last].line and 2 or 0)
-    end
-    if hits[place] then
-      return hits[place]
+  local last = tokens[span.last]
+  local _, breaks = (last.source or ""):gsub("\n", "") -- of a long string
+  for line = tokens[span.first].line, last.line + breaks do
+    local count = hits[place_of(tokens, span.within, line, hits)]
+    if count then
+      return count
     end
   end
   return 0
+end
+
+-- Returns how often a loop has ended, if the line after it shows that.
+local function exits_of(tokens, loop, after, hits)
+  local at, within = loop.last + 1, loop.within
+  if within and within.last == at then
+    after = { first = at, last = at, within = within }
+  elseif not after or LOOPS[tokens[at].kind] or may_vanish(tokens, after)
+     or tokens[after.last].line > tokens[at].line
+     or tokens[after.last + 1].line == tokens[at].line then
+    return 0
+  end
+  for inner = loop.first, at do
+    if tokens[inner].line == tokens[loop.last].line
+       and (inner == loop.first or inner == at or tokens[inner].kind == "break")
+    then
+      return 0 -- leaving the loop is no hit of its own
+    end
+  end
+  return count_of(tokens, after, hits)
+end
+
+-- From Lua 5.4 on, leaving a generic 'for' hits the line of its 'end'. Returns
+-- the hits without those, because that line may hold a statement of the body.
+local function without_exits(syntax, hits)
+  local tokens, span_at = syntax.tokens, {}
+  local rest = setmetatable({}, { __index = hits })
+  for _, span in ipairs(syntax.spans) do
+    span_at[span.first] = span
+  end
+  for _, span in ipairs(syntax.spans) do
+    if tokens[span.first].kind == "for" and tokens[span.first + 2].kind ~= "="
+       and tokens[span.last + 1].kind ~= "elseif" then
+      local place = place_of(tokens, span.within, tokens[span.last].line, hits)
+      local exits = exits_of(tokens, span, span_at[span.last + 1], hits)
+      if hits[place] and hits[place] >= exits then
+        rest[place] = hits[place] - exits
+      end
+    end
+  end
+  return rest
 end
 
 -- Returns the statements that define invariants.
@@ -83,6 +130,9 @@ end
 ---@param hits table<integer, integer> by place
 function statements.count(syntax, hits)
   local failing, skipped_to = failing_blocks(syntax), 0
+  if CLOSES_LOOPS then
+    hits = without_exits(syntax, hits)
+  end
   for _, span in ipairs(syntax.spans) do
     local count = count_of(syntax.tokens, span, hits)
     if (failing[span.block] or failing[span]) and count == 0 then

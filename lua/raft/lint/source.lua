@@ -6,6 +6,7 @@
 -- collects words, such as strings and function names, from which the lint
 -- builds random commands to test the machine. The text need not compile.
 
+local parser = require "raft.machine.syntax.parser"
 local tokens = require "raft.machine.tokens"
 
 local lint_source = {}
@@ -93,37 +94,15 @@ function lint_source.unsteady(text)
   return found
 end
 
--- How the words and brackets of Lua change the depth of nesting.
-local DEPTH = {
-  ["function"] = 1, ["if"] = 1, ["do"] = 1, ["repeat"] = 1, ["("] = 1,
-  ["{"] = 1, ["["] = 1, ["end"] = -1, ["until"] = -1, [")"] = -1, ["}"] = -1,
-  ["]"] = -1,
-}
-local ENDS_BLOCK = { ["else"] = true, ["elseif"] = true }
-
--- Returns the line of the first 'return' with several values in a function, not
--- counting the functions inside it.
----@param list raft.machine.Token[]
----@param at integer the index of the token that opens the function's parameters
----@return integer?
-local function return_of_several(list, at)
-  local depth, inner, return_line, return_depth = 1, nil, nil, nil
-  while depth > 0 and list[at] do
-    local token = list[at].kind
-    if token == "function" then
-      inner = inner or depth
-    elseif token == "return" and not inner then
-      return_line, return_depth = list[at].line, depth
-    elseif token == "," and depth == return_depth then
-      return return_line
-    end
-    depth = depth + (DEPTH[token] or 0)
-    inner = inner and depth > inner and inner or nil
-    if return_depth and (depth < return_depth
-       or depth == return_depth and ENDS_BLOCK[token]) then
-      return_depth = nil
-    end
-    at = at + 1
+-- Returns the name in 'function M.name()' or in 'name = function()'.
+local function name_of(syntax, defined)
+  local list, at = syntax.tokens, defined.first
+  local before = at > 3 and list[at - 2].kind
+  if before == "=" then
+    return list[at - 3].text
+  elseif (before == "." or before == ":") and list[at - 4].kind == "function"
+  then
+    return list[at - 1].text
   end
 end
 
@@ -131,19 +110,21 @@ end
 ---@param text string Lua source
 ---@return integer? line
 function lint_source.second_result(text)
-  local code = lint_source.read(text)
-  local list, index_at = tokens.read(text), {}
-  for index, token in ipairs(list) do
-    index_at[token.first] = index
+  local syntax = parser.read_known(text)
+  for _, defined in ipairs(syntax.functions) do
+    local name = defined.several_line and name_of(syntax, defined)
+    if name == "apply" or name == "query" then
+      return defined.several_line
+    end
   end
-  for _, form in ipairs { "function%s+[%w_]+[.:]([%w_]+)%s*()%(",
-    "([%w_]+)%s*=%s*function%s*()%(" } do
-    for name, at in code:gmatch("%f[%w_]" .. form) do
-      local found = (name == "apply" or name == "query")
-        and return_of_several(list, index_at[at])
-      if found then
-        return found
-      end
+end
+
+-- Returns the name of the parameter in which apply gets the command.
+local function command_name(text)
+  local syntax = parser.read_known(text)
+  for _, defined in ipairs(syntax.functions) do
+    if name_of(syntax, defined) == "apply" and defined.parameters[2] then
+      return defined.parameters[2]
     end
   end
 end
@@ -176,9 +157,7 @@ function lint_source.vocabulary(texts)
         add(words, seen, name)
       end
     end
-    local command = code:match("[.:]apply%s*=?%s*f?u?n?c?t?i?o?n?%s*%(%s*"
-      .. "self%s*,%s*([%a_][%w_]*)")
-      or code:match("[.:]apply%s*%(%s*([%a_][%w_]*)")
+    local command = command_name(text)
     if command then
       is_list = is_list or code:find("%f[%w_]" .. command .. "%s*%[") ~= nil
       for field in code:gmatch("%f[%w_]" .. command .. "%.([%a_][%w_]*)") do

@@ -137,10 +137,12 @@ local function replace_compile(loader, in_c)
     local text = host.rewritten(source, name, loader.templates, host.semantics)
     if not text then
       local chunk, message = compile(source, name, env)
-      if not chunk then
+      if chunk then
+        text, message = rewrite.file(source, host.semantics)
+      end
+      if not text then
         return nil, message
       end
-      text = rewrite.source(source, host.semantics)
     end
     return bind(in_c, env, compile_file(text, name))
   end

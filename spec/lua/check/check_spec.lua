@@ -34,6 +34,28 @@ local BANK = {
 }
 
 describe("history:check", function ()
+  it("decides a queue with many timed-out enqueues", function ()
+    local function verdict(last)
+      local h = history.new { model = "queue" }
+      for i = 1, 12 do
+        h:invoke(100 + i, "enqueue", nil, 100 + i)
+        h:invoke(200 + i, "dequeue")
+      end
+      for i = 1, 11, 2 do
+        local a, b = h:invoke(1, "enqueue", nil, i),
+          h:invoke(2, "enqueue", nil, i + 1)
+        h:ok(a)
+        h:ok(b)
+      end
+      for _, value in ipairs { 2, 1, 4, 3, 6, 5, 8, 7, 10, 9, 12, 11, last } do
+        h:ok(h:invoke(1, "dequeue"), value)
+      end
+      return h:check { states = 200000, counterexample = false }.verdict
+    end
+    assert.equal("linearizable", verdict(105))
+    assert.not_equal("linearizable", verdict(11))
+  end)
+
   it("uses a custom model", function ()
     local move = { from = "a", to = "b", amount = 3 }
     assert.equal("linearizable", one_by_one(BANK, { { "transfer", move },

@@ -44,6 +44,9 @@ function cli_coverage.shortfall(given, summary)
   local least = given.min_coverage
   if least and not summary then
     return "expected a machine of your own for --min-coverage, got none"
+  elseif least and summary and summary.unmeasured then
+    return "expected files that --min-coverage can measure, got unknown syntax"
+      .. " at " .. table.concat(summary.unmeasured, ", ")
   elseif least and summary and summary.percent < least then
     return ("expected at least %g%% of the lines to run, got %g%%"):format(
       least, summary.percent)

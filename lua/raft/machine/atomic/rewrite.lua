@@ -264,4 +264,25 @@ function rewrite.source(source, revision)
     barrier, draft.globals, vararg_step) .. join(draft, source) .. "\nend"
 end
 
+--- Like rewrite.source, but reports unknown syntax as a compiler would. Older
+--- revisions keep their error, which a machine may have caught and stored.
+---@param source string
+---@param revision integer
+---@return string? text
+---@return string? message
+function rewrite.file(source, revision)
+  if revision < 6 then
+    return rewrite.source(source, revision)
+  end
+  local ok, result = pcall(rewrite.source, source, revision)
+  if ok then
+    return result
+  elseif result ~= parser.UNKNOWN_SYNTAX then
+    error(result, 0)
+  end
+  local _, line = parser.read_known(source)
+  return nil, "?:" .. line .. ": " .. result .. "; raft.atomic needs standard"
+    .. " Lua"
+end
+
 return rewrite

@@ -41,6 +41,7 @@ local set_of = require("raft.support.list").set_of
 ---@field joins { first: integer, last: integer }[] the expressions with '..'
 ---@field makers raft.syntax.Maker[]
 ---@field spans raft.syntax.Span[] in the order in which they begin
+---@field functions raft.syntax.Function[] in that order too
 
 ---@class raft.syntax.Span a statement, or an 'elseif' with its block
 ---@field first integer the number of its first token
@@ -54,6 +55,8 @@ local set_of = require("raft.support.list").set_of
 ---@field first integer
 ---@field last integer?
 ---@field line integer what Lua calls linedefined
+---@field parameters string[] with the 'self' of a method
+---@field several_line integer? of its first 'return' with several values
 
 ---@class raft.syntax.Maker a statement that makes tables or functions; those of
 --- the statements inside it do not count
@@ -219,20 +222,27 @@ function Parser:constructor()
   end
 end
 
+function Parser:declare_parameter(name)
+  self:declare(name).variable.is_parameter = true
+  table.insert(self.within.parameters, name)
+end
+
 function Parser:function_body(is_method, line)
   local outer, around = self:enter(), self.within
-  self.within = { first = self.at, line = line or self:peek().line }
+  self.within = { first = self.at, line = line or self:peek().line,
+    parameters = {} }
+  table.insert(self.functions, self.within)
   self.depth = self.depth + 1
   self.maker.objects = self.maker.objects + 1
   if is_method then
-    self:declare("self").variable.is_parameter = true
+    self:declare_parameter "self"
   end
   self:expect "("
   while not self:accept ")" do
     if self.has_arg and self:accept "..." then
       self:declare "arg"
     elseif not (self:accept "," or self:accept "...") then
-      self:declare(self:expect("name").text).variable.is_parameter = true
+      self:declare_parameter(self:expect("name").text)
     end
   end
   self:begin_body()

@@ -9,7 +9,7 @@ local Parser = require "raft.machine.syntax.expressions"
 local tokens = require "raft.machine.tokens"
 local set_of = require("raft.support.list").set_of
 
-local parser = {}
+local parser = { UNKNOWN_SYNTAX = Parser.UNKNOWN_SYNTAX }
 
 local ENDS_BLOCK = set_of "else elseif end until eof"
 local DECLARES = set_of "name function * <" -- after 'global'
@@ -146,7 +146,15 @@ function Parser:global_statement()
 end
 
 function Parser:return_statement()
-  if not ENDS_BLOCK[self:peek().kind] and self:peek().kind ~= ";" then
+  local line, within = self:peek(-1).line, self.within
+  if ENDS_BLOCK[self:peek().kind] or self:peek().kind == ";" then
+    return
+  end
+  self:expression()
+  if self:accept "," then
+    if within and not within.several_line then
+      within.several_line = line
+    end
     self:expressions()
   end
 end
@@ -198,30 +206,50 @@ function Parser:statements()
   self.maker = outer
 end
 
---- Raises an error if the file has syntax of a newer Lua.
----@param text string Lua source
----@param has_arg boolean? '...' declares the local 'arg', as in Lua 5.1
----@return raft.syntax.Syntax
-function parser.parse(text, has_arg)
-  local self = setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
-    depth = 0, names = {}, calls = {}, assignments = {}, writes = {},
-    bodies = {}, jumps = {}, joins = {}, makers = {}, spans = {} }, Parser)
-  self.has_arg = has_arg
+function Parser:file()
   self:statements()
   self:expect "eof"
   return self
 end
 
+local function new(text, has_arg)
+  return setmetatable({ tokens = tokens.read(text), at = 1, scope = {},
+    depth = 0, names = {}, calls = {}, assignments = {}, writes = {},
+    bodies = {}, jumps = {}, joins = {}, makers = {}, spans = {},
+    functions = {}, has_arg = has_arg }, Parser)
+end
+
+--- Raises an error if the file has syntax of a newer Lua.
+---@param text string Lua source
+---@param has_arg boolean? '...' declares the local 'arg', as in Lua 5.1
+---@return raft.syntax.Syntax
+function parser.parse(text, has_arg)
+  return new(text, has_arg):file()
+end
+
+--- Reads a file up to the first syntax that the parser does not know.
+---@param text string Lua source
+---@return raft.syntax.Syntax syntax
+---@return integer? line of that syntax; nil: the whole file was read
+function parser.read_known(text)
+  local self = new(text)
+  local ok, problem = pcall(self.file, self)
+  if ok then
+    return self
+  elseif problem ~= Parser.UNKNOWN_SYNTAX then
+    error(problem, 0)
+  end
+  return self, self:peek().line
+end
+
 ---@param text string Lua source
 ---@return raft.syntax.Syntax? syntax nil: the file has syntax of a newer Lua
 function parser.read(text)
-  local ok, result = pcall(parser.parse, text)
-  if ok then
-    return result
-  elseif result ~= Parser.UNKNOWN_SYNTAX then
-    error(result, 0)
+  local syntax, line = parser.read_known(text)
+  if line then
+    return nil
   end
-  return nil
+  return syntax
 end
 
 return parser
