@@ -19,11 +19,9 @@ local subject = require "raft.testing.subject"
 
 ---@class raft.lint.Commands
 ---@field generator table random numbers
----@field machine string from subject.find
----@field path string
 ---@field problem string? why the machine could not be described
 ---@field text string source of the machine's file
----@field vocabulary table see lint_source.vocabulary; set by the first guess
+---@field vocabulary table see lint_source.vocabulary
 ---@field handlers raft.lint.Handlers those of a service
 ---@field given integer how many requests the generator has got
 ---@field source raft.core.Machine? an instance that runs the machine's
@@ -64,12 +62,15 @@ local function texts_of(machine, path)
   return texts
 end
 
--- Reading a large source takes long, and most services never need its words.
-local function vocabulary_of(self)
-  self.vocabulary = self.vocabulary or limits.uncounted(function()
-    return lint_source.vocabulary(texts_of(self.machine, self.path))
-  end)
-  return self.vocabulary
+-- Parsing a large source takes long, so the seeds of a run share the result.
+local latest = {}
+
+local function vocabulary_of(texts)
+  local key = table.concat(texts, "\0")
+  if latest.key ~= key then
+    latest = { key = key, vocabulary = lint_source.vocabulary(texts) }
+  end
+  return latest.vocabulary
 end
 
 --- Makes a generator of commands.
@@ -79,8 +80,10 @@ end
 function Commands.new(name, options)
   local machine, path = assert(subject.find(name))
   local self = setmetatable({ generator = random.new(options.seed),
-    machine = machine, path = path, text = input.read(path), given = 0,
-  }, Commands)
+    text = input.read(path), given = 0 }, Commands)
+  self.vocabulary = limits.uncounted(function()
+    return vocabulary_of(texts_of(machine, path))
+  end)
   local source, problem = subject.load { machine = machine,
     sandbox = options.sandbox, instructions = options.instructions }
   local description
@@ -152,7 +155,7 @@ end
 -- expects.
 local function guess(self)
   local kind = self.generator:number(12)
-  local vocabulary = vocabulary_of(self)
+  local vocabulary = self.vocabulary
   if vocabulary.is_list and kind > 1 then
     return list(self, 0)
   elseif #vocabulary.fields > 0 and kind > 1 then

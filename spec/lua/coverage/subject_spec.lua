@@ -73,10 +73,9 @@ describe("a service under test", function()
   end)
 
   it("is read without using up a scenario's instructions", function()
-    local commands = Commands.new(service(("S.n = 1\n"):rep(2000)),
-      { seed = 1 })
+    local path = service(("S.n = 1\n"):rep(2000))
     assert(limits.resume({ instructions = 50000, bytes = 2 ^ 30, patience = 1 },
-      nil, coroutine.create(function() commands:next() end)))
+      nil, coroutine.create(Commands.new), path, { seed = 1 }))
   end)
 
   it("is refused with the name of the limit if it is too large", function()
