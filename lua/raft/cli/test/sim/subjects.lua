@@ -28,6 +28,7 @@ local scenario_subject = require "raft.scenario.result.subject"
 local seed_ranges = require "raft.cli.test.sim.seeds"
 local sim = require "raft.sim"
 local messages = require "raft.support.messages"
+local test_subject = require "raft.testing.subject"
 
 local subjects = {}
 
@@ -101,9 +102,16 @@ local function of_machine(name, given)
   if given.no_sandbox then
     sandbox = false
   end
-  local made = require("raft.drive").scenario { name = name, machine = name,
-    machine_options = options and options.value,
+  -- Only a plain machine can run without its code in the log.
+  local machine = { machine = name, options = options and options.value,
     sandbox = sandbox }
+  local problem = test_subject.size_problem(machine)
+  local description = problem and test_subject.describe(machine)
+  if description and description.command[1] then
+    return nil, name .. ": " .. problem
+  end
+  local made = require("raft.drive").scenario { name = name, machine = name,
+    machine_options = machine.options, sandbox = sandbox }
   made.place = ""
   local subject, message = of_scenario(name, made, given)
   if subject then
@@ -122,11 +130,13 @@ end
 
 -- Returns the kind of a file, or of a machine that is given as a module.
 local function kind_of(name, given)
-  local path = name
   if not files.is_path(name) and not core.file_look(name) then
-    path = files.find(name, package.path) or name
+    local machine, path = test_subject.find(name)
+    if machine then
+      return kind.of(path, not given.no_sandbox, machine)
+    end
   end
-  return kind.of(path, not given.no_sandbox)
+  return kind.of(name, not given.no_sandbox)
 end
 
 local function of_file(path, given)
