@@ -39,6 +39,7 @@
 #include "bindings/machine/call/methods.h"
 #include "bindings/machine/common/halt.h"
 #include "bindings/machine/common/output.h"
+#include "bindings/machine/records/records.h"
 #include "bindings/machine/sandbox/sandbox.h"
 #include "bindings/machine/watch/watcher.h"
 #include "bindings/system/file.h"
@@ -264,6 +265,7 @@ static int host_functions (lua_State *L) {
   machine_sandbox_add_guards (L, self_of (L));
   machine_sandbox_add_text (L, self_of (L));
   machine_sandbox_add_pack (L, self_of (L));
+  machine_records_add (L, self_of (L));
   return 1;
 }
 

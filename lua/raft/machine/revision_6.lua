@@ -41,6 +41,7 @@ function revision.apply(made, host)
   for _, name in ipairs { "pack", "packsize", "unpack" } do
     strings[name] = made.in_c[name] -- nil before Lua 5.3, as libraries expect
   end
+  made.content[made.ordered]._records = made.in_c.records
   made.package = require "raft.machine.revision_6.package"
   add_getmetatable(made)
   add_warn(made.globals)

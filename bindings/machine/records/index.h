@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: MIT
+**
+** index.h - reads the definition of an index, and finds a record's place in it.
+**
+** A machine can pass any table as a definition. So these functions check each
+** value, call no metamethod, and never take the length of a table. */
+
+#ifndef RAFT_BINDINGS_MACHINE_RECORDS_INDEX_H
+#define RAFT_BINDINGS_MACHINE_RECORDS_INDEX_H
+
+#include "bindings/machine/compact/tree.h"
+#include "bindings/machine/records/fields.h"
+#include "bindings/machine/records/sortable.h"
+
+/* Anything larger is left to the library's Lua code. */
+#define INDEX_COLUMNS 16
+#define PLACE_BYTES 2048
+
+/* The upvalues of each primitive: the machine, then the names of fields. */
+enum records_upvalue {
+  RECORDS_MACHINE = 1, RECORDS_ROWS, RECORDS_ENTRIES, RECORDS_KEY,
+  RECORDS_INDEXES, RECORDS_LAST_ID, RECORDS_TAG, RECORDS_READ,
+  RECORDS_DESCENDING, RECORDS_WHERE, RECORDS_IS_UNIQUE, RECORDS_IS_NUMBERED
+};
+
+struct records_index {
+  struct wire_view tag;
+  int count;
+  struct records_column {
+    struct wire_view name;
+    bool is_sorted, is_descending;
+    struct wire_value wanted; /* unless it is sorted */
+  } columns[INDEX_COLUMNS];
+};
+
+struct records_place {
+  size_t size; /* 0: the index leaves the record out */
+  uint8_t bytes[PLACE_BYTES + SORTABLE_BYTES]; /* room for a value or a row */
+};
+
+static inline struct wire_view records_view (const struct records_place *of) {
+  return (struct wire_view){ of->bytes, of->size };
+}
+
+static inline void records_push (lua_State *L, int table,
+                                 enum records_upvalue name) {
+  lua_pushvalue (L, lua_upvalueindex ((int)name));
+  lua_rawget (L, table);
+}
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns whether a field of a table is true. */
+bool records_has (lua_State *L, int table, enum records_upvalue name);
+/* Returns false unless the value is a string of at most PLACE_BYTES. */
+bool records_text_at (lua_State *L, int at, struct wire_view *text);
+/* Returns false if the value at 'table' is no index. Pushes up to 7 values,
+** which keep the strings of the result alive. */
+bool records_index_read (lua_State *L, int table, struct records_index *index);
+
+void records_place_begin (struct records_place *place, struct wire_view tag);
+/* These two return false if a value has no encoding, or does not fit. */
+bool records_place_extend (struct records_place *place,
+                           const struct wire_value *value, bool is_descending);
+bool records_place_find (struct records_place *place,
+                         const struct records_index *index,
+                         const struct records_fields *record);
+/* Returns whether some record has an entry at this place. */
+bool records_place_is_taken (const struct records_place *place,
+                             const struct tree *entries);
+/* Pushes place .. row, and returns that string. */
+struct wire_view records_push_entry (lua_State *L, struct records_place *place,
+                                     struct wire_view row);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: MIT
+**
+** plan.c - see plan.h. */
+
+#include "bindings/machine/records/plan.h"
+
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/inside.h"
+
+#define DEPTH_MAX 32 /* of the tables in a record */
+#define HEAD_BYTES 9 /* the most for a number, or before a string or table */
+#define ID_LIMIT ((int64_t)1 << 52)
+/* Each cost is at most that of the library's Lua code. */
+#define STEPS_PER_PLAN 16
+#define STEPS_PER_FIELD 8
+#define STEPS_PER_INDEX 3
+
+static const struct wire_view ID = { (const uint8_t *)"id", 2 };
+
+struct draft {
+  struct records_fields old, given, new;
+  uint8_t id_bytes[32]; /* a record with only the id that a put assigns */
+};
+
+/* Returns whether the value at 'at' surely fits into *room bytes, which it
+** lowers. The stack may have grown if it does not fit. */
+static bool fits (lua_State *L, int at, int depth, int64_t *room) {
+  int type = lua_type (L, at);
+  *room -= HEAD_BYTES;
+  if (type == LUA_TSTRING) {
+    *room -= (int64_t)lua_rawlen (L, at);
+  } else if (type == LUA_TUSERDATA) {
+    return *room >= 0 && binding_value_is_null (L, at);
+  } else if (type == LUA_TTABLE) {
+    int key = lua_gettop (L) + 1;
+    if (depth == 0) {
+      return false;
+    }
+    for (lua_pushnil (L); lua_next (L, at) != 0; lua_pop (L, 1)) {
+      if (!fits (L, key, 0, room) || !fits (L, key + 1, depth - 1, room)) {
+        return false;
+      }
+    }
+  }
+  return *room >= 0;
+}
+
+/* Only __pairs matters of a metatable, which a restore may not keep. */
+static bool read_given (lua_State *L, struct lua_machine *self,
+                        struct records_fields *given) {
+  struct wire_view bytes;
+  int64_t room = FIELDS_BYTES;
+  if (luaL_getmetafield (L, PLAN_FIELDS, "__pairs")
+      || !fits (L, PLAN_FIELDS, DEPTH_MAX, &room)) {
+    return false;
+  }
+  bytes = machine_compact_to_bytes (L, &self->compact, PLAN_FIELDS);
+  return bytes.size > 0 && records_split (bytes, given);
+}
+
+static bool read_old (lua_State *L, struct records_plan *plan,
+                      struct records_fields *old) {
+  const struct compact_map *rows = machine_compact_test (L, PLAN_ROWS);
+  const struct tree_record *stored;
+  old->count = 0;
+  if (rows == NULL || !records_text_at (L, PLAN_ROW, &plan->row)) {
+    return false;
+  }
+  stored = tree_find (&rows->pairs.strings, plan->row);
+  if (stored == NULL) {
+    return true;
+  } else if (!records_split (tree_record_value (stored), old)) {
+    return false;
+  }
+  if (!lua_isnil (L, PLAN_FIELDS)) { /* a delete has paid for its result */
+    plan->steps += stored->value_size / STEP_SCANNED_BYTES;
+  }
+  plan->bytes -= (int)(plan->row.size + records_size (old));
+  plan->pairs--;
+  return true;
+}
+
+/* Checks the id of a put. If there is none, makes a record with a new id. */
+static bool plan_id (lua_State *L, struct records_plan *plan,
+                     struct draft *draft, struct records_fields *added) {
+  const struct wire_value *id = records_find (&draft->given, ID);
+  struct raft_buffer out
+    = { .data = draft->id_bytes, .capacity = sizeof draft->id_bytes };
+  lua_Number last;
+  records_push (L, PLAN_COLLECTION, RECORDS_LAST_ID);
+  last = lua_type (L, -1) == LUA_TNUMBER ? lua_tonumber (L, -1) : -1;
+  if (!(last >= 0 && last + 1 < (lua_Number)ID_LIMIT)) {
+    return false;
+  } else if (id == NULL) {
+    plan->last_id = (int64_t)last + 1;
+    (void)wire_value_map (&out, 1);
+    (void)wire_value_string (&out, ID.data, ID.size);
+    (void)wire_value_integer (&out, plan->last_id);
+    return records_split ((struct wire_view){ out.data, out.size }, added);
+  } else if (id->type != WIRE_INTEGER) {
+    return false;
+  } else if (id->integer > (int64_t)last) {
+    plan->last_id = id->integer;
+  }
+  return id->integer >= 0 && id->integer < ID_LIMIT;
+}
+
+static bool plan_put (lua_State *L, struct records_plan *plan,
+                      struct draft *draft, const struct records_index *key) {
+  struct records_fields added;
+  struct records_place row;
+  added.count = 0;
+  if ((records_has (L, PLAN_KEY, RECORDS_IS_NUMBERED)
+       && !plan_id (L, plan, draft, &added))
+      || !records_merge (&draft->given, &added, &draft->new)
+      || !records_place_find (&row, key, &draft->new) || row.size == 0) {
+    return false;
+  }
+  lua_pushlstring (L, (const char *)row.bytes, row.size);
+  lua_replace (L, PLAN_ROW);
+  return read_old (L, plan, &draft->old);
+}
+
+static bool plan_update (lua_State *L, struct records_plan *plan,
+                         struct draft *draft, const struct records_index *key) {
+  struct records_place row;
+  return read_old (L, plan, &draft->old) && draft->old.count > 0
+         && records_merge (&draft->old, &draft->given, &draft->new)
+         && records_place_find (&row, key, &draft->new) && row.size > 0
+         && records_compare (records_view (&row), plan->row) == 0;
+}
+
+static bool push_value (lua_State *L, struct records_plan *plan,
+                        const struct records_fields *record) {
+  uint8_t space[FIELDS_BYTES + HEAD_BYTES];
+  struct raft_buffer out = { .data = space, .capacity = sizeof space };
+  size_t size = records_size (record);
+  if (size > FIELDS_BYTES) {
+    return false;
+  }
+  records_join (record, &out);
+  lua_pushlstring (L, (const char *)out.data, out.size);
+  plan->value.data = (const uint8_t *)lua_tolstring (L, -1, &plan->value.size);
+  plan->bytes += (int)(plan->row.size + size);
+  plan->pairs++;
+  plan->steps += (uint64_t)record->count * STEPS_PER_FIELD;
+  return true;
+}
+
+static bool precedes (const struct records_change *a,
+                      const struct records_change *b) {
+  if (a->is_added != b->is_added) {
+    return b->is_added;
+  }
+  return records_compare (a->entry, b->entry) < 0;
+}
+
+/* Puts the entry below the top of the stack, which has the key for lua_next. */
+static void add_change (lua_State *L, struct records_plan *plan,
+                        struct records_place *place, bool is_added) {
+  struct records_change change = { .is_added = is_added };
+  int sign = is_added ? 1 : -1, at;
+  if (place->size == 0) {
+    return;
+  }
+  change.slot = lua_gettop (L);
+  change.entry = records_push_entry (L, place, plan->row);
+  lua_insert (L, change.slot);
+  plan->bytes += sign * (int)change.entry.size;
+  plan->pairs += sign;
+  at = plan->count++;
+  for (; at > 0 && precedes (&change, &plan->changes[at - 1]); at--) {
+    plan->changes[at] = plan->changes[at - 1];
+  }
+  plan->changes[at] = change;
+}
+
+static bool plan_entries (lua_State *L, struct records_plan *plan,
+                          const struct draft *draft) {
+  const struct compact_map *entries = machine_compact_test (L, PLAN_ENTRIES);
+  if (entries == NULL || !lua_istable (L, PLAN_INDEX_TABLE)) {
+    return false;
+  }
+  lua_pushnil (L);
+  for (int count = 0; lua_next (L, PLAN_INDEX_TABLE) != 0; count++) {
+    struct records_index index;
+    struct records_place from, to;
+    int table = lua_gettop (L);
+    if (count == PLAN_INDEXES || !records_index_read (L, table, &index)
+        || !records_place_find (&from, &index, &draft->old)
+        || !records_place_find (&to, &index, &draft->new)) {
+      return false;
+    }
+    if (records_compare (records_view (&from), records_view (&to)) == 0) {
+      from.size = to.size = 0;
+    } else if (records_has (L, table, RECORDS_IS_UNIQUE)
+               && records_place_is_taken (&to, &entries->pairs.strings)) {
+      return false;
+    }
+    lua_settop (L, table - 1);
+    add_change (L, plan, &from, false);
+    add_change (L, plan, &to, true);
+    plan->steps += STEPS_PER_INDEX;
+  }
+  return true;
+}
+
+bool records_plan_write (lua_State *L, struct lua_machine *self,
+                         struct records_plan *plan) {
+  struct records_index key;
+  struct draft draft;
+  bool ok;
+  plan->value = (struct wire_view){ NULL, 0 };
+  plan->last_id = plan->bytes = plan->pairs = plan->count = 0;
+  plan->steps = STEPS_PER_PLAN;
+  luaL_checkstack (L, 2 * (PLAN_INDEXES + DEPTH_MAX), "record");
+  records_push (L, PLAN_COLLECTION, RECORDS_ROWS);
+  records_push (L, PLAN_COLLECTION, RECORDS_ENTRIES);
+  records_push (L, PLAN_COLLECTION, RECORDS_KEY);
+  records_push (L, PLAN_COLLECTION, RECORDS_INDEXES);
+  if (lua_isnil (L, PLAN_FIELDS)) {
+    draft.new.count = 0;
+    return read_old (L, plan, &draft.old) && draft.old.count > 0
+           && plan_entries (L, plan, &draft);
+  } else if (!read_given (L, self, &draft.given)
+             || !records_index_read (L, PLAN_KEY, &key)) {
+    return false;
+  }
+  ok = lua_isnil (L, PLAN_ROW) ? plan_put (L, plan, &draft, &key)
+                               : plan_update (L, plan, &draft, &key);
+  return ok && push_value (L, plan, &draft.new)
+         && plan_entries (L, plan, &draft);
+}

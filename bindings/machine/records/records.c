@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: MIT
+**
+** records.c - see records.h. */
+
+#include "bindings/machine/records/records.h"
+
+#include "bindings/machine/compact/value.h"
+#include "bindings/machine/inside.h"
+#include "bindings/machine/records/plan.h"
+
+#define STEP_SORTABLE_BYTES 16
+#define STEPS_PER_FILLED_ROW 4
+#define STEPS_PER_OPEN 64
+#define FILL_ROWS 1000 /* in one call, since no hook can interrupt C */
+
+static struct lua_machine *self_of (lua_State *L) {
+  return lua_touserdata (L, lua_upvalueindex (RECORDS_MACHINE));
+}
+
+static int decline (lua_State *L) {
+  lua_pushnil (L);
+  return 1;
+}
+
+static int return_bytes (lua_State *L, struct wire_view bytes, int steps) {
+  machine_steps_take (L, &self_of (L)->steps,
+                      (uint64_t)steps + bytes.size / STEP_SORTABLE_BYTES);
+  lua_pushlstring (L, (const char *)bytes.data, bytes.size);
+  return 1;
+}
+
+static int primitive_encode (lua_State *L) {
+  uint8_t bytes[SORTABLE_BYTES];
+  struct wire_value value = records_scalar_at (L, 1);
+  const uint8_t *end = records_sortable (&value, lua_toboolean (L, 2), bytes);
+  if (end == NULL) {
+    return decline (L);
+  }
+  return return_bytes (L, (struct wire_view){ bytes, (size_t)(end - bytes) },
+                       1);
+}
+
+static int primitive_row (lua_State *L) {
+  struct records_index key;
+  struct records_place row;
+  int count = lua_gettop (L) - (lua_toboolean (L, 2) ? 3 : 2);
+  if (!records_index_read (L, 1, &key) || count != key.count) {
+    return decline (L);
+  }
+  records_place_begin (&row, key.tag);
+  for (int at = 0; at < count; at++) {
+    struct wire_value value = records_scalar_at (L, 3 + at);
+    if (!records_place_extend (&row, &value, false)) {
+      return decline (L);
+    }
+  }
+  return return_bytes (L, records_view (&row), 2 + 2 * count);
+}
+
+static void add_entry (lua_State *L, int entries, int entry, size_t row_size) {
+  uint8_t space[16];
+  struct raft_buffer out = { .data = space, .capacity = sizeof space };
+  (void)wire_value_unsigned (&out, row_size);
+  machine_compact_store (L, entries, entry,
+                         (struct wire_view){ out.data, out.size });
+}
+
+/* The counter may run any code. So the plan refers only to the stack. */
+static int primitive_write (lua_State *L) {
+  struct lua_machine *self = self_of (L);
+  struct records_plan plan;
+  lua_settop (L, PLAN_COUNTER);
+  if (!lua_istable (L, PLAN_COLLECTION) || !lua_isfunction (L, PLAN_COUNTER)
+      || !records_plan_write (L, self, &plan)) {
+    return decline (L);
+  }
+  machine_steps_take (L, &self->steps, plan.steps);
+  if (plan.bytes != 0 || plan.pairs != 0 || plan.last_id != 0) {
+    lua_pushvalue (L, PLAN_COUNTER);
+    lua_pushvalue (L, PLAN_COLLECTION);
+    lua_pushinteger (L, plan.bytes);
+    lua_pushinteger (L, plan.pairs);
+#if LUA_VERSION_NUM >= 503
+    lua_pushinteger (L, plan.last_id);
+#else
+    lua_pushnumber (L, (lua_Number)plan.last_id);
+#endif
+    lua_call (L, 4, 0);
+  }
+  machine_steps_take (L, &self->steps, plan.value.size / STEP_SCANNED_BYTES);
+  if (self->compact.copies.count > 0 && plan.value.size > 0) {
+    machine_copies_on_write (L, self, plan.value);
+  }
+  machine_compact_store (L, PLAN_ROWS, PLAN_ROW, plan.value);
+  for (int at = 0; at < plan.count; at++) {
+    if (plan.changes[at].is_added) {
+      add_entry (L, PLAN_ENTRIES, plan.changes[at].slot, plan.row.size);
+    } else {
+      machine_compact_store (L, PLAN_ENTRIES, plan.changes[at].slot,
+                             (struct wire_view){ NULL, 0 });
+    }
+  }
+  lua_settop (L, PLAN_ROW);
+  return 1;
+}
+
+static int primitive_fill (lua_State *L) {
+  const struct compact_map *rows = machine_compact_test (L, 1);
+  const struct compact_map *entries = machine_compact_test (L, 2);
+  struct records_index index;
+  struct wire_view row;
+  int bytes = 0, pairs = 0;
+  if (rows == NULL || entries == NULL || rows == entries
+      || !records_text_at (L, 4, &row) || !records_index_read (L, 3, &index)) {
+    return decline (L);
+  }
+  for (int count = 0; count < FILL_ROWS; count++) {
+    const struct tree_record *next = tree_after (&rows->pairs.strings, &row);
+    struct records_fields record;
+    struct records_place place;
+    if (next == NULL || next->key_size > PLACE_BYTES
+        || !records_split (tree_record_value (next), &record)
+        || !records_place_find (&place, &index, &record)
+        || (records_has (L, 3, RECORDS_IS_UNIQUE)
+            && records_place_is_taken (&place, &entries->pairs.strings))) {
+      break;
+    }
+    machine_steps_take (L, &self_of (L)->steps, STEPS_PER_FILLED_ROW
+                        + next->value_size / STEP_SCANNED_BYTES);
+    row = tree_record_key (next);
+    if (place.size > 0) {
+      bytes += (int)records_push_entry (L, &place, row).size;
+      pairs++;
+      add_entry (L, 2, lua_gettop (L), row.size);
+      lua_pop (L, 1);
+    }
+  }
+  lua_pushlstring (L, (const char *)row.data, row.size);
+  lua_pushinteger (L, bytes);
+  lua_pushinteger (L, pairs);
+  return 3;
+}
+
+static int open_primitives (lua_State *L) {
+  static const luaL_Reg functions[] = {
+    { "encode", primitive_encode }, { "row", primitive_row },
+    { "write", primitive_write }, { "fill", primitive_fill }, { NULL, NULL }
+  };
+  static const char *const names[] = { /* as in enum records_upvalue */
+    "rows", "entries", "key", "indexes", "last_id", "tag", "read", "descending",
+    "where", "is_unique", "is_numbered", NULL
+  };
+  machine_steps_take (L, &self_of (L)->steps, STEPS_PER_OPEN);
+  lua_newtable (L);
+  for (const luaL_Reg *one = functions; one->name != NULL; one++) {
+    int count = 0;
+    lua_pushvalue (L, lua_upvalueindex (RECORDS_MACHINE));
+    for (; names[count] != NULL; count++) {
+      lua_pushstring (L, names[count]);
+    }
+    lua_pushcclosure (L, one->func, 1 + count);
+    lua_setfield (L, -2, one->name);
+  }
+  return 1;
+}
+
+void machine_records_add (lua_State *L, struct lua_machine *self) {
+  lua_pushlightuserdata (L, self);
+  lua_pushcclosure (L, open_primitives, 1);
+  lua_setfield (L, -2, "records");
+}

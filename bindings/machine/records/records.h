@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT
+**
+** records.h - the primitives of raft.records, from revision 6 on.
+** lua/raft/records/primitives.lua describes them. */
+
+#ifndef RAFT_BINDINGS_MACHINE_RECORDS_RECORDS_H
+#define RAFT_BINDINGS_MACHINE_RECORDS_RECORDS_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+struct lua_machine;
+
+RAFT_HIDDEN_BEGIN
+
+/* Gives the table on top the function 'records', which returns a new table of
+** the primitives. */
+void machine_records_add (lua_State *L, struct lua_machine *self);
+
+RAFT_HIDDEN_END
+
+#endif
