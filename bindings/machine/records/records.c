@@ -41,15 +41,16 @@ static int primitive_encode (lua_State *L) {
 }
 
 static int primitive_row (lua_State *L) {
-  struct records_index key;
   struct records_place row;
-  int count = lua_gettop (L) - (lua_toboolean (L, 2) ? 3 : 2);
-  if (!records_index_read (L, 1, &key) || count != key.count) {
+  struct wire_view tag;
+  int count = lua_gettop (L) - (lua_toboolean (L, 3) ? 4 : 3);
+  if (count < 1 || lua_type (L, 2) != LUA_TNUMBER
+      || lua_tonumber (L, 2) != count || !records_text_at (L, 1, &tag)) {
     return decline (L);
   }
-  records_place_begin (&row, key.tag);
+  records_place_begin (&row, tag);
   for (int at = 0; at < count; at++) {
-    struct wire_value value = records_scalar_at (L, 3 + at);
+    struct wire_value value = records_scalar_at (L, 4 + at);
     if (!records_place_extend (&row, &value, false)) {
       return decline (L);
     }

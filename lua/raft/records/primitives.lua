@@ -8,7 +8,7 @@
 --
 -- encode(value, is_descending) is sortable.encode.
 --
--- row(key, skips_last, ...) returns the row for the values of a key.
+-- row(tag, count, skips_last, ...) returns the row for a key of 'count' values.
 --
 -- write(store, row, fields, counter) is a put without 'row', a delete without
 -- 'fields', and otherwise an update. It returns the row. Before any change it

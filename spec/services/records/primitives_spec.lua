@@ -232,18 +232,18 @@ describe("the primitives of records #slow", function()
       function S.command:call(seed)
         local R = new_random(seed)
         local all = store.new("all", definition.read { indexes = INDEXES })
-        local rows, row = all.rows, c.row(all.key, false, 1)
+        local rows, row = all.rows, c.row(all.key.tag, 1, false, 1)
         local function counter() rows[row], all.entries = nil, nil end
         c.write(all, nil, { a = 1, b = true, c = 2, u = 3 }, type)
         if R(4) == 1 then rows[row] = value(R) end
         local name = ({ "encode", "row", "fill", "write", "write" })[R(5)]
         local list = ({ encode = { value(R), true },
-          row = { all.key, false, 1 },
+          row = { "1:", 1, false, value(R) },
           fill = { rows, all.entries, all.indexes.w, "" },
           write = { all, R(2) == 1 and row or nil, record(R, 3), counter },
         })[name]
         for _ = 1, R(3) do damage(R, R(2) == 1 and list or all, all) end
-        local count = R(9) > 1 and (name == "row" and 3 or 4) or R(6) - 1
+        local count = R(9) > 1 and 4 or R(6) - 1
         local function measure(...)
           local before = steps()
           local result = c[name](...)
