@@ -129,6 +129,9 @@ for _, head in ipairs { "", 'require "raft.atomic" ' } do
           ]] .. case[1] .. " end"))
         assert.equal("ok", machine:propose("run").status)
         assert.equal(case.line, (losses(machine.handle)[1] or {}).line)
+        if not case.line then
+          assert.same({}, machine:remarks())
+        end
       end)
     end
 
