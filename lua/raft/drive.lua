@@ -26,6 +26,8 @@ drive.REAL_US = 30 * 1000 * 1000
 
 ---@class DriveOptions
 ---@field machine string a module name or a Lua file
+---@field upgrade_from string? an old version of the machine. The run begins
+--- with it, and [upgrades](docs/upgrade.md#test-an-upgrade) to 'machine'
 ---@field machine_options any? what the machine's new() receives
 ---@field sandbox boolean? whether the machine runs in the sandbox; default:
 --- true
@@ -44,6 +46,7 @@ drive.REAL_US = 30 * 1000 * 1000
 
 local SCHEMA = {
   machine = { "string", required = true },
+  upgrade_from = { "string" },
   machine_options = { "any" },
   sandbox = { "boolean" },
   members = { "whole", min = 1, max = 15, default = 3 },
@@ -72,27 +75,29 @@ function drive.scenario(given)
     user_line.raise("raft.drive.scenario: " .. message)
   end
   local run ---@type DriveRun? a scenario has one run at a time
+  local has_upgrade = read.upgrade_from ~= nil
   local made = scenario.new {
-    name = read.name, machine = read.machine, members = read.members,
+    name = read.name, members = read.members,
+    machine = read.upgrade_from or read.machine,
     machine_options = read.machine_options, sandbox = read.sandbox,
     seed = read.seed, bug = read.bug, expect = read.expect, timeout = TIMEOUT,
     sim_options = { settings = read.settings },
     run = function(cluster)
       run = Run.new(cluster, read)
       if read.steps and read.same_faults then
-        steps.draw(cluster) -- faults take the random numbers after these
+        steps.draw(cluster, has_upgrade) -- faults take the next random numbers
       end
       if cluster.handle.kind == "processes" and not read.steps then
         run:play_for(cluster.handle.duration_us or drive.REAL_US)
       else
-        run:play(read.steps or steps.draw(cluster))
+        run:play(read.steps or steps.draw(cluster, has_upgrade))
       end
     end,
   }
   made.is_partial = read.steps ~= nil
   function made.options.conclude(result)
     if run then
-      run:conclude(result)
+      run.subject:conclude(result)
       run = nil
     end
   end

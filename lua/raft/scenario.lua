@@ -29,6 +29,7 @@ local scenario_options = require "raft.scenario.options"
 local scenario_result = require "raft.scenario.result"
 local settings = require "raft.sim.settings"
 local user_line = require "raft.support.user_line"
+local upgrades = require "raft.scenario.result.upgrades"
 local watched = require "raft.scenario.result.watched"
 
 ---@class Scenario
@@ -178,6 +179,9 @@ local function run_once(self, given)
   if ran then
     result.nodes = run.count_of(runtime.flat)
     runtime.handle:add_findings(result)
+    if cluster then
+      upgrades.conclude(result, cluster)
+    end
     watched.conclude(result, watched.most(read, asked.strict))
     if result.line_hits then
       require("raft.coverage").add(result.line_hits, runtime.versions.files)

@@ -74,6 +74,8 @@ local user_line = require "raft.support.user_line"
 ---@field nemeses { name: string, count: integer }[]? how often each fault of
 --- the nemesis occurred
 ---@field notes table[]? the notes that the scenario made with cluster:note
+---@field upgrades table<string, UpgradeCounts>? the calls of cluster:upgrade,
+--- by file
 ---@field driven DriveReport? what a run of raft.drive.scenario has done
 ---@field history History? what the clients recorded
 ---@field statistics Statistics? outcomes and latency of the clients' calls, on

@@ -68,6 +68,8 @@ flags.BUG = { "--bug NAME", "Give the members this known bug. `luaraft bugs`"
 flags.SCENARIO = {
   { "--members N", "Number of members.", alias = "--nodes", key = "nodes",
     read = parsers.number(address.MEMBERS_MAX), implied = "as in the file" },
+  { "--upgrade-from FILE", "Begin with this old version of the machine, and"
+    .. " upgrade amid the faults." },
   flags.MACHINE_OPTIONS, flags.NO_SANDBOX, flags.STRICT, flags.BUG,
   { "--junit FILE", "Write the results as JUnit XML.", is_output = true },
   { "--tap FILE", "Write the results as TAP. `-` is stdout.",

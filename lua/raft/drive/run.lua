@@ -1,14 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- run.lua - performs the steps of one driven run, and counts what succeeds.
+-- run.lua - performs the steps of one driven run.
 --
 -- Calls and faults run in the background, so they overlap. A call waits only
 -- for a free client, and a sleep for the end of all calls and faults.
 
-local Commands = require "raft.lint.commands"
-local core = require "raft.core"
-local draw_steps = require("raft.drive.steps").draw
-local evidence = require "raft.scenario.evidence"
+local Subject = require "raft.drive.subject"
+local drive_steps = require "raft.drive.steps"
 local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
@@ -24,17 +22,18 @@ local warnings = require "raft.sim.warnings"
 ---@field handlers table<string, integer> successes of each command of a service
 ---@field steps DriveStep[] the steps that have begun
 ---@field texts table<integer, string> what each step has done
+---@field remark table? a note that says since when no command has succeeded
 
 ---@class DriveRun
 ---@field cluster Cluster
----@field commands raft.lint.Commands
+---@field subject DriveSubject
+---@field read DriveOptions
 ---@field free Client[] clients without a call
 ---@field named table<string, Client> the client of each caller. Its calls
 --- occupy a client of 'free' too, which limits how many calls overlap
 ---@field busy integer how many calls and faults have not ended
 ---@field waiting Process? it waits for one of them to end
 ---@field notes_read integer so many notes of the watchers show no runaway
----@field is_random boolean the steps come from the seed
 ---@field report DriveReport
 local Run = {}
 Run.__index = Run
@@ -50,18 +49,10 @@ local READS = { "linear", "follower" }
 ---@param read DriveOptions
 ---@return DriveRun
 function Run.new(cluster, read)
-  local machine = cluster.versions.machine
-  local commands = Commands.new(machine.machine, { seed = 1,
-    sandbox = read.sandbox, instructions = machine.instructions })
-  local self = setmetatable({ cluster = cluster, commands = commands, free = {},
-    named = {}, busy = 0, notes_read = 0, is_random = read.steps == nil,
-    report = { steps = {}, texts = {},
-      is_guessed = not (commands.source or commands.handlers.is_declared),
-      handlers = core.map {}, counts = { commands = 0, succeeded = 0,
-        declined = 0, questions = 0, answered = 0 } } }, Run)
-  for _, handler in ipairs(commands.handlers.command) do
-    self.report.handlers[handler.name] = 0
-  end
+  local subject = Subject.new(cluster, read)
+  local self = setmetatable({ cluster = cluster, subject = subject, read = read,
+    free = {}, named = {}, busy = 0, notes_read = 0, report = subject.report },
+    Run)
   for i = 1, read.clients do
     self.free[i] = cluster:client { timeout = TIMEOUT }
   end
@@ -117,22 +108,10 @@ local function add(counts, name)
   counts[name] = counts[name] + 1
 end
 
-local function count_success(self, command, result, caller)
-  local handler = self.commands.handlers:find(command)
-  add(self.report.counts, "succeeded")
-  if result == false then
-    add(self.report.counts, "declined")
-  end
-  if handler then
-    add(self.report.handlers, handler.name)
-  end
-  self.commands:note(command, result, caller)
-end
-
 local function send(self, generator, verb, value)
   local report, given = self.report, {}
   local number, client = #report.steps, table.remove(self.free, 1)
-  local handler = self.commands.handlers:find(value)
+  local handler = self.subject.commands.handlers:find(value)
   if verb == "query" then
     given.read = pick(generator, READS)
   end
@@ -143,7 +122,7 @@ local function send(self, generator, verb, value)
   add(report.counts, verb == "query" and "questions" or "commands")
   local text = ("%s %s%s"):format(verb, show(value),
     given.wait and ", wait " .. given.wait or "")
-  local caller, sender = self.commands:caller(), client
+  local caller, sender = self.subject.commands:caller(), client
   if caller then
     sender = self.named[caller]
       or self.cluster:client { timeout = TIMEOUT, caller = caller }
@@ -154,12 +133,15 @@ local function send(self, generator, verb, value)
     local ok, result, code = sender:try(verb, value, given)
     if not ok then
       report.texts[number] = ("%s: %s: %s"):format(text, code, show(result))
+      if verb == "propose" then
+        self.subject:count_failure(report.texts[number])
+      end
     else
       report.texts[number] = ("%s --> %s"):format(text, show(result))
       if verb == "query" then
         add(report.counts, "answered")
       else
-        count_success(self, value, result, caller)
+        self.subject:count_success(value, result, caller)
       end
     end
     table.insert(self.free, client)
@@ -168,22 +150,19 @@ end
 
 local function await_client(self, generator)
   await(self, function() return self.free[1] ~= nil end)
-  self.commands.generator = generator
+  self.subject.commands.generator = generator
 end
 
 local STEPS = {}
 
 function STEPS.call(self, generator)
   await_client(self, generator)
-  local value, message, is_question = self.commands:draw()
-  if message then
-    error("commands() raised: " .. message, 0)
-  end
+  local value, is_question = self.subject:draw()
   send(self, generator, is_question and "query" or "propose", value)
 end
 
 function STEPS.ask(self, generator)
-  local commands = self.commands
+  local commands = self.subject.commands
   local handlers, handle = commands.handlers, self.cluster.handle
   commands.generator = generator
   local reading = handle.notes and commands:reading(handle:notes())
@@ -236,6 +215,20 @@ function STEPS.restore(self, generator)
   local id = any_member(self, generator)
   inflict(self, nemesis.snapshot { target = id },
     nemesis.crash { target = id, lasts = "10ms" })
+end
+
+local AMID_UPGRADE = { "crash", "crash_all", "partition", "pause", "restore" }
+
+-- Calls wait meanwhile, since one version need not accept those of the other.
+function STEPS.upgrade(self, generator)
+  await(self, function() return #self.free == self.read.clients end)
+  in_background(self, function()
+    self.cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
+    STEPS[pick(generator, AMID_UPGRADE)](self, generator)
+  end)
+  self.subject:upgrade()
+  self.cluster:sleep(PAUSE_US .. "us") -- the fault begins within this step
+  self.report.texts[#self.report.steps] = "to " .. self.read.machine
 end
 
 -- ---- time ------------------------------------------------------------------
@@ -326,20 +319,17 @@ local function perform_real(self, step)
   if word == "call" or word == "ask" then
     for _ = 2, REAL_BURST do
       table.insert(self.report.steps, step)
-      STEPS[word](self, self.commands.generator)
+      STEPS[word](self, self.subject.commands.generator)
     end
   end
 end
 
---- Performs random steps on real members, where no time can be skipped.
----@param us integer for how long
-function Run:play_for(us)
+local function perform_for(self, us)
   local cluster, report = self.cluster, self.report
-  cluster:await_leader()
   local ends = cluster:now() + us
   while true do
     report.texts = {} -- they serve only for shrinking, and would pile up
-    for _, step in ipairs(draw_steps(cluster)) do
+    for _, step in ipairs(drive_steps.draw(cluster)) do
       local has_tried = report.counts.succeeded > 0 or report.steps[TRIES_MAX]
       if has_tried and cluster:now() >= ends then
         return
@@ -349,18 +339,16 @@ function Run:play_for(us)
   end
 end
 
---- Adds the report to the result. A run with random steps in which no command
---- has succeeded has no verdict.
----@param result SimResult
-function Run:conclude(result)
-  local counts = self.report.counts
-  self.commands:close()
-  result.driven = self.report
-  if result.ok and self.is_random and counts.succeeded == 0 then
-    result.ok = false
-    result.unknown = ("none of %d commands succeeded, so nothing was tested%s;"
-      .. " give the machine a function commands(random) whose commands succeed")
-      :format(counts.commands, evidence.commonest(self.cluster.errors))
+--- Performs random steps on real members, where no time can be skipped.
+---@param us integer for how long, not counting an upgrade
+function Run:play_for(us)
+  self.cluster:await_leader()
+  if self.read.upgrade_from then
+    perform_for(self, us / 3)
+    perform(self, drive_steps.upgrade(self.cluster))
+    perform_for(self, us * 2 / 3)
+  else
+    perform_for(self, us)
   end
 end
 

@@ -88,7 +88,7 @@ end
 
 local function round(search)
   try_without(search, function(step)
-    return step[1] ~= "call" and step[1] ~= "sleep"
+    return step[1] ~= "call" and step[1] ~= "sleep" and step[1] ~= "upgrade"
   end)
   try_without(search, function(step) return step[1] == "sleep" end)
   if search.options.clients > 1 then
@@ -102,8 +102,9 @@ end
 
 -- ---- the file --------------------------------------------------------------
 
-local FIELDS = { "name", "machine", "machine_options", "sandbox", "members",
-                 "clients", "seed", "settings", "bug", "expect", "same_faults" }
+local FIELDS = { "name", "machine", "upgrade_from", "machine_options",
+  "sandbox", "members", "clients", "seed", "settings", "bug", "expect",
+  "same_faults" }
 
 local function text_of(options, texts)
   local lines = { 'local raft = require "raft"', "",

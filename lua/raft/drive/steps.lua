@@ -18,10 +18,12 @@ local WEIGHTS = {
   { "crash", 2 }, { "crash_all", 1 }, { "partition", 2 }, { "pause", 2 },
   { "restore", 3 }, -- a member takes a snapshot, and restarts from it
   { "sleep", 4 },
+  { "upgrade", 0 }, -- once, in a run that begins with an old version
 }
 
 local ROUNDS, ROUND_STEPS = 3, 80
 local GUESS_AFTER = 40 -- steps in which a generator can ask its own questions
+local UPGRADE_AFTER = 30 -- steps that give the old version a state
 local SEED_MAX = 2 ^ 30
 
 -- The short sleeps let some timers fire, and leave others.
@@ -37,10 +39,18 @@ for _, row in ipairs(WEIGHTS) do
   end
 end
 
+--- Makes the step that upgrades the machine.
+---@param cluster Cluster
+---@return DriveStep
+function steps.upgrade(cluster)
+  return { "upgrade", cluster:random(SEED_MAX) }
+end
+
 --- Chooses the steps of a run.
 ---@param cluster Cluster
+---@param with_upgrade boolean?
 ---@return DriveStep[]
-function steps.draw(cluster)
+function steps.draw(cluster, with_upgrade)
   local list = {}
   for round = 1, ROUNDS do
     for _ = 1, ROUND_STEPS do
@@ -59,6 +69,10 @@ function steps.draw(cluster)
     else
       list[#list + 1] = { "sleep", ROUND_SLEEP, "jump" }
     end
+  end
+  if with_upgrade then
+    local at = UPGRADE_AFTER + cluster:random(ROUND_STEPS)
+    table.insert(list, at, steps.upgrade(cluster))
   end
   return list
 end

@@ -43,10 +43,14 @@ end
 local FIELDS = { name = { "string" }, targets = { "table" },
   leader = { "whole", min = 0 }, open = { "boolean" } }
 
+local function is_upgrade(call)
+  return call[1] == "upgrade" and type(call[2]) == "string"
+end
+
 local function check_call(call)
   if type(call) ~= "table" or call.at == nil then
     return messages.expected('a call such as { at = "1s", "kill", 2 }', call)
-  elseif not (fault_rows.row(call[1]) or {}).call then
+  elseif not (is_upgrade(call) or (fault_rows.row(call[1]) or {}).call) then
     return messages.expected('a fault method of the cluster, such as "kill"',
       call[1])
   end
@@ -154,6 +158,10 @@ local function check_members(cluster, verb, value, takes_sides)
 end
 
 local function perform(cluster, call, ids)
+  if is_upgrade(call) then -- it takes time, and later faults must not wait
+    cluster:spawn(function() cluster:upgrade(call[2], call[3]) end)
+    return
+  end
   local arguments = { unpack(call, 2) }
   local _, count = fault_rows.count_arguments(fault_rows.row(call[1]))
   for i = 1, math.min(#arguments, count) do

@@ -9,6 +9,7 @@ local picture = require "raft.scenario.result.picture"
 local promises = require "raft.check.promises"
 local report = require "raft.report"
 local statistics = require "raft.trace.statistics"
+local upgrades = require "raft.scenario.result.upgrades"
 local warnings = require "raft.sim.warnings"
 
 local scenario_result = {}
@@ -89,6 +90,7 @@ local function describe(name, result)
   end
   parts[#parts + 1] = result.statistics and statistics.text(result.statistics)
     or result.history and outcomes_of(result.history) or ""
+  parts[#parts + 1] = upgrades.text(result.upgrades)
   parts[#parts + 1] = promises.text(result.detail)
   parts[#parts + 1] = warnings.text(result.warning_details or {})
     :gsub("[^\n]+", "  %0")

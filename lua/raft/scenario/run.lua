@@ -140,6 +140,7 @@ function run.new_runtime(source, read, flat, make, is_watched, counts_lines)
     machine.lines = counts_lines
   end
   runtime.versions = { machine = machine, folder = source.folder, codes = {},
+    records = {},
     is_supported = make ~= nil or settings.fill(flat).format == 2 }
   local function simulate(real_time)
     return open_simulation(source, read, runtime, is_watched, real_time),

@@ -6,6 +6,7 @@ local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local coverage = require "raft.coverage"
 local options = require "raft.support.options"
+local printable = require "raft.support.printable"
 local scenario_options = require "raft.scenario.options"
 local subject = require "raft.testing.subject"
 local user_line = require "raft.support.user_line"
@@ -40,6 +41,7 @@ local SCHEMA = {
 ---@field is_needed boolean? the scenario asked for an upgrade, but the data
 --- format does not support upgrades
 ---@field codes table<string, string> the code of each proposed version, by hash
+---@field records table<string, UpgradeRecord> by the name of the new machine
 ---@field files raft.coverage.File[]? of those versions, if lines are counted
 
 -- Waits for a leader that has the machine's code in its log and has caught up:
@@ -58,13 +60,26 @@ local function await_version(cluster)
   end, ("%dus"):format(READY_US)) and status or nil
 end
 
+-- With real members, the replay of their log examines the conversion. Without
+-- the sandbox, a copy of the machine could write to a member's files.
+local function state_before(cluster, status)
+  local handle = cluster.handle ---@type any
+  if handle.kind ~= "simulator" or cluster.versions.machine.sandbox == false
+  then
+    return nil
+  end
+  local state = handle:view(status.id)
+  return state and { state = state, status = status, time = cluster:now() }
+end
+
 ---@param cluster Cluster
 ---@param path string
 ---@param o table checked options
+---@param record UpgradeRecord
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? code
-local function propose(cluster, path, o)
+local function propose(cluster, path, o, record)
   local versions, status = cluster.versions, await_version(cluster)
   if not status then
     return nil, "there is no leader with a version", "no_leader"
@@ -80,6 +95,9 @@ local function propose(cluster, path, o)
   end
   local id, hash = status.id, core.machine_hash(code)
   versions.codes[hash] = code
+  if record.succeeded == 0 and hash ~= status.machine_version_hash then
+    record.hash, record.before = hash, state_before(cluster, status)
+  end
   if first.lines then -- the log has the texts of the files, but not their paths
     versions.files = versions.files or {}
     local files = bare.read({ machine = path, sandbox = first.sandbox,
@@ -99,6 +117,19 @@ local function propose(cluster, path, o)
     return nil, status.upgrade_text, status.upgrade_code
   end
   return nil, "the leader did not answer", "unknown"
+end
+
+local function attempt(cluster, name, path, o)
+  local records = cluster.versions.records
+  local record = records[name] or { attempts = 0, succeeded = 0 }
+  records[name], record.attempts = record, record.attempts + 1
+  local ok, result, code = propose(cluster, path, o, record)
+  if not ok then
+    record.failure = printable.line(("%s: %s"):format(code, tostring(result)))
+    return nil, result, code
+  end
+  record.succeeded = record.succeeded + 1
+  return true, result
 end
 
 --- See Cluster:upgrade.
@@ -121,7 +152,8 @@ function upgrade.run(cluster, name, given)
     versions.is_needed = true
     cluster:not_applicable("a log in format 1 has no versions")
   end
-  return propose(cluster, assert(path), o)
+  cluster.handle.journal:note("upgrade", name, given)
+  return attempt(cluster, name, path, o)
 end
 
 return upgrade

@@ -88,7 +88,8 @@ function warnings.remarks(notes)
   local list = {}
   for _, note in ipairs(notes) do
     if note.is_guess then
-      local place = ("%s:%d"):format(note.file or "?", note.line or 0)
+      local place = note.place
+        or ("%s:%d"):format(note.file or "?", note.line or 0)
       list[#list + 1] = printable_copy { place = place, text = note.text }
     end
   end

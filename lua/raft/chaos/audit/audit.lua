@@ -75,12 +75,24 @@ function Audit:add_question(question)
   end
 end
 
+-- Converts the time of an entry to the clock of the run. After a clock has
+-- jumped, only the time at which the replay noticed is known.
+local function time_of(self, wall, noticed)
+  local cluster = self.cluster
+  if not wall or cluster.counts.jumps > 0 then
+    return noticed
+  end
+  return math.max(0, math.min(wall - cluster.records.wall, noticed))
+end
+
 local function read_report(self)
   local bytes = input.read(self.base .. ".report")
   self.report = bytes and version.decode(bytes) or self.report
   self.read_time = core.now()
-  if self.report.broken then
-    self.cluster:violate("invariant", self.report.broken)
+  local cluster = self.cluster
+  if self.report.broken and not cluster.violation then
+    cluster:violate("invariant", self.report.broken)
+    cluster.violation.time = time_of(self, self.report.time, cluster:now())
   end
 end
 
@@ -162,7 +174,7 @@ function Audit:conclude(result)
   if self.process then
     await_end(self)
   end
-  local report = self.report
+  local report, difference = self.report, self.report.difference
   result.watched, result.unchecked = report.notes, unchecked_of(self)
   result.replayed, result.commands = report.entries, report.commands
   result.commands_failed = report.commands_failed
@@ -170,6 +182,12 @@ function Audit:conclude(result)
     result.ok, result.violation = false, self.cluster.violation
     result.violation.time = math.min(result.violation.time, result.now)
     result.unknown, result.traceback = nil, nil
+  elseif difference and not (result.violation or result.not_applicable
+                             or has_lost_quorum(self.cluster)) then
+    result.ok, result.unknown = false, nil
+    result.violation = { name = difference.name,
+      text = printable.line(difference.text),
+      time = time_of(self, difference.time, result.now) }
   elseif result.ok and result.unchecked and needs_all(self) then
     result.ok = false
     result.unknown = "invariants were not checked: " .. result.unchecked

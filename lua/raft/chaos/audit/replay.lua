@@ -9,6 +9,8 @@ local input = require "raft.support.input"
 local inspect = require "raft.inspect"
 local output = require "raft.support.output"
 local player = require "raft.upgrade.player"
+local remarks = require "raft.upgrade.remarks"
+local states = require "raft.chaos.audit.states"
 local version = require "raft.upgrade.version"
 local warnings = require "raft.sim.warnings"
 
@@ -25,6 +27,8 @@ local PAUSE_US = 100 * 1000
 ---@field commands integer
 ---@field commands_failed integer
 ---@field broken string? describes a broken invariant
+---@field difference AuditDifference? the first one
+---@field time integer? of the last applied entry, by its leader's wall clock
 ---@field problem string? why the replay has stopped early
 ---@field is_final boolean?
 
@@ -68,9 +72,9 @@ end
 local function maybe_restore(self)
   if self.restored < self.snapshot and self.snapshot <= self.player.index then
     self.restored = self.snapshot
-    local ok, pieces = pcall(player.save, self.player.machine)
-    if ok and pieces then -- if not, the watcher has warned
-      need(self.player.machine:restore(pieces))
+    local difference = states.restore(self.player)
+    if difference and not self.report.difference then
+      self.report.difference, difference.time = difference, self.report.time
     end
   end
 end
@@ -79,7 +83,13 @@ local function apply(self, entry)
   local playing, report = self.player, self.report
   playing.machine:watch() -- the player may have opened another one
   self.questions:ask(playing, entry.time)
+  local compare = playing.proposed and player.is_switch(entry)
+    and remarks.before(playing.machine)
+  report.time = entry.time
   local result = playing:apply(entry)
+  if compare then
+    warnings.merge(self.earlier_notes, compare(playing.stored.code))
+  end
   report.entries = report.entries + 1
   if result and entry.kind == "command" then
     report.commands = report.commands + 1
@@ -132,13 +142,13 @@ end
 -- committed entries (Paper 5.4.1), and its others could yet be committed.
 local function open_logs(self)
   local logs, newest = {}, { term = -1 }
-  for _, dir in ipairs(self.dirs) do
+  for id, dir in ipairs(self.dirs) do
     local status = core.ask(dir, "status", version.encode {}, PAUSE_US)
     local last = status and math.min(status.commit, status.stable) or 0
     if last > position(self) or self.is_last then
       local directory = open_log(self, dir)
       if directory then
-        local log = { directory = directory, last = last,
+        local log = { id = id, directory = directory, last = last,
           term = last_term(directory), length = directory.log.last }
         logs[#logs + 1] = log
         if log.term > newest.term
@@ -176,11 +186,15 @@ local function catch_up(self)
     if log.last > position(self) then
       read_log(self, log.directory, log.last)
     end
-    log.directory.survey:close()
   end
   if self.is_last and self.player then
     self.questions:ask(self.player, math.huge)
     maybe_restore(self)
+    self.report.difference = self.report.difference
+      or states.compare_members(self.player, logs, self.machine)
+  end
+  for _, log in ipairs(logs) do
+    log.directory.survey:close()
   end
 end
 

@@ -52,6 +52,9 @@ end
 ---@return raft.Warning[] list
 ---@return string? excess why there are too many
 function subject.warnings(of, notes, has_failed)
+  if of.is_upgrade then -- each version runs too briefly to try all its handlers
+    return warnings.of(notes)
+  end
   local list = warnings.of_all(notes, of.is_machine)
   if has_failed or of.is_scenario
      and (of.scenario.is_partial or of.scenario:resolved().schedule) then

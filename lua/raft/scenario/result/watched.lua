@@ -60,6 +60,9 @@ function watched.conclude(result, most)
   if not result.watched then
     return
   end
+  if result.driven then
+    warnings.merge(result.watched, { result.driven.remark })
+  end
   add_warnings(result)
   if result.violation and result.violation.name == "invariant" then
     describe_invariant(result.violation, result.watched)

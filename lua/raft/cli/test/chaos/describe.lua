@@ -129,6 +129,7 @@ function describe.json(subject, result, seed, kept, saved)
     faults = faults, nemeses = nemeses, longest_outage_us = result.longest_us,
     kept = kept, replay = saved, statistics = result.statistics,
     evidence = result.evidence, promises = promises.rows(result.detail),
+    upgrades = result.upgrades,
   }
   if result.replayed then
     local total, unchecked = of_machine(result)

@@ -43,6 +43,12 @@ local function run_subject(io, subject, given)
   return code
 end
 
+local function has_callers(subject, own)
+  local new = { machine = subject.label, sandbox = own.sandbox }
+  return Audit.describe(own).callers
+    or subject.is_upgrade and Audit.describe(new).callers
+end
+
 -- Loads the scenarios. Returns nil and a message if one cannot be loaded. Sets
 -- given.several if there will be more than one run.
 local function read_subjects(given)
@@ -61,7 +67,7 @@ local function read_subjects(given)
     if subject.scenario.is_partial == false then -- random steps of raft.drive
       subject.duration = drive.REAL_US
     end
-    if subject.is_machine and Audit.describe(own).callers then
+    if subject.is_machine and has_callers(subject, own) then
       subject.tls = true -- members know a caller by its certificate
     end
     given.several = given.several or given.time and not subject.duration

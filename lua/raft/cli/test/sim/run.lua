@@ -85,7 +85,7 @@ local function as_json(subject, total, failure, given, files)
     warnings = warnings_of(subject, total, failure),
     simulated_us = total.simulated, faults = total.faults,
     driven = total.driven, coverage = coverage.summary(total.line_hits),
-    nemeses = total.nemeses, files = core.map(files),
+    nemeses = total.nemeses, files = core.map(files), upgrades = total.upgrades,
     command = failure and again(subject, failure, given),
   })
 end

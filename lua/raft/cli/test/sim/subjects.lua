@@ -104,7 +104,7 @@ local function of_machine(name, given)
   end
   -- Only a plain machine can run without its code in the log.
   local machine = { machine = name, options = options and options.value,
-    sandbox = sandbox }
+    sandbox = sandbox, upgrade_from = given.upgrade_from }
   local problem = test_subject.size_problem(machine)
   local description = problem and test_subject.describe(machine)
   if description and description.command[1] then
@@ -117,6 +117,10 @@ local function of_machine(name, given)
   if subject then
     subject.is_machine, subject.is_plain = true, true
     subject.seeds = MACHINE_SEEDS
+    if given.upgrade_from then
+      subject.is_upgrade = true
+      table.insert(subject.words, { "--upgrade-from", given.upgrade_from })
+    end
     if options then
       table.insert(subject.words, { "--machine-options",
         json.encode(options.value) })
@@ -161,6 +165,21 @@ local function of_file(path, given)
   return of_options(path, { path }, loaded, given)
 end
 
+local function upgrade_problem(given)
+  if given.profile or #given.files ~= 1 then
+    return "expected one machine to upgrade to"
+  end
+  for _, name in ipairs { given.upgrade_from, given.files[1] } do
+    local found, message = kind_of(name, given)
+    if not found then
+      return message
+    elseif found ~= "machine" then
+      return ("expected a machine, got %s; a scenario calls cluster:upgrade")
+        :format(name)
+    end
+  end
+end
+
 --- Loads the scenarios and profiles that the command line names.
 ---@param given table the parsed command line
 ---@return table[]? subjects
@@ -174,6 +193,12 @@ function subjects.of(given)
     local ok, message = bugs.check(given.bug)
     if not ok then
       return nil, "--bug: " .. message
+    end
+  end
+  if given.upgrade_from then
+    problem = upgrade_problem(given)
+    if problem then
+      return nil, "--upgrade-from: " .. problem
     end
   end
   if given.profile then

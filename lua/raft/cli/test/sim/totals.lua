@@ -11,6 +11,7 @@ local coverage = require "raft.coverage"
 local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
 local seed_ranges = require "raft.cli.test.sim.seeds"
+local upgrades = require "raft.scenario.result.upgrades"
 local warnings = require "raft.sim.warnings"
 
 local totals = {}
@@ -61,6 +62,7 @@ function totals.add(self, result, start)
   self.simulated = self.simulated + result.now - start
   add_commands(self, result)
   add_driven(self, result.driven)
+  upgrades.add(self, result.upgrades)
   for _, kind in ipairs(KINDS) do
     local count = result[kind] or 0
     if kind == "partitions" and result.verbs then
@@ -96,6 +98,7 @@ function totals.merge(self, other)
   self.simulated = self.simulated + other.simulated
   add_commands(self, other)
   add_driven(self, other.driven)
+  upgrades.add(self, other.upgrades)
   sum(self.faults, other.faults)
   sum(self.nemeses, other.nemeses)
   warnings.merge(self.notes, other.notes)
@@ -178,6 +181,7 @@ end
 
 local function commands_lines(self)
   local text = self.driven and driven_lines(self.driven, self.notes) or ""
+  text = upgrades.text(self.upgrades) .. text
   if self.commands_failed == 0 or self.driven and self.commands_raised == 0 then
     return text
   end

@@ -1,0 +1,98 @@
+-- SPDX-License-Identifier: MIT
+--
+-- states.lua - compares the state of the replay across a restore, and with the
+-- members. As in the simulator, the state is what digest() or snapshot()
+-- returns, so a cache that they leave out may differ.
+
+local explain = require "raft.lint.explain"
+local player = require "raft.upgrade.player"
+
+local states = {}
+
+---@class AuditDifference
+---@field name string the simulator's name for the same check
+---@field text string
+---@field time integer? of the entry before the restore
+
+local function differ(digest, other)
+  return digest ~= nil and other ~= nil and digest ~= other
+end
+
+--- Restores the machine of the replay from its own snapshot.
+---@param playing raft.upgrade.Player
+---@return AuditDifference?
+function states.restore(playing)
+  local machine = playing.machine
+  local ok, pieces = pcall(player.save, machine)
+  if not ok or not pieces then
+    return nil -- the watcher has warned
+  end
+  local digest, views = machine:digest(), { state = machine:view "state" }
+  player.need(machine:restore(pieces))
+  if not differ(digest, machine:digest()) then
+    return nil
+  end
+  ---@type any
+  local before = { view = function(_, name) return views[name] end }
+  return { name = "restored_state", text = ("after entry %.0f the restored"
+    .. " state differs from that of which a snapshot was taken%s"):format(
+    playing.index, explain.states(machine, before, "snapshot")) }
+end
+
+-- Applies the entries that one of the logs has, up to the index 'last'.
+local function advance(copy, logs, last)
+  for _, log in ipairs(logs) do
+    local to = math.min(log.last, last)
+    if log.directory.log.base <= copy.index and copy.index < to then
+      player.each(log.directory, copy.index, to, function(entry)
+        copy:apply(entry)
+      end)
+    end
+  end
+end
+
+-- A file that a fault has damaged, or a member has removed, proves nothing.
+local function compare_member(playing, log, logs, options)
+  local index = 0
+  for _, start in ipairs(player.starts(log.directory)) do
+    if start <= playing.index then
+      index = start
+    end
+  end
+  if index == 0 then
+    return nil
+  end
+  local is_open, copy = pcall(player.new, log.directory, index, options)
+  if not is_open then
+    return nil
+  end
+  local difference
+  if copy.stored and pcall(advance, copy, logs, playing.index)
+     and copy.index == playing.index
+     and differ(copy.machine:digest(), playing.machine:digest()) then
+    difference = { name = "states_equal", text = ("after entry %.0f the state"
+      .. " of member %d, from its snapshot of entry %.0f, differs from a replay"
+      .. " of the log%s"):format(copy.index, log.id, index,
+      explain.states(copy.machine, playing.machine, "snapshot")) }
+  end
+  copy.machine:close()
+  return difference
+end
+
+--- Compares the replay with each member's newest snapshot plus the later
+--- entries. Both are then at the same index, even if timers still fire.
+---@param playing raft.upgrade.Player
+---@param logs { id: integer, last: integer, directory: table }[] oldest first
+---@param options table for bare.open
+---@return AuditDifference?
+function states.compare_members(playing, logs, options)
+  for _, log in ipairs(logs) do
+    local difference = compare_member(playing, log, logs, options)
+    if difference then
+      return difference
+    end
+  end
+  return nil
+end
+
+return states
