@@ -83,6 +83,59 @@ describe("luaraft chaos on a user's service #slow", function()
 
   local BROKEN = '"at most two" is broken after entry'
 
+  local RESTART = [[
+    client:propose { "add" } cluster:snapshot(1)
+    cluster:wait_until(function()
+      return cluster:status(1).snapshot_index > 0
+    end)
+    cluster:kill(1) cluster:start(1) client:propose { "add" }
+  ]]
+
+  it("compares the state across a restore #states", function()
+    local own = [[function S:snapshot() return { n = self.n } end
+      function S:restore(image) self.n, self.cache = image.%s or 0, {} end]]
+    scenario(RESTART)
+    service("none", own:format "m")
+    expect(1, "t.lua", "restored_state", "n is 0, not")
+    service("none", own:format "n")
+    expect(0, "t.lua")
+  end)
+
+  it("compares each member, while timers fire #states", function()
+    local ticking = [[local count = 0
+      function S.timer:beat()
+        self.beats = (self.beats or 0) + 1 self:after("20ms", "beat", 1)
+      end
+      function S.command:add()
+        count = count + 1 self.seen = %s self:after("20ms", "beat", 1)
+      end]]
+    scenario(RESTART)
+    service("none", ticking:format "count")
+    expect(1, "t.lua", "states_equal", "seen is 1, not 2")
+    service("none", ticking:format "1")
+    expect(0, "t.lua")
+  end)
+
+  it("upgrades from an old version #states #full", function()
+    runs:write("old", SERVICE:format("none", GENERATOR))
+    service("exceeds", GENERATOR)
+    local line = expect(1, "s.lua --upgrade-from old.lua --time 6s", BROKEN)
+    assert.equal(1, line.upgrades["s.lua"].succeeded)
+  end)
+
+  it("saves the upgrade of a nemesis for a replay #states #full", function()
+    runs:write("old", SERVICE:format("none", ""))
+    service("none", "function S:migrate() self.n = 3 end")
+    runs:scenario("t", [[return raft.scenario { machine = "old.lua",
+      members = 1, duration = "60s", workload = { client = function(_, cluster)
+        client_of(cluster):try("propose", { "add" })
+      end }, nemesis = { run = function(_, cluster)
+        cluster:upgrade "s.lua"
+      end } }]])
+    local line = expect(1, "t.lua", "after an upgrade")
+    expect(1, line.replay.file, "after an upgrade")
+  end)
+
   for _, row in ipairs {
     { "that heals", STORY },
     { "under raft.atomic #full", STORY, first = 'require "raft.atomic" ' },

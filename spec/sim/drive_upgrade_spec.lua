@@ -1,0 +1,103 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft sim --upgrade-from, and what a summary says about upgrades.
+
+local sim_command = require "spec.support.sim_command"
+
+local OLD = [[
+local S = require("raft.service").new()
+function S:init() self.n, self.log = 0, {} end
+function S.command:add() self.n, self.log = self.n + 1, { "added" } end
+function S.timer:unused() end
+function S.commands() return { "add" } end
+return S
+]]
+
+local NEW = [[
+local service = require "raft.service"
+local S = service.new()
+function S:init() self.n, self.twice = 0, 0 end
+function S.command:raise() self.n, self.twice = self.n + 1, self.twice + 2 end
+function S.commands() return { "raise" } end
+function S:migrate(image) self:restore(image) %s end
+service.invariant(S, "twice", function(s) return s.twice == 2 * s.n end)
+return S
+]]
+
+local RIGHT = "self.twice = 2 * self.n"
+local UPGRADE = "new.lua --upgrade-from old.lua --strict "
+
+describe("luaraft sim #once", function()
+  local command
+
+  before_each(function()
+    command = sim_command.open()
+    command:write("old.lua", OLD)
+    command:write("s.lua", [[return require("raft").scenario {
+      machine = "old.lua", run = function(cluster)
+        cluster:client():propose { "add" }
+        cluster:upgrade "new.lua"
+      end }]])
+  end)
+  after_each(function() command:close() end)
+
+  local function expect(wanted, migrate, words)
+    command:write("new.lua", NEW:format(migrate))
+    local code, out, err = command:sim(words)
+    assert.equal(wanted, code, out .. err)
+    return out .. err
+  end
+
+  it("makes each version's own calls around an upgrade", function()
+    local out = expect(0, RIGHT, UPGRADE .. "--seeds 1..2 --jobs 2")
+    assert.matches("upgrade to new.lua: 2 of %d+ attempts took effect", out)
+    assert.matches("%(add %d%d+, raise %d%d+%)", out)
+    assert.not_matches("remark", out)
+  end)
+
+  it("shrinks a wrong migration to a file that tests the fix", function()
+    assert.matches("2 steps of .*upgrade to new.lua", expect(1, "", UPGRADE))
+    assert.matches("is broken after an upgrade",
+      expect(1, "", "new-1-small.lua --no-shrink"))
+    expect(0, RIGHT, "new-1-small.lua")
+  end)
+
+  it("is inconclusive if the upgrade never takes effect", function()
+    assert.matches("never took effect: [^\n]*oops",
+      expect(3, 'error "oops"', UPGRADE .. "--seed 1"))
+    assert.matches("both versions have the same code",
+      expect(3, "", "old.lua --upgrade-from old.lua --seed 1"))
+  end)
+
+  it("needs two machines for --upgrade-from", function()
+    assert.matches("got s.lua", expect(2, "", "s.lua --upgrade-from old.lua"))
+    assert.matches("no.lua", expect(2, "", "new.lua --upgrade-from no.lua"))
+  end)
+
+  it("names a scenario's failed upgrade, and passes", function()
+    assert.matches("not checked: upgrade to new.lua: 0 of 1 [^\n]*oops",
+      expect(0, 'error "oops"', "s.lua --strict"))
+  end)
+
+  it("names a field that an upgrade empties", function()
+    assert.matches("remark: new.lua: the upgrade empties [^\n]* log\n",
+      expect(0, RIGHT .. " self.log = {}", "s.lua --strict"))
+  end)
+
+  it("says since when no command has succeeded", function()
+    command:write("full.lua", (OLD:gsub("add%(%)",
+      '%0 if self.n == 9 then self:refuse "full" end')))
+    assert.matches("remark: full.lua: in seed 1, no command has succeeded"
+      .. " since [%d.]+ s", expect(0, "", "full.lua --seed 1"))
+  end)
+
+  it("takes an upgrade in a schedule of faults", function()
+    command:write("t.lua", [[local raft = require "raft"
+      return raft.scenario { machine = "old.lua", duration = "3s",
+        workload = { client = function(_, cluster)
+          cluster:client():propose { "add" }
+        end }, nemesis = raft.nemesis.schedule {
+          { at = "1s", "upgrade", "new.lua" } } }]])
+    assert.matches("after an upgrade", expect(1, "", "t.lua --no-shrink"))
+  end)
+end)
