@@ -116,6 +116,15 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua")
   end)
 
+  it("reports the time of the guilty entry #states", function()
+    service("exceeds")
+    scenario(STORY .. [[print("broken by " .. cluster:now())
+      cluster:sleep "60s"]])
+    local _, out = runs:run "t.lua --json --level info"
+    local latest = tonumber(out:match "broken by (%d+)" or 60e6)
+    assert.is_true(tonumber(out:match '"time_us":(%d+)') <= latest, out)
+  end)
+
   it("upgrades from an old version #states #full", function()
     runs:write("old", SERVICE:format("none", GENERATOR))
     service("exceeds", GENERATOR)

@@ -4,7 +4,7 @@
 -- members. As in the simulator, the state is what digest() or snapshot()
 -- returns, so a cache that they leave out may differ.
 
-local explain = require "raft.lint.explain"
+local core = require "raft.core"
 local player = require "raft.upgrade.player"
 
 local states = {}
@@ -14,8 +14,20 @@ local states = {}
 ---@field text string
 ---@field time integer? of the entry before the restore
 
-local function differ(digest, other)
-  return digest ~= nil and other ~= nil and digest ~= other
+local function sample(machine)
+  return { digest = machine:digest(), state = machine:view "state" }
+end
+
+-- Says where two samples differ, if they do.
+local function place_of(own, other)
+  if not own.digest or not other.digest or own.digest == other.digest then
+    return nil
+  end
+  local place
+  if own.state and other.state then
+    place = core.machine_difference(own.state, other.state)
+  end
+  return place or "the hashes differ"
 end
 
 --- Restores the machine of the replay from its own snapshot.
@@ -27,16 +39,15 @@ function states.restore(playing)
   if not ok or not pieces then
     return nil -- the watcher has warned
   end
-  local digest, views = machine:digest(), { state = machine:view "state" }
+  local before = sample(machine)
   player.need(machine:restore(pieces))
-  if not differ(digest, machine:digest()) then
+  local place = place_of(sample(machine), before)
+  if not place then
     return nil
   end
-  ---@type any
-  local before = { view = function(_, name) return views[name] end }
   return { name = "restored_state", text = ("after entry %.0f the restored"
-    .. " state differs from that of which a snapshot was taken%s"):format(
-    playing.index, explain.states(machine, before, "snapshot")) }
+    .. " state differs from that of which a snapshot was taken: %s"):format(
+    playing.index, place) }
 end
 
 -- Applies the entries that one of the logs has, up to the index 'last'.
@@ -66,17 +77,18 @@ local function compare_member(playing, log, logs, options)
   if not is_open then
     return nil
   end
-  local difference
+  local place
   if copy.stored and pcall(advance, copy, logs, playing.index)
-     and copy.index == playing.index
-     and differ(copy.machine:digest(), playing.machine:digest()) then
-    difference = { name = "states_equal", text = ("after entry %.0f the state"
-      .. " of member %d, from its snapshot of entry %.0f, differs from a replay"
-      .. " of the log%s"):format(copy.index, log.id, index,
-      explain.states(copy.machine, playing.machine, "snapshot")) }
+     and copy.index == playing.index then
+    place = place_of(sample(copy.machine), sample(playing.machine))
   end
   copy.machine:close()
-  return difference
+  if not place then
+    return nil
+  end
+  return { name = "states_equal", text = ("after entry %.0f the state of member"
+    .. " %d, from its snapshot of entry %.0f, differs from a replay of the log:"
+    .. " %s"):format(copy.index, log.id, index, place) }
 end
 
 --- Compares the replay with each member's newest snapshot plus the later

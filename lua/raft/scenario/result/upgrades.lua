@@ -10,6 +10,8 @@ local warnings = require "raft.sim.warnings"
 
 local upgrades = {}
 
+local IMAGE_VALUE = "v" -- MACHINE_IMAGE_VALUE, the first byte of a snapshot
+
 --- The calls of cluster:upgrade for one file.
 ---@class UpgradeCounts
 ---@field attempts integer
@@ -30,7 +32,8 @@ local function is_active(cluster, hash)
   return false
 end
 
--- Converts a copy of the state, which no command changes meanwhile.
+-- Converts a copy of the state, which no command changes meanwhile. The copy
+-- has the values of the state, but not its shared tables and metatables.
 local function dry_run(versions, record)
   local before, code = record.before, versions.codes[record.hash]
   local status, stored = before.status, nil
@@ -41,7 +44,7 @@ local function dry_run(versions, record)
   local first = versions.machine
   return (bare.read({ machine = first.machine, options = first.options,
     memory = first.memory, describes = true }, stored, function(machine)
-    if not machine:restore { before.state } then
+    if not machine:restore { IMAGE_VALUE, before.state } then
       return nil
     end
     local compare = require("raft.upgrade.remarks").before(machine)

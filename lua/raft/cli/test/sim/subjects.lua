@@ -104,14 +104,15 @@ local function of_machine(name, given)
   end
   -- Only a plain machine can run without its code in the log.
   local machine = { machine = name, options = options and options.value,
-    sandbox = sandbox, upgrade_from = given.upgrade_from }
+    sandbox = sandbox }
   local problem = test_subject.size_problem(machine)
   local description = problem and test_subject.describe(machine)
   if description and description.command[1] then
     return nil, name .. ": " .. problem
   end
   local made = require("raft.drive").scenario { name = name, machine = name,
-    machine_options = machine.options, sandbox = sandbox }
+    machine_options = machine.options, sandbox = sandbox,
+    upgrade_from = given.upgrade_from }
   made.place = ""
   local subject, message = of_scenario(name, made, given)
   if subject then
