@@ -103,6 +103,8 @@ local random = require "raft.support.random"
 ---@field fault_records fun(self): table[]? a list with the records of all
 --- faults; nil: the first ones are lost
 ---@field logs fun(self, most: integer): table[]? see trace.logs
+---@field view fun(self, id: integer): string? the encoded snapshot() of a
+--- simulated member
 ---@field keep_steps fun(self, capacity: integer) for the film of a report
 ---@field take_steps fun(self): string[]?
 ---@field count_steps fun(self): integer?
@@ -157,6 +159,7 @@ local DEFAULTS = {
   count_blind_waits = constant(nil),
   undo_set_back = constant(false),
   logs = constant(nil),
+  view = constant(nil),
   keep_steps = nothing,
   take_steps = constant(nil),
   count_steps = constant(nil),

@@ -224,11 +224,12 @@ function STEPS.upgrade(self, generator)
   await(self, function() return #self.free == self.read.clients end)
   in_background(self, function()
     self.cluster:sleep(("%dus"):format(generator:number(PAUSE_US)))
-    STEPS[pick(generator, AMID_UPGRADE)](self, generator)
+    local fault, texts = pick(generator, AMID_UPGRADE), self.report.texts
+    STEPS[fault](self, generator)
+    texts[#self.report.steps] = "amid a fault: " .. fault
   end)
   self.subject:upgrade()
   self.cluster:sleep(PAUSE_US .. "us") -- the fault begins within this step
-  self.report.texts[#self.report.steps] = "to " .. self.read.machine
 end
 
 -- ---- time ------------------------------------------------------------------

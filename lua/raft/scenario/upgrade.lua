@@ -63,12 +63,10 @@ end
 -- With real members, the replay of their log examines the conversion. Without
 -- the sandbox, a copy of the machine could write to a member's files.
 local function state_before(cluster, status)
-  local handle = cluster.handle ---@type any
-  if handle.kind ~= "simulator" or cluster.versions.machine.sandbox == false
-  then
+  if cluster.versions.machine.sandbox == false then
     return nil
   end
-  local state = handle:view(status.id)
+  local state = cluster.handle:view(status.id)
   return state and { state = state, status = status, time = cluster:now() }
 end
 

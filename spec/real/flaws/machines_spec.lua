@@ -91,7 +91,7 @@ describe("luaraft chaos on a user's service #slow", function()
     cluster:kill(1) cluster:start(1) client:propose { "add" }
   ]]
 
-  it("compares the state across a restore #states", function()
+  it("compares the state across a restore", function()
     local own = [[function S:snapshot() return { n = self.n } end
       function S:restore(image) self.n, self.cache = image.%s or 0, {} end]]
     scenario(RESTART)
@@ -101,7 +101,7 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua")
   end)
 
-  it("compares each member, while timers fire #states", function()
+  it("compares each member, while timers fire", function()
     local ticking = [[local count = 0
       function S.timer:beat()
         self.beats = (self.beats or 0) + 1 self:after("20ms", "beat", 1)
@@ -116,7 +116,7 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua")
   end)
 
-  it("reports the time of the guilty entry #states", function()
+  it("reports the time of the guilty entry", function()
     service("exceeds")
     scenario(STORY .. [[print("broken by " .. cluster:now())
       cluster:sleep "60s"]])
@@ -125,14 +125,14 @@ describe("luaraft chaos on a user's service #slow", function()
     assert.is_true(tonumber(out:match '"time_us":(%d+)') <= latest, out)
   end)
 
-  it("upgrades from an old version #states #full", function()
+  it("upgrades from an old version #full", function()
     runs:write("old", SERVICE:format("none", GENERATOR))
     service("exceeds", GENERATOR)
     local line = expect(1, "s.lua --upgrade-from old.lua --time 6s", BROKEN)
     assert.equal(1, line.upgrades["s.lua"].succeeded)
   end)
 
-  it("saves the upgrade of a nemesis for a replay #states #full", function()
+  it("saves the upgrade of a nemesis for a replay #full", function()
     runs:write("old", SERVICE:format("none", ""))
     service("none", "function S:migrate() self.n = 3 end")
     runs:scenario("t", [[return raft.scenario { machine = "old.lua",

@@ -6,6 +6,7 @@
 local bare = require "raft.machine.bare"
 local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
+local version = require "raft.upgrade.version"
 local warnings = require "raft.sim.warnings"
 
 local upgrades = {}
@@ -14,8 +15,8 @@ local IMAGE_VALUE = "v" -- MACHINE_IMAGE_VALUE, the first byte of a snapshot
 
 --- The calls of cluster:upgrade for one file.
 ---@class UpgradeCounts
----@field attempts integer
----@field succeeded integer
+---@field attempts integer the number of calls
+---@field succeeded integer how many of them took effect
 ---@field failure string? why an attempt has failed
 
 ---@class UpgradeRecord: UpgradeCounts
@@ -36,21 +37,17 @@ end
 -- has the values of the state, but not its shared tables and metatables.
 local function dry_run(versions, record)
   local before, code = record.before, versions.codes[record.hash]
-  local status, stored = before.status, nil
-  local old = versions.codes[status.machine_version_hash]
-  if old then
-    stored = { code = old, number = status.machine_version }
-  end
-  local first = versions.machine
-  return (bare.read({ machine = first.machine, options = first.options,
-    memory = first.memory, describes = true }, stored, function(machine)
+  local status, first = before.status, assert(versions.machine)
+  local old = { number = math.max(status.machine_version or 1, 1),
+    code = versions.codes[status.machine_version_hash] or version.collect(
+      { machine = first.machine, machine_options = first.options }, {}) }
+  return (bare.read({ memory = first.memory }, old, function(machine)
     if not machine:restore { IMAGE_VALUE, before.state } then
       return nil
     end
     local compare = require("raft.upgrade.remarks").before(machine)
     if machine:prepare { code = code, index = status.last + 1,
-      number = math.max(status.machine_version or 1, 1) + 1,
-      time = before.time } and machine:switch() then
+      number = old.number + 1, time = before.time } and machine:switch() then
       return compare(code)
     end
   end))
@@ -74,15 +71,18 @@ end
 ---@param cluster Cluster
 function upgrades.conclude(result, cluster)
   local versions = cluster.versions
-  for _, record in ordered.pairs(versions.records) do
+  for name, record in ordered.pairs(versions.records) do
     if record.succeeded == 0 and is_active(cluster, record.hash) then
       record.succeeded = 1 -- only the answer was lost
     end
     if record.succeeded > 0 and record.before and result.watched then
       warnings.merge(result.watched, dry_run(versions, record))
     end
+    -- A check may have ended the run in the very upgrade.
+    if record.succeeded > 0 or not result.violation then
+      upgrades.add(result, { [name] = record })
+    end
   end
-  upgrades.add(result, versions.records)
 end
 
 --- Returns the lines of a summary.
