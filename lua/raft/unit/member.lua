@@ -215,7 +215,8 @@ function member.new(machine, seed, time)
   self.cluster = user_line.unwrap(scenario_cluster.new { handle = handle,
     nodes = 1, seed = seed, bound = NEVER, place = "", options = flat,
     keep_traces = 0, history = history.new {},
-    versions = { machine = machine, codes = {}, is_supported = true } })
+    versions = { machine = machine, codes = {}, records = {},
+      is_supported = true } })
   local processes = self.cluster.processes
   self.process = processes:spawn("", serve, self)
   processes:run(function() return true end) -- until it waits for a job

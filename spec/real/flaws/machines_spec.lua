@@ -116,6 +116,12 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua")
   end)
 
+  it("only warns of a query that fills a cache", function()
+    service("none", "function S.question:memo() self.cache = self.n end")
+    scenario(RESTART .. 'client:query { "memo" }')
+    expect(0, "t.lua", "changed self.cache")
+  end)
+
   it("reports the time of the guilty entry", function()
     service("exceeds")
     scenario(STORY .. [[print("broken by " .. cluster:now())

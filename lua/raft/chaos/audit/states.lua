@@ -91,6 +91,16 @@ local function compare_member(playing, log, logs, options)
     .. " %s"):format(copy.index, log.id, index, place) }
 end
 
+-- A query that fills a cache in the state has a warning of its own.
+local function has_writing_query(machine)
+  for _, note in ipairs(machine:notes() or {}) do
+    if note.kind == "writes" then
+      return true
+    end
+  end
+  return false
+end
+
 --- Compares the replay with each member's newest snapshot plus the later
 --- entries. Both are then at the same index, even if timers still fire.
 ---@param playing raft.upgrade.Player
@@ -98,6 +108,9 @@ end
 ---@param options table for bare.open
 ---@return AuditDifference?
 function states.compare_members(playing, logs, options)
+  if has_writing_query(playing.machine) then
+    return nil
+  end
   for _, log in ipairs(logs) do
     local difference = compare_member(playing, log, logs, options)
     if difference then
