@@ -11,6 +11,7 @@ require "raft.semantics_5"
 local check = require "raft.arguments.check"
 local declared = require "raft.arguments.declared"
 local ordered = require "raft.ordered"
+local values = require "raft.service.values"
 
 ---@class raft.arguments
 local arguments = {}
@@ -31,10 +32,12 @@ local arguments = {}
 ---@field min number?
 ---@field max number?
 ---@field choices any[]?
----@field item raft.arguments.Type? of a list
+---@field item raft.arguments.Type? of a list or a map
+---@field key raft.arguments.Type? of a map
 ---@field fields table<string, raft.arguments.Type>? of an object
 ---@field names string[]? of those fields, sorted
 ---@field is_optional boolean?
+---@field is_nullable boolean?
 ---@field default any
 
 local EXACT_MAX = 9007199254740991 -- every Lua has all whole numbers up to this
@@ -49,6 +52,8 @@ local BOUNDED = {
     options = SCALAR },
   text = { "a text of %s to %s bytes", max = 1000, options = { min = "number",
     max = "number", examples = "table", from = "string", pattern = "string" } },
+  map = { "a map of %s to %s entries", max = 1000,
+    options = { min = "number", max = "number" } },
   list = { "a list of %s to %s items", max = 1000,
     options = { min = "number", max = "number" } },
 }
@@ -135,21 +140,46 @@ function arguments.duration(options)
   return (bounded("duration", options))
 end
 
---- Accepts one of some strings or numbers.
----@param choices (string|number)[] the allowed values
----@return raft.arguments.Type
-function arguments.choice(choices)
-  expect(type(choices) == "table" and #choices > 0, 1, "a list of choices",
+local function one_of(choices)
+  expect(type(choices) == "table" and #choices > 0, 2, "a list of choices",
     choices)
   local shown = {}
   for i, choice in ipairs(choices) do
-    expect(type(choice) == "string" or type(choice) == "number", 1,
+    expect(type(choice) == "string" or type(choice) == "number", 2,
       "a text or a number", choice)
     shown[i] = type(choice) == "string" and '"' .. choice .. '"'
       or tostring(choice)
   end
   return { kind = "choice", choices = choices,
     expected = table.concat(shown, " or ") }
+end
+
+--- Accepts one of some strings or numbers.
+---@param choices (string|number)[] the allowed values
+---@return raft.arguments.Type
+function arguments.choice(choices)
+  return (one_of(choices))
+end
+
+--- Accepts a string. It is the same as args.text.
+---@param options raft.arguments.Options? 'min' and 'max' count bytes
+---@return raft.arguments.Type
+function arguments.string(options)
+  return (bounded("text", options))
+end
+
+--- Accepts an integer. It is the same as args.whole.
+---@param options raft.arguments.Options?
+---@return raft.arguments.Type
+function arguments.integer(options)
+  return (bounded("whole", options))
+end
+
+--- Accepts one of some values. It is the same as args.choice.
+---@param choices (string|number)[] the allowed values
+---@return raft.arguments.Type
+function arguments.enum(choices)
+  return (one_of(choices))
 end
 
 --- Accepts true or false.
@@ -178,6 +208,26 @@ function arguments.list(item, options)
   return made
 end
 
+--- Accepts an object with any keys of a type, by default up to 1000.
+---@param key raft.arguments.Type args.string, or an args.enum of strings
+---@param item raft.arguments.Type the type of each value, which is not optional
+---@param options { min: integer?, max: integer? }? bounds on the number of keys
+---@return raft.arguments.Type
+function arguments.map(key, item, options)
+  expect_type(key, 1, "the keys")
+  expect_type(item, 1, "the values")
+  expect(key.kind == "text" or key.choices, 1, "strings as keys", key.kind)
+  for _, choice in ipairs(key.choices or {}) do
+    expect(type(choice) == "string", 1, "strings as keys", choice)
+  end
+  if key.is_optional or key.is_nullable or item.is_optional then
+    error("raft.arguments: the keys and values of a map cannot be optional", 2)
+  end
+  local made = bounded("map", options)
+  made.key, made.item = key, item
+  return made
+end
+
 --- Accepts an object with these fields, and no others.
 ---@param fields table<string, raft.arguments.Type> their types, by name
 ---@return raft.arguments.Type
@@ -199,11 +249,18 @@ function arguments.optional(inner, default)
   expect_type(inner, 1, "the optional value")
   expect(default == nil or check.value(inner, default) ~= nil, 1,
     inner.expected .. " as the default", default)
-  local made = {}
-  for name, value in pairs(inner) do
-    made[name] = value
-  end
-  made.is_optional, made.default = true, default
+  local made = values.with(inner, "is_optional", true)
+  made.default = default
+  return made
+end
+
+--- Also accepts null, which arrives as raft.null.
+---@param inner raft.arguments.Type the type of any other value
+---@return raft.arguments.Type
+function arguments.nullable(inner)
+  expect_type(inner, 1, "the nullable value")
+  local made = values.with(inner, "is_nullable", true)
+  made.expected = inner.expected .. ", or null"
   return made
 end
 
@@ -230,6 +287,7 @@ local function declare(noun, part, name, ...)
     local label, wanted = next(pair)
     expect_type(wanted, 2, label)
     list[i] = { name = label, type = wanted }
+    list.keeps_nulls = list.keeps_nulls or wanted.is_nullable
   end
   if not declared.add(part, noun, name, list) then
     error("raft.arguments: expected a declaration at the top of a file, got one"

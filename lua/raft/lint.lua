@@ -243,6 +243,9 @@ function lint.run(given)
   local remarks = remarks_of(path, given, drive, commands)
   if given.sandbox and drive.handles[1] then
     drive.watchers:note(slips.find(drive.handles[1]))
+    if not drive.finding then
+      slips.remark_on_indexes(drive.handles[1], path, remarks)
+    end
   end
   local searched = ran and maybe_search(drive, given) or nil
   local warned, raised, guesses = drive.watchers:conclude(drive.finding)

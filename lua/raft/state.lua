@@ -51,7 +51,7 @@ local ATTEMPTS = 3 -- a member may remove files while they are read
 --- a time; default: the oldest
 ---@field on_progress fun(index: integer, last: integer)? gets the current and
 --- the last index, after each entry
----@field shown "cut"|"all"? not public: see state/shown.lua
+---@field shown "cut"|"all"|"records"? not public: see state/shown.lua
 
 ---@class raft.state.Result
 ---@field value any from raft.state.read: the value at the path
@@ -83,7 +83,7 @@ local READ = {
   on_progress = { "function" },
   path = { "list" },
   sandbox = { "boolean" },
-  shown = { "one_of", words = { "cut", "all" }, inner = true },
+  shown = { "one_of", words = { "cut", "all", "records" }, inner = true },
   tls = { "path" },
   to = { "addresses" },
 }
@@ -228,6 +228,7 @@ local function read(run, o, steps)
   replay_to(run, o, index, index)
   local answer = replay.look(run, version.encode { steps = steps,
     fields = o.fields, explains = true, as_shown = o.shown ~= nil,
+    records = o.shown == "records",
     limit = o.shown == "cut" and SHOWN_KEYS or nil })
   add_remarks(run, o, steps, answer, answer.cut or 0)
   local result = result_of(run)

@@ -138,6 +138,29 @@ function KINDS.object(wanted, value)
   return raft.map(copy)
 end
 
+function KINDS.map(wanted, value)
+  if type(value) ~= "table" or value[1] ~= nil
+     or ordered.count(value) > wanted.max then
+    return
+  end
+  local copy = {}
+  for key, given in pairs(value) do
+    if check.value(wanted.key, key) == nil then
+      return nil, step_to(key) .. ": expected a key that is "
+        .. wanted.key.expected
+    elseif given ~= null or wanted.item.is_nullable then
+      local item, problem = check.value(wanted.item, given)
+      if problem then
+        return nil, step_to(key) .. problem
+      end
+      copy[key] = item
+    end
+  end
+  if ordered.count(copy) >= wanted.min then
+    return raft.map(copy)
+  end
+end
+
 local function without_nulls(value)
   if type(value) ~= "table" then
     return value
@@ -170,6 +193,9 @@ end
 ---@return string? problem begins with the path within the value: "[2].id: …"
 function check.value(wanted, value)
   if value == nil or value == null then
+    if wanted.is_nullable and (value or wanted.default) == null then
+      return null
+    end
     value = wanted.default
   end
   local checked, problem

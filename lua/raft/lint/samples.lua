@@ -183,14 +183,42 @@ local function scalar(self, wanted, name)
   return value
 end
 
-local function sample(self, wanted, name)
+local function spare_key(wanted, spares, number)
+  if wanted.kind == "text" then
+    local key = ("k"):rep(wanted.min - #tostring(number)) .. number
+    if fits(wanted, key) then
+      return key
+    end
+  end
+  return spares[number % math.max(1, #spares) + 1]
+end
+
+local function sample(self, wanted, name, is_field)
   self.room = self.room - 1
   if wanted.is_optional and one_in(self, 2) then
+    if wanted.is_nullable and is_field and one_in(self, 2) then
+      return nil
+    end
     return core.null
+  elseif wanted.is_nullable and one_in(self, 4) then
+    return core.null
+  elseif wanted.kind == "map" then
+    local map, left = {}, clamp(wanted, pick(self, { 1, 2, 3, 0 }))
+    local spares = wanted.key.choices or wanted.key.examples or {}
+    for i = 1, 2 * left + #spares do
+      local key = sample(self, wanted.key, name .. " key")
+      if map[key] ~= nil then -- the usual few names may not reach 'min'
+        key = spare_key(wanted.key, spares, i) or key
+      end
+      if left > 0 and map[key] == nil then
+        map[key], left = sample(self, wanted.item, name), left - 1
+      end
+    end
+    return map
   elseif wanted.kind == "object" then
     local object = {}
     for _, field in ipairs(wanted.names) do
-      object[field] = sample(self, wanted.fields[field], field)
+      object[field] = sample(self, wanted.fields[field], field, true)
     end
     return object
   elseif wanted.kind == "list" then

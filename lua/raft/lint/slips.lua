@@ -232,4 +232,17 @@ function slips.find(handle)
   return notes
 end
 
+--- Adds a remark for each indexed field that is probably meant as a path.
+---@param handle raft.core.Machine has applied the commands
+---@param place string
+---@param remarks { place: string, text: string }[]
+function slips.remark_on_indexes(handle, place, remarks)
+  local version = require "raft.upgrade.version"
+  local bytes = handle:look(version.encode { unused_paths = true })
+  for _, field in ipairs(bytes and version.decode(bytes).unused_paths or {}) do
+    remarks[#remarks + 1] = { place = place, text = "no record has the field "
+      .. field .. "; an index reads only top-level fields" }
+  end
+end
+
 return slips

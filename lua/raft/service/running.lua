@@ -71,7 +71,13 @@ end
 ---@return any ...
 function running.call(self, handler, list)
   if running.declared then
-    list = running.declared.check(self, handler, list)
+    local call, keeps_nulls = running.declared.check(self, handler, list)
+    if keeps_nulls then
+      running.name = call[1]
+      return handler(self, call[2], call[3], call[4], call[5], call[6], call[7],
+        call[8])
+    end
+    list = call
   end
   local a, b, c = list[2], list[3], list[4]
   running.name = list[1]

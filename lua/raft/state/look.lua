@@ -22,6 +22,8 @@ local NAMED_KEYS = 20 -- in the message about a wrong path
 ---@field as_shown boolean? asks for the shown form (shown.lua)
 ---@field limit integer? for the shown form: the most keys of a table
 ---@field is_stable boolean? leaves out what changes with every tick
+---@field records boolean? asks for the records of a collection, as a list
+---@field unused_paths boolean? asks only for 'unused_paths'
 ---@field explains boolean? asks for 'mistake'
 ---@field invariant "list"|integer? asks for 'invariants' in place of the state,
 --- or for the 'mistake' that one of them finds
@@ -29,6 +31,7 @@ local NAMED_KEYS = 20 -- in the message about a wrong path
 
 ---@class raft.state.Answer
 ---@field invariants raft.state.Invariant[]?
+---@field unused_paths string[]? see records.unused_paths
 ---@field origin "snapshot"|"digest"|"fields"? what stands for the state
 ---@field bytes string? the encoded value; nil: the path does not exist
 ---@field is_shown boolean? the value has the shown form, because that was asked
@@ -162,6 +165,19 @@ local function explain(host, value, steps, count)
   return text .. "it is a " .. type(value)
 end
 
+local function export(host, instance, steps)
+  local hooks, list = instance["service.records"], {}
+  local collection = #steps == 1 and rawget(instance, steps[1][1])
+  if not hooks or not hooks.is_collection(collection) then
+    return { mistake = "expected the name of a collection, got "
+      .. path.text(steps, #steps) }
+  end
+  for record in collection:range() do
+    list[#list + 1] = shown.of(host, record, {})
+  end
+  return { bytes = select(2, assert(host.encode(list))) }
+end
+
 --- Answers a question about the state; called from C.
 ---@param host table null, map, encode and can_encode of this Lua state
 ---@param instance table the machine
@@ -174,6 +190,10 @@ function look.answer(host, instance, question, is_sandboxed)
     return { mistake = invariants.check(instance, wanted, question.time_us) }
   elseif wanted then
     return { invariants = invariants.list(instance) }
+  elseif question.records then
+    return export(host, instance, question.steps)
+  elseif question.unused_paths then
+    return { unused_paths = records.unused_paths(instance) }
   end
   local state, origin = state_of(instance, question, is_sandboxed)
   local steps, answer = question.steps, { origin = origin }

@@ -51,6 +51,7 @@ local command = {
     { "--check", "Run the service's invariants on the state. The exit code is 1"
       .. " if one is broken." },
     { "--all", "Do not cut large tables." },
+    { "--records", "Export the collection PATH, one record on each line." },
     { "--fields", "Show the machine's fields as they are, not what its"
       .. " `snapshot()` returns." },
     { "--machine FILE", "The machine's file, if the log lacks its code.",
@@ -79,6 +80,9 @@ function command.check(given)
     return "--from needs --changes"
   elseif given.check and (given.path or given.changes or given.fields) then
     return "--check takes no PATH, --changes or --fields"
+  elseif given.records and (not given.path or given.changes or given.fields)
+  then
+    return "--records needs a PATH, and takes no --changes or --fields"
   elseif given.changes and given.backup then
     return "--changes needs --dir or --to, because a backup has no log"
   elseif (given.no_sandbox or given.machine_options) and not given.machine then
@@ -179,6 +183,9 @@ function command.run(console, given, context)
       options_of(given))
   else
     local wanted = options_of(given)
+    if given.records then
+      wanted.shown = "records"
+    end
     local clear
     wanted.on_progress, clear = replaying.new(console, "state")
     local read = context.raft.state[given.check and "check" or "read"]
@@ -188,6 +195,10 @@ function command.run(console, given, context)
       for _, one in ipairs(result.invariants) do
         console.out(("{%s}\n"):format(
           table.concat(parts_of(one, INVARIANT_KEYS), ",")))
+      end
+    elseif ok and given.records then
+      for _, record in ipairs(result.value) do
+        console.out(require("raft.state.text").line(record) .. "\n")
       end
     elseif ok then
       console.out(require("raft.state.text").indented(result.value) .. "\n")

@@ -28,7 +28,7 @@ end
 ---@param word string
 ---@param wanted raft.arguments.Type
 local function read_as(word, wanted)
-  if word == "null" and wanted.is_optional then
+  if word == "null" and (wanted.is_optional or wanted.is_nullable) then
     return nil
   elseif wanted.kind == "text" then
     return word

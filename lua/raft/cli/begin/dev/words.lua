@@ -34,6 +34,9 @@ local function show_type(terminal, path, wanted)
     text = text .. "; optional"
   end
   terminal:say("    %s: %s", path, text)
+  if wanted.key then
+    show_type(terminal, "a key of " .. path, wanted.key)
+  end
   if wanted.item then
     show_type(terminal, path .. "[]", wanted.item)
   end

@@ -1,0 +1,148 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Schemas, the types map and nullable, and the export of a collection.
+
+local raft = require "raft"
+local replay = require "raft.state.replay"
+local shop = require "spec.services.records.shop"
+local sim_command = require "spec.support.sim_command"
+local version = require "raft.upgrade.version"
+
+local null = raft.null
+local HEAD = [[local args = require "raft.arguments"
+local S = require("raft.service").new()
+require("raft.records").define(S, "items", { schema = %s,
+  indexes = { n = { %q } } })
+]]
+local CALLS = [[
+function S.command:put(record) return self.items:put(record) end
+function S.command:update(id, changes) return self.items:update(id, changes) end
+function S.command:page(options) return self.items:by("n"):page(options) end
+function S.command:count(n) return self.items:by("n", n):count() end
+]]
+local N = "{ n = args.integer { max = 9 } }"
+
+describe("a schema", function()
+  local folder, unit, count
+
+  before_each(function() folder, count = sim_command.open(), 0 end)
+  after_each(function() folder:close() end)
+
+  local function file(schema, code, field)
+    count = count + 1
+    return folder:write("s" .. count .. ".lua",
+      HEAD:format(schema, field or "n") .. (code or CALLS) .. "\nreturn S")
+  end
+
+  local function run(...)
+    return (select(2, assert(unit:propose { ... })))
+  end
+
+  local function refuses(text, ...)
+    local _, message, code = unit:propose { ... }
+    assert.equal("invalid", code)
+    assert.matches(text, message, 1, true)
+  end
+
+  it("checks writes and bounds, also after a restart", function()
+    unit = raft.unit(file(N), { strict = true })
+    run("put", { n = 5 })
+    unit:restart()
+    refuses("items.n: expected", "put", {})
+    refuses("items.n: expected", "put", { n = 10 })
+    refuses("the fields id, n", "put", { n = 1, m = 1 })
+    refuses("the fields id, n", "update", 1, { m = 1 })
+    refuses("items.n: expected", "update", 1, { n = null })
+    refuses("expected a number", "page", { max = "1" })
+    refuses("expected a number", "count", "5")
+    assert.same({ { id = 1, n = 5 } }, run("page", { max = 99.5 }).records)
+  end)
+
+  it("stores defaults and microseconds", function()
+    unit = raft.unit(file '{ n = args.optional(args.duration(), "1s") }')
+    assert.equal(1e6, run("put", {}).n)
+    assert.equal(2e6, run("update", 1, { n = "2s" }).n)
+    assert.equal(1, run("count", "2s"))
+    assert.equal(1e6, run("update", 1, { n = null }).n)
+  end)
+
+  it("refuses an index on an unknown field", function()
+    assert.error_matches(function() raft.unit(file(N, nil, "user.mail")) end,
+      'a field of the schema, got "user.mail"')
+  end)
+
+  it("is checked by an upgrade, which keeps cursors", function()
+    local function setting(n)
+      return CALLS .. "function S:migrate(image) image.items:update(2, { n = "
+        .. n .. " }) self:restore(image) end"
+    end
+    local function fails(path)
+      assert.error_matches(function() unit:upgrade(path) end,
+        "{id = 2} does not fit the schema: items.n")
+    end
+    unit = raft.unit(file(N))
+    run("put", { n = 1 })
+    unit:upgrade(file "nil")
+    run("put", { n = 10 })
+    local cursor = run("page", { limit = 1 }).cursor
+    fails(file(N))
+    unit:upgrade(file(N, setting(2)))
+    fails(file(N, setting(10)))
+    unit:upgrade(file "{ n = args.any(), m = args.optional(args.any(), 7) }")
+    assert.same({ { id = 2, n = 2, m = 7 } },
+      run("page", { cursor = cursor }).records)
+  end)
+
+  it("takes maps and nulls from declared and generated calls", function()
+    local path = file([[{ n = args.nullable(args.integer()),
+      tags = args.map(args.string(), args.nullable(args.boolean())) }]], [[
+      local N = args.optional(args.nullable(args.integer()))
+      args.command(S, "put", { tags = args.map(args.enum { "a", "b", "c" },
+        args.nullable(args.boolean()), { min = 2 }) })
+      function S.command:put(tags)
+        return self.items:put { id = 1, n = 1, tags = tags }
+      end
+      args.command(S, "set", { n = N })
+      function S.command:set(n) return self.items:update(1, { n = n }) end
+      args.command(S, "edit", { new = args.object { n = N } })
+      function S.command:edit(new) return self.items:update(1, new) end]])
+    unit = raft.unit(path)
+    refuses("tags.x: expected a key", "put", { x = true })
+    refuses("tags.a: expected true or false, or null", "put", { a = 1 })
+    refuses("a map of 2 to", "put", { a = true })
+    local tags = { a = false, b = null }
+    assert.same(tags, run("put", tags).tags)
+    assert.equal(1, run("set").n)
+    assert.is_nil(run("set", null).n)
+    run("set", 2)
+    assert.equal(2, run("edit", {}).n)
+    assert.is_nil(run("edit", { n = null }).n)
+    local report = raft.lint { machine = path, commands = 60, strict = true }
+    assert.same({ 0 }, { report.errors, report.finding })
+  end)
+
+  it("is not needed for lint to remark on a dotted field", function()
+    for record, remarks in pairs { ["a = { b = 1 }"] = 1, ["['a.b'] = 1"] = 0 }
+    do
+      local report = raft.lint { commands = 5, machine = file("nil",
+        "args.command(S, 'put') function S.command:put() self.items:put { "
+        .. "id = 1, " .. record .. " } end", "a.b") }
+      local text = table.concat(shop.column(report.remarks, "text"))
+      assert.equal(remarks, (select(2, text:gsub('has the field "a.b"', ""))))
+    end
+  end)
+end)
+
+describe("the export of a collection", function()
+  it("is a list, whichever records exist", function()
+    local rig = shop.open({}, { {}, {} })
+    local function export(name)
+      local answer = replay.look({ player = rig },
+        version.encode { steps = { { name } }, records = true })
+      return answer.mistake or replay.value_of(answer)
+    end
+    rig:run("delete", { 1 })
+    assert.same({ { id = 2 } }, export "items")
+    assert.equal("expected the name of a collection, got x", export "x")
+  end)
+end)
