@@ -237,7 +237,6 @@ end
 ---@param place string
 ---@param remarks { place: string, text: string }[]
 function slips.remark_on_indexes(handle, place, remarks)
-  local version = require "raft.upgrade.version"
   local bytes = handle:look(version.encode { unused_paths = true })
   for _, field in ipairs(bytes and version.decode(bytes).unused_paths or {}) do
     remarks[#remarks + 1] = { place = place, text = "no record has the field "

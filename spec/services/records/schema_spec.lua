@@ -2,6 +2,7 @@
 --
 -- Schemas, the types map and nullable, and the export of a collection.
 
+local lint = require "raft.lint"
 local raft = require "raft"
 local replay = require "raft.state.replay"
 local shop = require "spec.services.records.shop"
@@ -117,14 +118,14 @@ describe("a schema", function()
     run("set", 2)
     assert.equal(2, run("edit", {}).n)
     assert.is_nil(run("edit", { n = null }).n)
-    local report = raft.lint { machine = path, commands = 60, strict = true }
+    local report = lint.run { machine = path, commands = 60, strict = true }
     assert.same({ 0 }, { report.errors, report.finding })
   end)
 
   it("is not needed for lint to remark on a dotted field", function()
     for record, remarks in pairs { ["a = { b = 1 }"] = 1, ["['a.b'] = 1"] = 0 }
     do
-      local report = raft.lint { commands = 5, machine = file("nil",
+      local report = lint.run { commands = 5, machine = file("nil",
         "args.command(S, 'put') function S.command:put() self.items:put { "
         .. "id = 1, " .. record .. " } end", "a.b") }
       local text = table.concat(shop.column(report.remarks, "text"))
