@@ -35,7 +35,7 @@ describe("luaraft dev with declared arguments", function()
     dev:expect "items%[%].cups: a whole number from 1 to 9; default: 1"
 
     local order = 'order 7 [{"drink": "tea"}]'
-    Runner.edit(dir .. "/cafe.lua", "args.text", "args.whole")
+    Runner.edit(dir .. "/cafe.lua", "args.string", "args.integer")
     dev:expect "version 2 runs"
     assert.equal("2", dev:type(order))
     shell.run("mkdir %s", dir .. "/first")
