@@ -2,27 +2,27 @@
 --
 -- lint.lua - tests whether a machine computes the same state on every member.
 --
--- The tests apply random commands to three instances of the machine, replay
--- them on a fresh instance, and restore snapshots (lint/drive.lua). Then they
--- run a simulated cluster whose members crash, restart and pause. On request, a
--- search for failing calls follows (lint/search.lua).
+-- One runner (testing/runner.lua) plays and checks the steps of three
+-- strategies. Then a simulated cluster runs, whose members crash, restart and
+-- pause. On request, a search for failing calls follows (testing/search.lua).
 --
 -- The tests end with the first problem, since later ones usually follow from
 -- it. The same files, seed and number of commands give the same report, unless
 -- the time limit ends the tests early.
 
 local Commands = require "raft.lint.commands"
-local Drive = require "raft.lint.drive"
+local Runner = require "raft.testing.runner"
 local core = require "raft.core"
 local coverage = require "raft.coverage"
 local random = require "raft.support.random"
 local lint_source = require "raft.lint.source"
-local migration = require "raft.lint.migration"
+local findings = require "raft.testing.finding"
 local options = require "raft.support.options"
-local replay = require "raft.lint.replay"
+local search = require "raft.testing.search"
 local slips = require "raft.lint.slips"
 local subject = require "raft.testing.subject"
-local waits = require "raft.lint.waits"
+local strategies = require "raft.testing.strategies"
+local warnings = require "raft.sim.warnings"
 local shell = require "raft.support.shell"
 
 local lint = {}
@@ -39,6 +39,7 @@ local lint = {}
 --- the tests
 ---@field search_calls integer? the most calls of that search
 ---@field progress fun(text: string)? called during that search
+---@field steps table[]? those of a saved spec, to play instead of the tests
 
 local SCHEMA = {
   machine = { "string", required = true },
@@ -51,6 +52,7 @@ local SCHEMA = {
   search = { "duration" },
   search_calls = { "whole", min = 1 },
   progress = { "function" },
+  steps = { "table" },
 }
 
 -- After these findings a search still runs, to find a short example.
@@ -58,6 +60,10 @@ local IS_SEARCHED = { invariant = true, runaway = true, halts = true,
   tick = true }
 
 local CLUSTER_COMMANDS = 60 -- commands that the simulated cluster applies
+local SLOW = 1000000 -- a command with more instructions is reported as slow
+-- If more than this fraction of the commands fail, too little was tested.
+local FAILING = 0.9
+local REFUSED_MIN = 50 -- commands in a row, for a remark
 
 -- Crashes or pauses one member for a while, or restarts all of them.
 local function inject_fault(cluster, generator)
@@ -104,8 +110,9 @@ end
 
 -- Applies commands in a simulated cluster with faults. The simulator compares
 -- the states of the members.
----@return true? ok
-local function test_cluster(drive, path, given, commands, has_time)
+---@return table? finding
+local function test_cluster(runner, commands, has_time, seen)
+  local path, given = runner.path, runner.options
   local progress = { count = 0 }
   local made = require("raft.scenario") {
     name = "lint", nodes = 3, machine = path, sandbox = given.sandbox,
@@ -113,60 +120,115 @@ local function test_cluster(drive, path, given, commands, has_time)
     run = new_run(commands, random.new(given.seed + 1), has_time, progress),
   }
   local result = made:run { seed = given.seed, lines = true }
-  coverage.add(drive.lines, result.line_hits)
-  drive.cluster_commands = progress.count
-  drive.watchers:note(result.watched)
+  coverage.add(runner.lines, result.line_hits)
+  seen.cluster_commands = progress.count
+  runner:note(result.watched)
   if result.violation and result.violation.name == "invariant" then
-    return drive:found_broken(result.violation.text, result.violation.traceback)
+    return { kind = "invariant", text = result.violation.text,
+      traceback = result.violation.traceback }
   elseif result.violation then
     local problem = subject.size_problem { machine = path,
       sandbox = given.sandbox, options = given.machine_options }
     if problem then
-      return drive:found("unusable", problem)
+      return { kind = "unusable", text = problem }
     end
-    return drive:found("diverges", "in a cluster with crashes: "
-      .. result.violation.text)
+    return { kind = "diverges",
+      text = "in a cluster with crashes: " .. result.violation.text }
   end
-  return true
 end
 
--- Runs all tests up to the first problem.
----@return true? ok nil: drive.finding is the problem
-local function run_tests(drive, path, given, commands)
-  local ends = os.clock() + given.time / 1e6
-  local function has_time()
-    drive.is_late = os.clock() >= ends
-    return not drive.is_late
+-- Returns a finding if nearly all commands have failed, or if one was slow.
+local function judge_commands(runner, tally)
+  local first, count = tally.first_error, #tally.commands
+  if tally.worst.instructions > SLOW and tally.errors < count then
+    return findings.at(runner, { kind = "slow", index = tally.worst.index,
+      text = ("a command takes %.1f million %s"):format(
+        tally.worst.instructions / 1e6,
+        runner.handle:status().steps and "steps" or "instructions") })
+  elseif tally.errors > count * FAILING then
+    local text = ("%d of %d commands fail"):format(tally.errors, count)
+    if tally.errors == count then
+      text = "every command fails"
+    end
+    return findings.at(runner, { kind = "unexercised", index = first.index,
+      text = ("%s; the first: %s; give the machine a function commands(random)"
+        .. " whose commands succeed"):format(text, first.text) })
   end
-  return drive:members(commands, given.commands, has_time)
-    and drive:check_commands()
-    and replay.test_replay(drive)
-    and replay.test_snapshots(drive)
-    and replay.test_questions(drive, commands)
-    and replay.test_growth(drive)
-    and migration.test(drive)
-    and waits.test(drive, commands, has_time)
-    and test_cluster(drive, path, given, commands, has_time)
-    and drive:check_failures()
 end
 
-local function maybe_search(drive, given)
+-- Runs all tests up to the first problem, and keeps their figures in 'seen'.
+---@return table? finding unless the runner has the failure
+local function run_tests(runner, commands, seen)
+  local start, seconds = os.clock(), runner.options.time / 1e6
+  local function has_time(share)
+    local is_late = os.clock() - start >= seconds * (share or 1)
+    seen.is_late = seen.is_late or is_late
+    return not is_late
+  end
+  -- The comparisons of this sequence take about as long again.
+  seen.even = strategies.even(runner, commands, function()
+    return has_time(0.5)
+  end)
+  if runner.handle then
+    seen.raised = warnings.count_raised(runner.handle:notes())
+    seen.has_second_result = runner.handle:status().has_second_result
+  end
+  if not runner:finish() then
+    return nil
+  end
+  local finding = judge_commands(runner, seen.even)
+  if finding then
+    return finding
+  end
+  seen.timed = strategies.timed(runner, commands, has_time)
+  if not runner:finish() then
+    return nil
+  end
+  local bytes = strategies.repeats(runner, commands, has_time,
+    seen.even.commands)
+  if not runner:finish() then
+    return nil
+  elseif bytes >= 1 then
+    return { kind = "grows", text = ("the state grows with every command, by %d"
+      .. " bytes or more, also when it is only repeated")
+      :format(math.floor(bytes)) }
+  end
+  return test_cluster(runner, commands, has_time, seen)
+end
+
+---@return table? finding
+local function find(runner, commands, seen)
+  local given = runner.options
+  if given.steps then
+    runner.stops_at_errors = true
+    runner:replay(given.steps)
+    return runner.failure and findings.at(runner, runner.failure)
+  end
+  local finding = run_tests(runner, commands, seen)
+    or findings.shrunk(runner, commands.handlers)
+  if given.sandbox and runner.handle then
+    seen.slips = slips.find(runner.handle)
+  end
+  runner:close()
   if (given.search or given.search_calls)
-     and (not drive.finding or IS_SEARCHED[drive.finding.kind]) then
+     and (not finding or IS_SEARCHED[finding.kind]) then
     core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
-    local ok, result = pcall(require("raft.lint.search").run, drive)
-    core.sim_interrupt(false)
-    if not ok then
-      error(result, 0)
-    end
-    return result
+    seen.is_searching = true
+    seen.search = search.run(runner)
+    finding = findings.shrunk(runner, commands.handlers) or finding
   end
+  if not finding and not runner.has_succeeded then
+    return { kind = "unexercised", text = ("no command succeeds; the first: %s;"
+      .. " give the machine a function commands(random), or name its callers"
+      .. " with callers.test_as"):format(seen.even.refusal) }
+  end
+  return finding
 end
 
 -- Collects remarks, which do not fail the lint. They cover tests that could not
 -- run, and uses of functions that may behave differently on each member.
-local function remarks_of(path, given, drive, commands)
-  local remarks = {}
+local function remarks_of(path, runner, commands, seen)
+  local given, even, timed, remarks = runner.options, seen.even, seen.timed, {}
   if not given.sandbox then
     for _, use in ipairs(lint_source.unsteady(commands.text)) do
       remarks[#remarks + 1] = { place = ("%s:%d"):format(path, use.line),
@@ -176,7 +238,7 @@ local function remarks_of(path, given, drive, commands)
       .. " source is not checked for undeclared names and similar slips" }
   end
   local line = lint_source.second_result(commands.text or "")
-  if line or drive.has_second_result then
+  if line or seen.has_second_result then
     remarks[#remarks + 1] = {
       place = line and ("%s:%d"):format(path, line) or path,
       text = "a second result is dropped: the client gets the first, even nil,"
@@ -185,23 +247,30 @@ local function remarks_of(path, given, drive, commands)
   for _, text in ipairs(commands.handlers:misordered()) do
     remarks[#remarks + 1] = { place = path, text = text }
   end
-  if drive.stateless then
+  if runner.is_stateless then
     remarks[#remarks + 1] = { place = path, text = "neither digest() nor"
       .. " snapshot(): states were not compared" }
-  elseif drive.takes_none then
+  elseif runner.has_snapshots == false then
     remarks[#remarks + 1] = { place = path, text = "no snapshot() with"
       .. " restore(): restoring was not tried" }
   end
-  if drive.first_error then
+  if even.first_error then
     remarks[#remarks + 1] = { place = path, text = ("%d of %d commands fail;"
-      .. " the first at entry %d: %s"):format(drive.errors, #drive.entries,
-      drive.first_error.index, drive.first_error.text) }
+      .. " the first at entry %d: %s"):format(even.errors,
+      #even.commands, even.first_error.index, even.first_error.text) }
   end
-  if drive.is_late then
+  if timed and timed.succeeded > 0 and #timed.commands - timed.succeeded
+     >= math.max(REFUSED_MIN, timed.succeeded) then
+    remarks[#remarks + 1] = { place = path, text = ("no command has succeeded"
+      .. " since command %d of %d; the next: %s"):format(timed.succeeded,
+      #timed.commands, tostring(timed.refusal)) }
+  end
+  if seen.is_late then
     remarks[#remarks + 1] = { place = path, text = "the time ran out, so some"
       .. " calls were not tried; raise --limit-time, or lower --commands" }
   end
-  if commands.refusal then
+  local handlers = commands.handlers -- a service may have no queries
+  if commands.refusal and (handlers.question[1] or not handlers.command[1]) then
     remarks[#remarks + 1] = { place = path, text = "no question was answered;"
       .. " the first: " .. commands.refusal }
   end
@@ -209,9 +278,9 @@ local function remarks_of(path, given, drive, commands)
 end
 
 --- A 'finding' may have the 'command' that revealed it, that command's log
---- 'index', its 'caller', and the command as JSON in 'shown'. A finding of the
---- search has the text of a 'spec' with so many 'calls', and 'is_confirmed' if
---- that spec fails.
+--- 'index', its 'caller', and the command as JSON in 'shown'. A failing sequence
+--- has the text of a 'spec', its number of 'calls', and 'is_confirmed' if that
+--- spec fails.
 ---@class raft.lint.Report
 ---@field ok boolean no problem was found
 ---@field finding table? the first problem, with its 'kind' (such as "diverges")
@@ -245,29 +314,34 @@ function lint.run(given)
   if not machine then
     return nil, path
   end
-  local drive = Drive.new(machine, given)
+  local runner = Runner.new(machine, given)
   local commands = Commands.new(machine, given)
-  local ran, problem = pcall(run_tests, drive, machine, given, commands)
-  local remarks = remarks_of(path, given, drive, commands)
-  if given.sandbox and drive.handles[1] then
-    drive.watchers:note(slips.find(drive.handles[1]))
+  local seen = { even = { commands = {}, errors = 0,
+    worst = { instructions = 0 } } }
+  local ran, finding = pcall(find, runner, commands, seen)
+  if seen.is_searching then
+    core.sim_interrupt(false)
   end
-  local searched = ran and maybe_search(drive, given) or nil
-  local warned, raised, guesses = drive.watchers:conclude(drive.finding)
-  for _, remark in ipairs(guesses) do
-    remarks[#remarks + 1] = remark
-  end
-  drive:close()
+  runner:close()
   commands:close()
   if not ran then
-    error(problem, 0)
+    error(finding, 0)
   end
-  if given.strict and warned[1] and not drive.finding then
-    drive:found("strict", ("expected no warnings, got %d"):format(#warned))
+  local notes = warnings.merge(runner.notes, seen.slips)
+  if finding and finding.kind == "diverges" then
+    warnings.blame_suspects(notes)
   end
-  local finding = drive.finding
-  if finding and finding.index then
-    finding.shown = Drive.show(finding.command)
+  local warned = warnings.of(notes)
+  if not finding and not given.steps then -- each handler has had its chance
+    warned = warnings.of_all(notes, true)
+  end
+  local remarks = remarks_of(path, runner, commands, seen)
+  for _, remark in ipairs(warnings.remarks(notes)) do
+    remarks[#remarks + 1] = remark
+  end
+  if given.strict and warned[1] and not finding then
+    finding = { kind = "strict",
+      text = ("expected no warnings, got %d"):format(#warned) }
   elseif finding and finding.kind == "unusable"
      and require("raft.scenario.kind").of(path) == "scenario" then
     finding.text = ("%s is a scenario, not a machine; run it with: luaraft sim"
@@ -275,12 +349,12 @@ function lint.run(given)
   end
   return {
     ok = finding == nil, machine = path, seed = given.seed,
-    commands = #drive.entries, errors = drive.errors,
-    cluster_commands = drive.cluster_commands or 0,
-    instructions = drive.worst.instructions, finding = finding,
-    remarks = remarks, raised = raised, warnings = warned,
-    coverage = coverage.summary(drive.lines), line_hits = drive.lines,
-    search = searched,
+    commands = #seen.even.commands, errors = seen.even.errors,
+    cluster_commands = seen.cluster_commands or 0,
+    instructions = seen.even.worst.instructions, finding = finding,
+    remarks = remarks, raised = seen.raised or 0, warnings = warned,
+    coverage = coverage.summary(runner.lines), line_hits = runner.lines,
+    search = seen.search,
   }
 end
 

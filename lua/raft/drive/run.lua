@@ -12,7 +12,7 @@ local evidence = require "raft.scenario.evidence"
 local nemesis = require "raft.nemesis"
 local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
-local show = require("raft.lint.drive").show
+local show = require("raft.testing.compare.explain").show
 local stderr = require "raft.support.warnings"
 local warnings = require "raft.sim.warnings"
 

@@ -3,18 +3,28 @@
 -- The search of luaraft lint must save a short spec that fails in raft.unit,
 -- and that passes once the mistake is mended.
 
-local Drive = require "raft.lint.drive"
-local Player = require "raft.lint.search.player"
+local Commands = require "raft.lint.commands"
+local Runner = require "raft.testing.runner"
 local command_line = require "spec.support.command_line"
 local files = require "spec.lua.unit.files"
+local finding = require "raft.testing.finding"
 local input = require "raft.support.input"
 local lint = require "raft.lint"
 local raft = require "raft"
-local search = require "raft.lint.search"
+local search = require "raft.testing.search"
 
-local function drive_of(path, calls, options)
-  return Drive.new(path, { machine = path, seed = 1, sandbox = true,
+local function runner_of(path, calls, options)
+  return Runner.new(path, { machine = path, seed = 1, sandbox = true,
     search_calls = calls, machine_options = options })
+end
+
+local function searched(path, calls, options)
+  local runner = runner_of(path, calls, options)
+  local commands = Commands.new(path, runner.options)
+  search.run(runner)
+  runner:close()
+  commands:close()
+  return finding.shrunk(runner, commands.handlers)
 end
 
 local function write(path, text)
@@ -96,9 +106,7 @@ describe("the search of lint #slow", function()
       local path = files.service(row[5])
       local text = (row.head or "") .. input.read(path)
       write(path, (text:gsub("WRONG", "true")))
-      local drive = drive_of(path, 5000, row.options)
-      search.run(drive)
-      local found = assert(drive.finding)
+      local found = searched(path, 5000, row.options)
       assert.same({ row[2], row[3], true },
         { found.kind, found.calls, found.is_confirmed }, found.spec)
       assert.matches(row[4], found.spec, 1, true)
@@ -125,72 +133,67 @@ describe("the search of lint #slow", function()
         if n > 1 then self:after("1ms", "ring", n - 1) end
       end
       function S.question:log() return { self.log, self:time() } end]]
-    local player, unit = Player.new(drive_of(path)), raft.unit(path)
+    local runner, unit = runner_of(path), raft.unit(path)
     local random = require("raft.support.random").new(1)
-    player:reset()
+    runner:reset()
     for seed = 1, 40 do
       local name = ({ "after", "at" })[random:number(4)]
       unit:seed(seed)
       if name then
         local command = { name, random:number(30) }
-        assert(player:play { verb = "propose", value = command, seed = seed })
+        assert(runner:play { verb = "propose", value = command, seed = seed })
         unit:propose(command)
       else
-        local _, us = player:play { verb = "advance", seed = seed,
+        local _, us = runner:play { verb = "advance", seed = seed,
           value = random:number(40) * 1000 }
         unit:advance(us .. "us")
       end
     end
     assert.same({ unit:query { "log" } },
-      { player:play { verb = "query", value = { "log" }, seed = 1 } })
-    player:close()
+      { runner:play { verb = "query", value = { "log" }, seed = 1 } })
+    runner:close()
   end)
 
   it("finds a timer that never lets time pass #slow #once", function()
-    local drive = drive_of(files.service [[
+    local found = searched(files.service [[
       function S.command:go() self:after(0, "again") end
       function S.timer:again() self:after(0, "again") end]], 5)
-    search.run(drive)
-    assert.matches("10000 ticks without a pause", drive.finding.text)
-    assert.is_true(drive.finding.is_confirmed)
+    assert.matches("10000 ticks without a pause", found.text)
+    assert.is_true(found.is_confirmed)
   end)
 
   it("reaches states that an even mix of calls keeps undoing", function()
-    local drive = drive_of(files.service [[
+    local found = searched(files.service [[
       function S:init() self.n = 0 end
       function S.command:put(key)
         if key ~= self.last then self.n, self.last = self.n + 1, key end
         assert(self.n < 18)
       end
       function S.command:clear() self.n = 0 end]], 20000)
-    search.run(drive)
-    assert.equal(18, drive.finding.calls)
+    assert.equal(18, found.calls)
   end)
 
   it("gives a generator no answer from an earlier sequence", function()
-    local drive = drive_of(files.service [[
+    local found = searched(files.service [[
       function S.command:open() self.is_open = true end
       function S.command:use() assert(self.is_open) end
       function S.commands(_, earlier)
         return { select(2, earlier "open") and "use" or "open" }
       end]], 500)
-    search.run(drive)
-    assert.is_nil(drive.finding)
+    assert.is_nil(found)
   end)
 
   it("fails if the generator raises an error", function()
-    local drive = drive_of(files.service "function S.commands() error 'x' end",
+    local found = searched(files.service "function S.commands() error 'x' end",
       50)
-    search.run(drive)
-    assert.equal("commands", drive.finding.kind)
+    assert.equal("commands", found.kind)
   end)
 
   it("says so if a spec cannot show the failure", function()
-    local drive = drive_of(files.service [[
+    local found = searched(files.service [[
       local calls = 0
       function S.command:go() calls = calls + 1; assert(calls < 500) end]], 999)
-    search.run(drive)
-    assert.is_false(drive.finding.is_confirmed)
+    assert.is_false(found.is_confirmed)
   end)
 
   it("repeats a timed run by its count, and adds its lines", function()
@@ -241,9 +244,9 @@ describe("the search of lint #slow", function()
   it("reports what it has at Ctrl-C", function()
     local run = search.run
     finally(function() search.run = run end)
-    function search.run(drive)
-      function drive.options.progress() io.popen "kill -INT $PPID":close() end
-      return run(drive)
+    function search.run(runner)
+      function runner.options.progress() io.popen "kill -INT $PPID":close() end
+      return run(runner)
     end
     local code, out = command_line.run { "lint", "--commands", "5",
       "--search-calls", "99", files.service "function S.command:go() end" }

@@ -29,6 +29,7 @@ local command = {
       .. " and save them as a spec.", read = parsers.duration },
     { "--search-calls N", "Search with at most this many calls.",
       read = parsers.number() },
+    { "--save", "Save the calls of a failure as a spec, as a search does." },
     { "--replay DIR", "Instead of the tests: try the machine on the state and"
       .. " the latest commands in a member's directory.",
       read = parsers.directory },
@@ -123,7 +124,9 @@ local function save_spec(console, report)
 end
 
 local function saved_line(finding)
-  if not finding.saved then
+  if finding.is_confirmed and not finding.saved then
+    return ("  --save writes a spec (calls: %d)\n"):format(finding.calls)
+  elseif not finding.saved then
     return ""
   end
   local text = ("  saved: %s (calls: %d)\n"):format(finding.saved,
@@ -201,7 +204,8 @@ function command.run(console, given, context)
   if problem and report.ok then
     report.ok, report.finding = false, { kind = "coverage", text = problem }
   end
-  if report.finding and report.finding.spec then
+  if report.finding and report.finding.spec
+     and (given.save or given.search or given.search_calls) then
     save_spec(console, report)
   end
   if given.json then

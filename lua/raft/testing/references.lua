@@ -1,18 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- links.lua - finds the arguments that came from earlier answers, such as ids.
+-- references.lua - finds the arguments from earlier answers, such as ids.
 -- They must follow those answers when steps are dropped or the machine changes.
 
 local ordered = require "raft.ordered"
 
-local links = {}
+local references = {}
 
 local SMALL = 1000 -- smaller numbers are often equal by chance
 
----@class raft.search.Played: raft.search.Step
+---@class raft.testing.Played: raft.testing.Step
 ---@field answer any of a command that has succeeded
 
----@alias raft.search.Follow fun(from: integer, field: string?): any
+---@alias raft.testing.Follow fun(from: integer, field: string?): any
 
 -- Copies a value, with change(leaf, key) in place of each text and number.
 local function map(value, key, change)
@@ -49,10 +49,10 @@ end
 
 --- Returns a function that copies the value of the step at a position. An
 --- argument from an earlier answer becomes follow(from, field), unless nil.
----@param steps raft.search.Played[]
+---@param steps raft.testing.Played[]
 ---@param handlers raft.lint.Handlers
----@return fun(at: integer, follow: raft.search.Follow): any
-function links.of(steps, handlers)
+---@return fun(at: integer, follow: raft.testing.Follow): any
+function references.of(steps, handlers)
   local origins = {} -- by value, the latest first
   for at, step in ipairs(steps) do
     local sent = {} -- an answer that repeats an argument is not its origin
@@ -92,4 +92,4 @@ function links.of(steps, handlers)
   end
 end
 
-return links
+return references

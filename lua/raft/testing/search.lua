@@ -6,16 +6,11 @@
 -- undo each other and states stay shallow. So rounds differ: some ration a few
 -- commands, some repeat calls, and time passes at different rates.
 --
--- Looking for warnings is slow. So only a round that has reached something new
--- is played a second time for them.
---
 -- The clock only ends the search, so a seed and a count of calls repeat it.
 
 local Commands = require "raft.lint.commands"
-local Player = require "raft.lint.search.player"
 local core = require "raft.core"
-local shrink = require "raft.lint.search.shrink"
-local spec = require "raft.lint.search.spec"
+local coverage = require "raft.coverage"
 
 local search = {}
 
@@ -29,19 +24,15 @@ local SECOND = 1000000
 local JUMPS = { 1000, SECOND, SECOND, 60 * SECOND, 3600 * SECOND,
   86400 * SECOND }
 local JUMP_MAX = 50 * 86400 * SECOND -- STEPS_MAX of them fit raft.unit's clock
-local SEED_MAX = 2147483647
 local CLOCK_EVERY = 16 -- calls
 
----@class raft.search.Search
----@field player raft.search.Player
+---@class raft.testing.Search
+---@field runner raft.testing.Runner
 ---@field commands raft.lint.Commands
----@field steps raft.search.Step[] of this round
 ---@field waiters table[] of this round: the 'command', 'ticket' and 'caller'
 ---@field quotas table<table, integer> successes left in this round, by handler
 ---@field haste integer how many of 32 steps of this round let time pass
----@field reached table<any, true> lines, and handlers that have succeeded
----@field is_new boolean? this round has added to 'reached'
----@field offset integer of the seeds
+---@field rounds integer every second one queries the guards that refuse
 ---@field calls integer
 ---@field calls_max number
 ---@field check_clock fun() may lower calls_max
@@ -52,35 +43,23 @@ local function number(self, bound)
 end
 
 local function is_over(self)
-  return self.player.failure or self.message or self.calls >= self.calls_max
+  return self.runner.failure or self.message or self.calls >= self.calls_max
     or core.sim_interrupted()
 end
 
-local function reach(self, key)
-  if key and not self.reached[key] then
-    self.reached[key], self.is_new = true, true
-  end
-end
-
 local function has_room(self)
-  return #self.steps < STEPS_MAX and not is_over(self)
+  return #self.runner.steps < STEPS_MAX and not is_over(self)
 end
 
 -- ---- steps ------------------------------------------------------------------
 
--- No two steps of a round have one seed, or their random ids would be equal.
-local function new_step(self, verb, value, caller)
-  return { verb = verb, value = value, caller = caller,
-    seed = (self.offset + self.calls) % SEED_MAX + 1 }
-end
-
 local function draw_jump(self)
-  local player = self.player
+  local runner = self.runner
   local us = self.commands:pick(JUMPS) * number(self, 5)
-  if player.wanted and number(self, 2) == 1 then -- just past the next timer
-    us = math.ceil((player.wanted - player.counted) / 1000) * 1000
+  if runner.wanted and number(self, 2) == 1 then -- just past the next timer
+    us = runner:until_tick()
   end
-  return new_step(self, "advance", math.min(us, JUMP_MAX))
+  return self.runner:step("advance", math.min(us, JUMP_MAX))
 end
 
 -- A client that waits sends the commands of client/line.lua.
@@ -94,10 +73,10 @@ local function draw(self)
     if kind == 32 then
       value = { "line.leave", waiter.ticket }
     end
-    return new_step(self, "propose", value, waiter.caller)
+    return self.runner:step("propose", value, waiter.caller)
   elseif kind > 25 and kind <= 28 then
     local question = commands:question()
-    return new_step(self, "query", question, commands:caller())
+    return self.runner:step("query", question, commands:caller())
   end
   local value, message, is_question, handler
   for _ = 1, DRAWS_MAX do
@@ -111,7 +90,7 @@ local function draw(self)
     value = { "line.try", value }
   end
   self.message = message
-  return new_step(self, is_question and "query" or "propose", value,
+  return self.runner:step(is_question and "query" or "propose", value,
     commands:caller())
 end
 
@@ -128,7 +107,8 @@ local function note_success(self, step, answer)
   elseif name ~= "line.leave" then
     self.commands:note(command, answer, step.caller)
     local handler = self.commands.handlers:find(command)
-    reach(self, handler)
+    self.runner:reach(handler)
+    self.runner.has_succeeded = true
     if self.quotas[handler] then
       self.quotas[handler] = self.quotas[handler] - 1
     end
@@ -139,15 +119,22 @@ local function play(self, step)
   if not has_room(self) then
     return
   end
-  local ok, answer = self.player:play(step)
-  self.steps[#self.steps + 1], self.calls = step, self.calls + 1
+  local ok, answer = self.runner:play(step)
+  self.calls = self.calls + 1
   if ok and step.verb == "propose" then
     note_success(self, step, answer)
   elseif ok and step.verb == "query" then
-    reach(self, self.commands.handlers:find(step.value, "question"))
+    self.runner:reach(self.commands.handlers:find(step.value, "question"))
   end
   if self.calls % CLOCK_EVERY == 0 then
     self.check_clock()
+  end
+  if not ok and step.verb == "propose" and self.rounds % 2 == 0 then
+    local handler = self.commands.handlers:find(step.value)
+    if handler and handler.has_guard then -- its guard may need a wake
+      play(self, self.runner:step("query", { "ready", step.value },
+        step.caller))
+    end
   end
   return ok
 end
@@ -156,10 +143,10 @@ end
 
 -- Repeats one of the steps so far, mostly a recent one, while it succeeds.
 local function repeat_step(self)
-  local steps = self.steps
+  local steps = self.runner.steps
   local step = steps[#steps + 1 - number(self, number(self, #steps))]
   for _ = 1, self.commands:pick(REPEATS) do
-    if not play(self, new_step(self, step.verb, step.value, step.caller))
+    if not play(self, self.runner:step(step.verb, step.value, step.caller))
        or step.verb ~= "propose" then
       return
     end
@@ -168,9 +155,10 @@ end
 
 local function run_round(self)
   local commands = self.commands
-  self.player:reset()
+  self.runner:reset()
   commands:forget()
-  self.steps, self.waiters, self.quotas = {}, {}, {}
+  self.rounds = self.rounds + 1
+  self.waiters, self.quotas = {}, {}
   if number(self, 2) == 1 then
     for _, handler in ipairs(commands.handlers.command) do
       self.quotas[handler] = commands:pick(QUOTAS)
@@ -181,7 +169,8 @@ local function run_round(self)
   for _ = 1, length do
     if not has_room(self) then
       return
-    elseif has_repeats and self.steps[1] and number(self, REPEAT_ODDS) == 1 then
+    elseif has_repeats and self.runner.steps[1]
+       and number(self, REPEAT_ODDS) == 1 then
       repeat_step(self)
     else
       play(self, draw(self))
@@ -189,47 +178,20 @@ local function run_round(self)
   end
 end
 
-local function maybe_look_for_warnings(self, drive)
-  local player = self.player
-  for _, file in ipairs(player.handle:lines()) do
-    for place in pairs(file.hits) do
-      reach(self, file.name .. place)
-    end
-  end
-  if self.is_new and not player.failure then
-    self.is_new = false
-    player:reset(true)
-    for _, step in ipairs(self.steps) do
-      if not player.failure then
-        player:play(step)
-      end
-    end
-    drive.watchers:note(player.handle:notes())
-    player:close()
-  end
-end
-
-local function report_failure(self, drive, progress)
-  local player, handlers = self.player, self.commands.handlers
-  local first = player.failure
-  local steps = shrink.run(player, self.steps, handlers, progress)
-  local failure = player.failure or first
-  drive:found(failure.kind, failure.text)
-  local finding = drive.finding
-  finding.traceback, finding.calls = failure.traceback, #steps
-  finding.spec, finding.is_confirmed = spec.of(player, steps, handlers, failure)
-end
-
---- Searches until the time or the calls are spent, or sets drive.finding.
----@param drive raft.lint.Drive
+--- Searches until the time or the calls are spent, or the runner fails.
+---@param runner raft.testing.Runner
 ---@return { calls: integer, seconds: number, interrupted: true? }
-function search.run(drive)
-  local given, start, shown = drive.options, os.clock(), 0
+function search.run(runner)
+  local given, start, shown = runner.options, os.clock(), 0
   local progress = given.progress or function() end
-  local self = { player = Player.new(drive), calls = 0, reached = {},
-    commands = Commands.new(drive.path, given),
+  local self = { runner = runner, calls = 0, rounds = 0,
+    commands = Commands.new(runner.path, given),
     calls_max = given.search_calls or math.huge }
-  self.offset = self.commands.generator:draw()
+  local known = coverage.summary(runner.lines)
+  -- Counting takes a quarter of the time.
+  runner.counts_lines = not known or known.ran < known.lines
+  runner.stops_at_errors = true
+  runner.last_seed = self.commands.generator:draw()
   function self.check_clock()
     local spent = os.clock() - start
     if given.search and spent * SECOND >= given.search then
@@ -241,17 +203,14 @@ function search.run(drive)
   end
   repeat
     run_round(self)
-    maybe_look_for_warnings(self, drive)
-  until is_over(self) or not self.steps[1]
+    runner:finish()
+  until is_over(self) or not self.runner.steps[1]
   local result = { calls = self.calls, seconds = os.clock() - start,
     interrupted = core.sim_interrupted() or nil }
   if self.message then
     result.calls = self.calls + 1
-    drive:found("commands", "commands() raised: " .. self.message)
-  elseif self.player.failure then
-    report_failure(self, drive, progress)
+    runner:fail("commands", "commands() raised: " .. self.message)
   end
-  self.player:close()
   self.commands:close()
   return result
 end

@@ -3,16 +3,17 @@
 -- shrink.lua - drops the steps that a failure does not need.
 
 local core = require "raft.core"
-local links = require "raft.lint.search.links"
+local references = require "raft.testing.references"
 
 local shrink = {}
 
 local CALLS_MAX = 100000 -- a count and no time, so that a run repeats
+local THOROUGH_CALLS = 1500 -- what the loads for a thorough sequence count as
 
 -- Plays the steps, except those from 'first' to 'last', up to a failure.
----@param value_of function? from links.of; nil: all arguments stay
----@return raft.search.Played[]
-local function play(player, steps, first, last, value_of)
+---@param value_of function? from references.of; nil: all arguments stay
+---@return raft.testing.Played[]
+local function play(runner, steps, first, last, value_of)
   local played, answers = {}, {}
   local function follow(from, field)
     if field then
@@ -21,10 +22,10 @@ local function play(player, steps, first, last, value_of)
     return answers[from]
   end
   for at, step in ipairs(steps) do
-    if (at < first or at > last) and not player.failure then
+    if (at < first or at > last) and not runner.failure then
       local copy = { verb = step.verb, caller = step.caller, seed = step.seed,
         value = value_of and value_of(at, follow) or step.value }
-      local ok, answer = player:play(copy)
+      local ok, answer = runner:play(copy)
       if step.verb == "advance" then
         copy.value = answer
       elseif ok and step.verb == "propose" then
@@ -33,36 +34,48 @@ local function play(player, steps, first, last, value_of)
       played[#played + 1] = copy
     end
   end
+  if runner.is_thorough then
+    runner:finish(true)
+  end
   return played
 end
 
---- Returns fewer steps that end in the player's current failure. The player has
---- then played them on a new machine, with all warnings.
----@param player raft.search.Player
----@param steps raft.search.Step[]
+--- Returns fewer steps that end in the same failure. The runner has then played
+--- them on a new machine, with all checks.
+---@param runner raft.testing.Runner
+---@param steps raft.testing.Step[]
+---@param key string of the failure
 ---@param handlers raft.lint.Handlers
 ---@param progress fun(text: string)
----@return raft.search.Played[]
-function shrink.run(player, steps, handlers, progress)
-  local key, calls, value_of = player.failure.key, 0, nil
+---@return raft.testing.Played[]
+function shrink.run(runner, steps, key, handlers, progress)
+  local calls, value_of, is_thorough = 0, nil, false
   local function fails_without(first, last, linked)
-    player:reset()
-    local played = play(player, steps, first, last, linked)
+    runner:reset(is_thorough)
+    local played = play(runner, steps, first, last, linked)
     calls = calls + #played
-    if player.failure and player.failure.key == key then
-      steps, value_of = played, links.of(played, handlers)
+    if is_thorough then
+      calls = calls + THOROUGH_CALLS
+    end
+    if runner.failure and runner.failure.key == key then
+      steps, value_of = played, references.of(played, handlers)
       progress(("shrinking a failure: %d calls"):format(#steps))
       return true
     end
   end
-  player:close()
-  player.options.lines = false -- counting them slows an endless loop
-  local size = fails_without(0, 0) and math.ceil(#steps / 2) or 0
+  is_thorough = not fails_without(0, 0)
+  local size = math.ceil(#steps / 2)
+  if is_thorough and not fails_without(0, 0) then
+    size = 0
+  end
   while size > 0 do
     local before, last = #steps, #steps - 1
+    if is_thorough then
+      last = #steps -- a comparison may not need the last step
+    end
     while last > 0 and calls < CALLS_MAX and not core.sim_interrupted() do
       local first = last - size + 1
-      if not fails_without(first, last, value_of) then
+      if not fails_without(first, last, value_of) and not is_thorough then
         fails_without(first, last)
       end
       -- Pairs overlap, since a step and its undoing can only go together.
@@ -74,8 +87,8 @@ function shrink.run(player, steps, handlers, progress)
       size = math.floor(size / 2)
     end
   end
-  player:reset(true)
-  return play(player, steps, 0, 0)
+  runner:reset(true)
+  return play(runner, steps, 0, 0)
 end
 
 return shrink

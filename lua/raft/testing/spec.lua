@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- spec.lua - writes failing steps as a busted spec for raft.unit, and runs it.
+-- spec.lua - writes failing steps as a busted spec, and runs it. The spec uses
+-- raft.unit, or lint's option 'steps' if only the runner sees the failure.
 
-local links = require "raft.lint.search.links"
+local references = require "raft.testing.references"
 local quantity = require "raft.support.quantity"
 local source = require "raft.schedule.source"
 local unit = require "raft.unit"
@@ -17,17 +18,24 @@ local raft = require "raft"
 
 describe(%s, function()
   it(%s, function()
-    local unit = raft.unit(%s)
     %s
   end)
 end)
 ]]
+local REPLAY = [[
+local options = %s
+    options.steps = {
+      %s
+    }
+    local report = assert(require("raft.lint").run(options))
+    assert(report.ok, report.finding and report.finding.text)]]
 local TITLES = { invariant = "keeps its invariants", halts = "does not halt",
   error = "raises no Lua error", runaway = "ends each call" }
 
 -- Returns the calls as Lua. It goes backwards, to name only the used answers.
 local function body_of(steps, handlers, has_seeds)
-  local value_of, lines, names, uses = links.of(steps, handlers), {}, {}, {}
+  local value_of = references.of(steps, handlers)
+  local lines, names, uses = {}, {}, {}
   local function follow(from, field)
     names[from] = "answer" .. from
     uses[#uses + 1] = names[from]
@@ -62,13 +70,13 @@ local function body_of(steps, handlers, has_seeds)
 end
 
 -- Other warnings would fail the spec early, and still after the mend.
-local function options_of(player)
-  local given, seen = player.drive.options, { error = true }
+local function options_of(runner)
+  local given, seen = runner.options, { error = true }
   local options = { machine_options = given.machine_options }
   if not given.sandbox then
     options.sandbox = false
   end
-  for _, warning in ipairs(warnings.of(player.handle:notes())) do
+  for _, warning in ipairs(warnings.of(runner.handle:notes())) do
     if not seen[warning.kind] then
       options.allow, seen[warning.kind] = options.allow or {}, true
       table.insert(options.allow, warning.kind)
@@ -77,8 +85,8 @@ local function options_of(player)
   return options
 end
 
-local function fails(player, body)
-  local options = options_of(player)
+local function fails(runner, body)
+  local options = options_of(runner)
   options.quiet = true
   local run = (rawget(_G, "loadstring") or load)("local raft, unit = ...; "
     .. body)
@@ -86,37 +94,55 @@ local function fails(player, body)
     return false -- it has more local variables than Lua allows
   end
   local ok, message = pcall(function()
-    run(require "raft", unit.open(player.drive.path, options))
+    run(require "raft", unit.open(runner.path, options))
   end)
-  local failure = player.failure
+  local failure = runner.failure
   -- The line at which a limit is reached may differ.
   return not ok and (failure.key == failure.kind
     or tostring(message):find(failure.text, 1, true) ~= nil)
 end
 
---- Returns the text of a spec with the steps that the player has just played.
----@param player raft.search.Player
----@param steps raft.search.Played[]
+local function unit_test(runner, body)
+  local opening = source.value(runner.options.machine)
+  local options = options_of(runner)
+  if next(options) then
+    opening = opening .. ", " .. source.value(options)
+  end
+  return ("local unit = raft.unit(%s)\n    %s"):format(opening, body)
+end
+
+local function replay(given, steps)
+  local lines = {}
+  for at, step in ipairs(steps) do
+    lines[at] = source.value { verb = step.verb, value = step.value,
+      caller = step.caller, seed = step.seed } .. ","
+  end
+  return REPLAY:format(source.value { machine = given.machine,
+    machine_options = given.machine_options, sandbox = given.sandbox,
+    seed = given.seed }, table.concat(lines, "\n      "))
+end
+
+--- Returns the text of a spec with the steps that the runner has just played.
+---@param runner raft.testing.Runner
+---@param steps raft.testing.Played[]
 ---@param handlers raft.lint.Handlers
----@param failure raft.search.Failure
+---@param failure raft.testing.Failure
 ---@return string text
----@return boolean is_confirmed the steps have failed in raft.unit too
-function spec.of(player, steps, handlers, failure)
-  local body, is_confirmed = body_of(steps, handlers, false), false
-  if player.failure then
-    is_confirmed = fails(player, body)
-    if not is_confirmed then
-      body = body_of(steps, handlers, true)
-      is_confirmed = fails(player, body)
+function spec.of(runner, steps, handlers, failure)
+  local test = replay(runner.options, steps)
+  -- Only the failure of a comparison has an index.
+  if runner.failure and TITLES[failure.kind] and not failure.index then
+    for _, has_seeds in ipairs { false, true } do
+      local body = body_of(steps, handlers, has_seeds)
+      if fails(runner, body) then
+        test = unit_test(runner, body)
+        break
+      end
     end
   end
-  local name = source.value(player.drive.options.machine)
-  local options, opening = options_of(player), name
-  if next(options) then
-    opening = name .. ", " .. source.value(options)
-  end
-  return FRAME:format(failure.text:gsub("%c", " "), name,
-    source.value(TITLES[failure.kind]), opening, body), is_confirmed or false
+  return FRAME:format(failure.text:gsub("%c", " "),
+    source.value(runner.options.machine),
+    source.value(TITLES[failure.kind] or "passes the checks of lint"), test)
 end
 
 return spec

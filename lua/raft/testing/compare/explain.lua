@@ -4,8 +4,19 @@
 -- and which line of the machine to look at.
 
 local core = require "raft.core"
+local json = require "raft.support.json"
+local shorten = require "raft.support.shorten"
 
 local explain = {}
+
+--- Formats a value as JSON, truncated to 120 bytes.
+---@param value any
+---@return string
+function explain.show(value)
+  local ok, text = pcall(json.encode, value)
+  text = ok and text or tostring(value)
+  return #text > 120 and shorten.keep_first(text, 117) .. "..." or text
+end
 
 ---@param handle raft.core.Machine
 ---@param original raft.core.Machine

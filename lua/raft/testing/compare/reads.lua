@@ -1,0 +1,98 @@
+-- SPDX-License-Identifier: MIT
+--
+-- reads.lua - runs a runner's queries, and checks them.
+--
+-- A query that waits is kept, and runs again after each entry. If it no longer
+-- waits although its topic was not woken, its client would get no answer.
+
+local explain = require "raft.testing.compare.explain"
+
+---@class raft.testing.Reads
+---@field runner raft.testing.Runner
+---@field parked { step: raft.testing.Step, topic: any }[] newest first
+---@field recent raft.testing.Step[] the queries since the last entry
+---@field state string? the state's hash before those
+local Reads = {}
+Reads.__index = Reads
+
+local PARKED_MAX = 24
+local PARKED_BRIEF = 4 -- in a search, where each one slows every entry
+
+---@param runner raft.testing.Runner
+---@return raft.testing.Reads
+function Reads.new(runner)
+  return setmetatable({ runner = runner, parked = {}, recent = {} }, Reads)
+end
+
+local function query(runner, step)
+  return runner.handle:query(step.value,
+    { index = runner.index, time = runner.time, client = step.caller })
+end
+
+--- Runs a query, and keeps it if it waits.
+---@param step raft.testing.Step
+---@return string? status nil: the machine has halted
+---@return any answer
+function Reads:ask(step)
+  local runner, most = self.runner, PARKED_BRIEF
+  if runner.is_thorough then
+    most, self.state = PARKED_MAX, self.state or runner.handle:digest()
+    table.insert(self.recent, step)
+  end
+  local status, answer, topic = query(runner, step)
+  if status == "ok" and topic then
+    table.insert(self.parked, 1, { step = step, topic = topic })
+    self.parked[most + 1] = nil
+  end
+  return status, answer
+end
+
+--- Checks that the queries since the last entry have not changed the state.
+function Reads:check_state()
+  if not self.state then
+    return
+  end
+  local handle, culprit = self.runner.handle, "a question, a guard or next_tick"
+  if self.runner.has_ticks then
+    handle:apply {} -- calls next_tick
+  end
+  if handle:digest() ~= self.state then
+    if #self.recent == 1 then
+      culprit = "the question " .. explain.show(self.recent[1].value)
+      if self.runner.has_ticks then
+        culprit = "next_tick or " .. culprit
+      end
+    end
+    self.runner:fail("query", culprit .. " changed the state")
+  end
+  self.state, self.recent = nil, {}
+end
+
+local function is_woken(woken, topic)
+  return woken == true or woken and (woken[topic]
+    or topic == "any" and next(woken) ~= nil)
+end
+
+--- Checks that an entry has woken each query whose wait it has ended.
+---@param entry table
+---@param woken table|true|nil
+function Reads:check_wakes(entry, woken)
+  for i = #self.parked, 1, -1 do
+    local one = self.parked[i]
+    local status, message, topic = query(self.runner, one.step)
+    if status ~= "ok" then
+      self.runner:check_query(one.step, status, message)
+    end
+    if topic then
+      one.topic = topic
+    elseif is_woken(woken, one.topic) then
+      table.remove(self.parked, i)
+    else
+      return self.runner:fail("lost_wake", ("%sthis command ends the wait of"
+        .. " the question %s, but does not wake its topic"):format(
+        entry.elapsed and "a tick after " or "", explain.show(one.step.value)))
+    end
+  end
+end
+
+return Reads

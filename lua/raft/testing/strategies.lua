@@ -1,0 +1,192 @@
+-- SPDX-License-Identifier: MIT
+--
+-- strategies.lua - chooses the steps of lint's usual tests. Each strategy plays
+-- one sequence on a new machine. The runner has the checks, and the failure.
+
+local core = require "raft.core"
+local refusal = require "raft.support.refusal"
+
+local strategies = {}
+
+local QUERY_EVERY = 3 -- commands
+local JUMP_EVERY = 4 -- commands
+local JUMP_MAX = 3600 * 1000 * 1000
+local PROBES = 100
+local SAMPLES = 12 -- commands that are repeated
+local REPEATS = 40
+local WATCHERS = 8 -- queries that may wait while a command is repeated
+
+---@class raft.testing.Tally
+---@field commands raft.testing.Step[]
+---@field errors integer commands that have failed, other than by a refusal
+---@field first_error { index: integer, text: string }?
+---@field succeeded integer the position of the last success in 'commands'
+---@field refusal string? of the command after that
+---@field worst { instructions: integer, index: integer? }
+
+local function play(runner, verb, value, caller)
+  return runner:play(runner:step(verb, value, caller))
+end
+
+local function propose(runner, commands, tally)
+  local command, message = commands:next()
+  if message then
+    return runner:fail("commands", "commands() raised: " .. message)
+  end
+  local step = runner:step("propose", command, commands:caller())
+  local index = #runner.log + 1
+  table.insert(tally.commands, step)
+  local ok, answer = runner:play(step)
+  local result = runner.results[index]
+  if not result then
+    return
+  elseif ok then
+    commands:note(command, answer, step.caller)
+    tally.succeeded, tally.refusal = #tally.commands, nil
+    runner.has_succeeded = true
+  else
+    tally.refusal = tally.refusal or tostring(answer)
+    local _, code = refusal.of_service(answer, result.status)
+    if not code or code == "invalid" then
+      tally.errors = tally.errors + 1
+      tally.first_error = tally.first_error
+        or { index = index, text = tostring(answer) }
+    end
+  end
+  if result.instructions > tally.worst.instructions then
+    tally.worst = { instructions = result.instructions, index = index }
+  end
+end
+
+--- Plays a query, and then variants that may wait. A query usually waits while
+--- its last argument is the current answer, or a field of it.
+---@param runner raft.testing.Runner
+---@param commands raft.lint.Commands
+local function watch(runner, commands)
+  local question = commands:question()
+  local caller = commands:caller()
+  local ok, answer = play(runner, "query", question, caller)
+  if not ok or type(question) ~= "table" or #question == 0 then
+    return
+  end
+  local known = {}
+  for _, value in pairs(type(answer) == "table" and answer or { answer }) do
+    if value and type(value) ~= "table" then
+      known[#known + 1] = value
+    end
+  end
+  table.sort(known, function(a, b) return tostring(a) < tostring(b) end)
+  for i = 1, math.min(#known, 4) do
+    local copy = {}
+    for at = 1, math.max(1, #question - 1) do
+      copy[at] = question[at]
+    end
+    copy[#copy + 1] = known[i]
+    play(runner, "query", copy, caller)
+  end
+end
+
+---@return raft.testing.Tally
+local function mix(runner, commands, has_time, after_command)
+  local tally = { commands = {}, errors = 0, succeeded = 0,
+    worst = { instructions = 0 } }
+  runner:reset(true)
+  commands:forget()
+  while not runner.failure and #tally.commands < runner.options.commands do
+    propose(runner, commands, tally)
+    if runner.failure then
+      break
+    end
+    after_command(#tally.commands, tally.commands[#tally.commands])
+    if not has_time() then
+      break
+    end
+  end
+  return tally
+end
+
+--- Plays an even mix of commands and some queries. No time passes.
+---@param runner raft.testing.Runner
+---@param commands raft.lint.Commands
+---@param has_time fun(): boolean false ends the sequence early
+---@return raft.testing.Tally
+function strategies.even(runner, commands, has_time)
+  local tally = mix(runner, commands, has_time, function(count)
+    if count % QUERY_EVERY == 0 then
+      local value = commands:reading(runner.handle:notes())
+        or commands:question()
+      local ok, answer = play(runner, "query", value, commands:caller())
+      commands:note_answer(ok and "ok" or "failed", answer)
+    end
+  end)
+  if runner.failure then
+    return tally
+  end
+  for _, word in ipairs(commands.vocabulary.words) do
+    play(runner, "probe", { word }, commands:caller())
+    play(runner, "probe", word, commands:caller())
+  end
+  for _ = 1, PROBES do
+    local value = commands:question()
+    play(runner, "probe", value, commands:caller())
+  end
+  return tally
+end
+
+--- Plays an even mix of commands, while queries wait and timers fire.
+---@param runner raft.testing.Runner
+---@param commands raft.lint.Commands
+---@param has_time fun(): boolean
+---@return raft.testing.Tally
+function strategies.timed(runner, commands, has_time)
+  return mix(runner, commands, has_time, function(count, step)
+    if runner.wanted and count % JUMP_EVERY == 0 then
+      play(runner, "advance", math.min(runner:until_tick(), JUMP_MAX))
+    end
+    local handler = commands.handlers:find(step.value)
+    if handler and handler.has_guard then
+      play(runner, "query", { "ready", step.value }, step.caller)
+    end
+    watch(runner, commands)
+  end)
+end
+
+-- The events of a service do not count, because its topics have limits.
+local function size_of(runner)
+  local _, state = core.decode(runner.handle:view "state" or "")
+  if type(state) == "table" and type(state._service) == "table" then
+    state._service.topics = nil
+    return #select(2, core.encode(state))
+  end
+  return #table.concat(runner:snapshot() or {})
+end
+
+--- Repeats each of about a dozen commands.
+---@param runner raft.testing.Runner
+---@param commands raft.lint.Commands
+---@param has_time fun(): boolean
+---@param steps raft.testing.Step[] from which the commands are taken
+---@return number bytes the least growth of the state for one repetition
+function strategies.repeats(runner, commands, has_time, steps)
+  local least = math.huge
+  runner:reset(true)
+  for at = 1, #steps, math.max(1, math.floor(#steps / SAMPLES)) do
+    local before = size_of(runner)
+    for _ = 1, REPEATS do
+      play(runner, "propose", steps[at].value, steps[at].caller)
+    end
+    for _ = 1, WATCHERS do
+      watch(runner, commands)
+    end
+    if runner.failure then
+      return 0
+    end
+    least = math.min(least, (size_of(runner) - before) / REPEATS)
+    if least < 1 and not has_time() then
+      break
+    end
+  end
+  return least
+end
+
+return strategies
