@@ -1,0 +1,25 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The verdicts of lint, its search and sim on correct and broken services.
+
+local corpus = require "spec.support.corpus"
+local files = require "spec.lua.unit.files"
+local lint = require "raft.lint"
+
+describe("the corpus:", function()
+  corpus.define("lint", it)
+  corpus.define("search", it)
+  corpus.define("sim", it)
+
+  it("lint passes a sold-out shop, with one remark #slow #once", function()
+    finally(files.remove)
+    local report = lint.run { commands = 60, time = "1h",
+      machine = files.service [[
+        function S.command:buy()
+          if self.sold == 3 then self:refuse "sold_out" end
+          self.sold = (self.sold or 0) + 1
+        end]] }
+    assert.same({ true, 1 }, { report.ok, #report.remarks })
+    assert.matches("since command 3 of 60", report.remarks[1].text)
+  end)
+end)

@@ -1,0 +1,158 @@
+-- SPDX-License-Identifier: MIT
+--
+-- corpus.lua - the services that judge lint, its search, sim and chaos. No tool
+-- may fail a correct service. BUGS says which tools must find each bug.
+
+local input = require "raft.support.input"
+local sim_command = require "spec.support.sim_command"
+
+local corpus = {}
+
+local DIRECTORY = "spec/fixture/corpus/"
+local TOOLS = {
+  lint = "lint --commands 200 --limit-time 1h --save",
+  -- With one command, the usual tests leave the work to the search.
+  search = "lint --commands 1 --limit-time 1h --search-calls 8000",
+  sim = "sim --seeds 1..3 --no-shrink",
+  chaos = "chaos --seed 1 --time 5s",
+}
+
+-- An edit is a string of a correct service, and its replacement.
+local MONTH = { '"10min"', '"30d"' }
+local NO_WAKE = { "  self:wake(book)\nend", "end" }
+local NO_COUNT = { "  self.out = self.out - 1\n", "" }
+local VARIABLE = { 'require "raft.atomic"', "local serial = 0" }
+local NOTE = " serial = serial + 1; self.notes[book] = serial "
+
+local function before(text, code)
+  return { text, code .. "\n" .. text }
+end
+
+local function after_20_renewals(code)
+  return before("return loan.renewed",
+    "if loan.renewed > 20 then\n" .. code .. "\nend")
+end
+
+-- A row has a name, a file and edits. The tools of 'sample' run without --full.
+local CORRECT = {
+  { "loans", "loans", sample = "lint search" },
+  { "loans of a month", "loans", MONTH, is_partly_run = true },
+  { "a service that publishes", "dial", sample = "lint sim" },
+  { "a lockout", "login", sample = "lint" },
+  { "a bank", "bank" },
+  { "a control plane", "fleet/fleet", is_partly_run = true },
+}
+
+-- The tools of 'by' must fail, and print the pattern 'says'.
+local BUGS = {
+  { "a command without a wake", "loans",
+    { "self:wake(book)\n  return", "return" },
+    by = "lint search", says = "lost_wake" },
+  { "a timer without a wake", "loans", NO_WAKE,
+    by = "lint search", says = "lost_wake", sample = "lint" },
+  { "a late timer without a wake", "loans", MONTH, NO_WAKE,
+    by = "search", says = "lost_wake", sample = "search" },
+  { "a deep branch without a wake", "loans", after_20_renewals [[
+      self.loans[book], self.out = nil, self.out - 1
+      self:cancel("expire", book)]],
+    by = "search", says = "lost_wake", sample = "search" },
+  { "a guard with the wrong topic", "loans", before("return S",
+      'function S.ready:lend(b) return not self.loans[b], "shelf " .. b end'),
+    by = "lint search", says = "lost_wake", sample = "lint search" },
+  { "a command that breaks an invariant", "bank",
+    { "self.accounts[from] - amount", "self.accounts[from]" },
+    by = "lint search sim chaos", says = "is broken", sample = "sim chaos" },
+  { "a timer that breaks an invariant", "loans", NO_COUNT,
+    by = "lint search sim", says = "is broken" },
+  { "a late timer that breaks an invariant", "loans", MONTH, NO_COUNT,
+    by = "search sim", says = "is broken" },
+  { "a deep branch that breaks an invariant", "loans", after_20_renewals [[
+      self.loans[book] = nil; self:cancel("expire", book); self:wake(book)]],
+    by = "search", says = "is broken" },
+  { "a repetition that breaks an invariant", "login", { "self.alarms = 1", "" },
+    by = "lint search", says = "is broken", sample = "lint" },
+  { "a variable in a command", "loans", before("local S ", "local serial = 0"),
+    { "return true", "serial = serial + 1; return serial" },
+    by = "lint search sim chaos", says = "serial", sample = "lint" },
+  { "a variable in a timer", "loans", VARIABLE, before(NO_COUNT[1], NOTE),
+    by = "lint search sim", says = "serial" },
+  { "a variable in a deep branch", "loans", VARIABLE, after_20_renewals(NOTE),
+    by = "search", says = "serial" },
+  { "a migration that converts twice", "loans", before("return S", [[
+    function S:migrate(image)
+      self:restore(image)
+      for _, loan in pairs(self.loans) do loan.renewed = loan.renewed + 100 end
+    end]]), by = "lint search", says = "migrate must check" },
+  { "a service that denies every command", "dial",
+    before("self.level = level", 'self:refuse "denied"'),
+    by = "lint search", says = "unexercised", sample = "lint" },
+  { "a list that grows beside events", "dial",
+    before("self.level = level", "self[#self + 1] = level"),
+    by = "lint", says = "grows", sample = "lint" },
+}
+
+local function has(tools, tool)
+  return (tools or ""):find(tool, 1, true) ~= nil
+end
+
+local function source_of(row)
+  local text = assert(input.read(DIRECTORY .. row[2] .. ".lua"))
+  for at = 3, #row do
+    local first, last = text:find(row[at][1], 1, true)
+    text = text:sub(1, first - 1) .. row[at][2] .. text:sub(last + 1)
+  end
+  return text
+end
+
+local function passes(spec)
+  local function call(_, body) body() end
+  local compile = rawget(_G, "loadstring") or load
+  return pcall(assert(compile("local describe, it = ...\n" .. spec)), call,
+    call)
+end
+
+local function judge(command, tool, row)
+  local path = command.root .. "/" .. DIRECTORY .. row[2] .. ".lua"
+  if row[3] then
+    path = command:write("m.lua", source_of(row))
+  end
+  -- A handler that never succeeds fails a strict run.
+  local code, out, err = command:shell(("luaraft %s %s %s"):format(TOOLS[tool],
+    path, row.is_partly_run and "" or "--strict"))
+  local text = out .. err
+  assert(code == (row.by and 1 or 0) and text:find(row.says or ""), text)
+  local calls = text:match "saved: m_found_spec.lua %(calls: (%d+)"
+  if calls or row.says == "lost_wake" then
+    local spec = command:read "m_found_spec.lua"
+    assert(not passes(spec), spec)
+    assert(row.says ~= "lost_wake" or tonumber(calls) < 30, spec)
+    command:write("m.lua", source_of { row[1], row[2] })
+    assert(passes(spec))
+  end
+end
+
+--- Defines the specs of one tool. A spec that lint saves for a bug must fail,
+--- and must pass with the correct twin.
+---@param tool "lint"|"search"|"sim"|"chaos"
+---@param it fun(name: string, body: function) busted's
+function corpus.define(tool, it)
+  local function define(verb, row)
+    local tag = has(row.sample, tool) and "#all #once" or "#full"
+    it(("%s %s %s %s"):format(tool, verb, row[1], tag), function()
+      local command = sim_command.open()
+      local ok, message = pcall(judge, command, tool, row)
+      command:close()
+      assert(ok, message)
+    end)
+  end
+  for _, row in ipairs(CORRECT) do
+    define("passes", row)
+  end
+  for _, row in ipairs(BUGS) do
+    if has(row.by, tool) then
+      define("finds", row)
+    end
+  end
+end
+
+return corpus
