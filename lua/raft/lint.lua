@@ -10,19 +10,19 @@
 -- it. The same files, seed and number of commands give the same report, unless
 -- the time limit ends the tests early.
 
-local Commands = require "raft.lint.commands"
+local Commands = require "raft.testing.calls.commands"
 local Runner = require "raft.testing.runner"
 local core = require "raft.core"
 local coverage = require "raft.coverage"
 local random = require "raft.support.random"
-local lint_source = require "raft.lint.source"
+local lint_source = require "raft.testing.static.source"
 local findings = require "raft.testing.finding"
 local options = require "raft.support.options"
 local search = require "raft.testing.search"
-local slips = require "raft.lint.slips"
+local slips = require "raft.testing.static.slips"
 local subject = require "raft.testing.subject"
 local strategies = require "raft.testing.strategies"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 local shell = require "raft.support.shell"
 
 local lint = {}

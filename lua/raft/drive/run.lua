@@ -12,7 +12,7 @@ local quantity = require "raft.support.quantity"
 local random = require "raft.support.random"
 local show = require("raft.testing.compare.explain").show
 local stderr = require "raft.support.warnings"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 
 ---@class DriveReport
 ---@field is_guessed boolean the machine has no generator and no declarations

@@ -3,7 +3,7 @@
 -- subject.lua - the machine of a driven run: the version whose generator makes
 -- the calls, the upgrade to the new version, and whether commands succeed.
 
-local Commands = require "raft.lint.commands"
+local Commands = require "raft.testing.calls.commands"
 local core = require "raft.core"
 local evidence = require "raft.scenario.evidence"
 local test_subject = require "raft.testing.subject"

@@ -10,7 +10,7 @@ local promises = require "raft.check.promises"
 local report = require "raft.report"
 local statistics = require "raft.trace.statistics"
 local upgrades = require "raft.scenario.result.upgrades"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 
 local scenario_result = {}
 

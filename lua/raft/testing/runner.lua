@@ -20,7 +20,7 @@ local migration = require "raft.testing.compare.migration"
 local printable = require "raft.support.printable"
 local random = require "raft.support.random"
 local restore = require "raft.testing.compare.restore"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 
 ---@class raft.testing.Step
 ---@field verb "propose"|"query"|"advance"|"probe" a method of raft.unit. A

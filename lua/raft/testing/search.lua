@@ -8,7 +8,7 @@
 --
 -- The clock only ends the search, so a seed and a count of calls repeat it.
 
-local Commands = require "raft.lint.commands"
+local Commands = require "raft.testing.calls.commands"
 local core = require "raft.core"
 local coverage = require "raft.coverage"
 

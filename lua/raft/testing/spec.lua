@@ -7,7 +7,7 @@ local references = require "raft.testing.references"
 local quantity = require "raft.support.quantity"
 local source = require "raft.schedule.source"
 local unit = require "raft.unit"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 
 local spec = {}
 

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- findings.lua - what the machine of a unit test has printed, and which of its
--- mistakes the simulator has noticed (sim/warnings.lua).
+-- mistakes the simulator has noticed (testing/warnings.lua).
 
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 
 -- Tests passed with these mistakes before the simulator noticed them.
 local IS_MILD = { lost_write = true }

@@ -106,7 +106,7 @@ local function begin(one, pieces, commands, on_progress)
 end
 
 -- Applies an entry. Returns the Lua errors that it has raised, as notes of
--- machine/watch.lua whose counts are those of this entry.
+-- testing/checks.lua whose counts are those of this entry.
 ---@param self raft.upgrade.Trial
 ---@param entry table
 ---@param checks_all boolean? costly invariants too

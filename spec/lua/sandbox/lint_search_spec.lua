@@ -3,7 +3,7 @@
 -- The search of luaraft lint must save a short spec that fails in raft.unit,
 -- and that passes once the mistake is mended.
 
-local Commands = require "raft.lint.commands"
+local Commands = require "raft.testing.calls.commands"
 local Runner = require "raft.testing.runner"
 local command_line = require "spec.support.command_line"
 local files = require "spec.lua.unit.files"

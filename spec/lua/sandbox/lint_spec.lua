@@ -6,7 +6,7 @@
 local command_line = require("spec.support.command_line")
 local json = require("raft.support.json")
 local lint = require("raft.lint")
-local lint_source = require("raft.lint.source")
+local lint_source = require("raft.testing.static.source")
 local workshop = require("spec.support.workshop")
 
 local FOLDER = "spec/lua/lint_machines/"

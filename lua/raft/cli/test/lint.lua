@@ -10,7 +10,7 @@ local output = require("raft.support.output")
 local parsers = require("raft.cli.parsers")
 local shell = require("raft.support.shell")
 local upgrade_report = require "raft.cli.change.upgrade.report"
-local warnings = require("raft.sim.warnings")
+local warnings = require("raft.testing.warnings")
 
 ---@class raft.cli.command.lint: raft.cli.Command
 local command = {

@@ -4,7 +4,7 @@
 -- shrinks a failure. cli/test/sim/subjects.lua describes the fields.
 
 local picture = require "raft.scenario.result.picture"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 local watched = require "raft.scenario.result.watched"
 
 local subject = {}
@@ -47,7 +47,7 @@ end
 --- been shrunk to a single refusal, so its handlers need not succeed. Only a
 --- machine's generator is meant to call all of them.
 ---@param of table a subject
----@param notes table[] see sim/warnings.lua
+---@param notes table[] see testing/warnings.lua
 ---@param has_failed boolean? a failure has ended the runs early
 ---@return raft.Warning[] list
 ---@return string? excess why there are too many

@@ -15,7 +15,7 @@ local scenario_result = require "raft.scenario.result"
 local scenario_subject = require "raft.scenario.result.subject"
 local scratch = require "raft.cli.test.chaos.scratch"
 local totals = require "raft.cli.test.sim.totals"
-local warnings = require "raft.sim.warnings"
+local warnings = require "raft.testing.warnings"
 
 local chaos_seed = {}
 

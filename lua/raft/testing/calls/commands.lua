@@ -8,12 +8,12 @@
 -- source and the way apply reads its argument. Only a few keys and small
 -- numbers are used, so that many commands touch the same key.
 
-local Handlers = require "raft.lint.handlers"
+local Handlers = require "raft.testing.calls.handlers"
 local bare = require "raft.machine.bare"
 local files = require "raft.machine.files"
 local input = require "raft.support.input"
 local limits = require "raft.support.limits"
-local lint_source = require "raft.lint.source"
+local lint_source = require "raft.testing.static.source"
 local random = require "raft.support.random"
 local subject = require "raft.testing.subject"
 

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- warnings.lua - makes warnings of the notes that watched machines have taken
--- (machine/watch.lua), in one run or in many.
+-- (testing/checks.lua), in one run or in many.
 --
 -- A note is a warning, or has the kind "calls" and counts the calls of one
--- handler that ended in one way, or is a "suspect" (watch/variables.lua). Notes
--- are plain values, so that worker processes can send them as JSON. A warning
--- with 'is_guess' is only a remark, which fails no test.
+-- handler that ended in one way, or is a "suspect" (checks/variables.lua).
+-- Notes are plain values, so that worker processes can send them as JSON. A
+-- warning with 'is_guess' is only a remark, which fails no test.
 
 local printable = require "raft.support.printable"
 local stderr = require "raft.support.warnings"
@@ -27,8 +27,8 @@ local warnings = {}
 
 local SHOWN_MAX = 50
 local NO_WARNINGS = { calls = true, invariant = true, suspect = true,
-  woken = true, -- watch/handlers.lua
-  undone = true, cut = true, runaway = true } -- these three: watch/undos.lua
+  woken = true, -- checks/handlers.lua
+  undone = true, cut = true, runaway = true } -- these three: checks/undos.lua
 
 -- A machine's texts may quote any bytes that a client has sent.
 local function printable_copy(note)

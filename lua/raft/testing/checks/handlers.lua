@@ -4,7 +4,7 @@
 -- warnings of the service library (running.warn).
 --
 -- Whether a handler never succeeds is known only after the last seed, so
--- sim/warnings.lua concludes that from the counts.
+-- testing/warnings.lua concludes that from the counts.
 
 local handlers = {}
 

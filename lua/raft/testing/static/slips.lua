@@ -207,7 +207,7 @@ local function files_of(handle)
 end
 
 --- Returns the warnings about the files of a machine, as notes for
---- sim/warnings.lua.
+--- testing/warnings.lua.
 ---@param handle raft.core.Machine in the sandbox
 ---@return table[]
 function slips.find(handle)

@@ -4,7 +4,7 @@
 -- of its handlers' parameters, and from the commands that have succeeded.
 -- Declared arguments need no guess; see samples.lua.
 
-local Samples = require "raft.lint.samples"
+local Samples = require "raft.testing.calls.samples"
 
 ---@class raft.lint.Handlers
 ---@field command raft.machine.Handler[]

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- watch.lua - looks for the author's mistakes in a machine that lint or the
+-- checks.lua - looks for the author's mistakes in a machine that lint or the
 -- simulator runs. It runs in the machine's Lua state, outside the sandbox,
 -- between the machine's calls (bindings/machine/watch/watcher.h). Its notes
--- reach lint's report and a scenario's result through sim/warnings.lua.
+-- reach lint's report and a scenario's result through testing/warnings.lua.
 --
 -- To add a kind of warning, add a module to CHECKS. Its new(watcher, instance)
 -- returns a table with any of these functions:
@@ -13,14 +13,14 @@
 --   replaced(instance, call)  after a restore or an upgrade
 --
 -- They call watcher:warn. One member of a run watches each entry, so a count
--- needs no care. A check that reads the whole state asks watch/survey.lua
+-- needs no care. A check that reads the whole state asks checks/survey.lua
 -- first, which bounds the cost.
 --
 -- A check must change nothing that the machine can see. So it calls no method
 -- of the machine and no metamethod. It uses host.next instead of pairs, and
 -- string.find(s) instead of s:find(), because those belong to the machine.
 
--- Modules of raft.machine.watch, in the order in which they run.
+-- Modules of raft.testing.checks, in the order in which they run.
 local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
   "holes", "lengths", "restores", "variables", "invariants" }
 local BRIEF_CHECKS = { "undos", "errors", "invariants" } -- for lint's search
@@ -196,12 +196,12 @@ function Watcher:replaced(instance, cause)
   run_checks(self, "replaced", instance)
 end
 
-local watch = {}
+local checks = {}
 
 ---@param host table
 ---@param instance table
 ---@return raft.watch.Watcher
-function watch.new(host, instance)
+function checks.new(host, instance)
   local self = setmetatable({ host = host, checks = {}, call = NO_CALL },
     Watcher)
   local class = getmetatable(instance)
@@ -209,9 +209,9 @@ function watch.new(host, instance)
     self.class, self.library = class, rawget(class, "service.library")
   end
   for i, name in ipairs(host.is_brief and BRIEF_CHECKS or CHECKS) do
-    self.checks[i] = require("raft.machine.watch." .. name).new(self, instance)
+    self.checks[i] = require("raft.testing.checks." .. name).new(self, instance)
   end
   return self
 end
 
-return watch
+return checks

@@ -4,7 +4,7 @@
 -- after each entry, restore and upgrade. A broken one fails the run.
 
 local complaint = require "raft.machine.complaint"
-local Survey = require "raft.machine.watch.survey"
+local Survey = require "raft.testing.checks.survey"
 
 local invariants = {}
 
