@@ -278,9 +278,9 @@ local function remarks_of(path, runner, commands, seen)
 end
 
 --- A 'finding' may have the 'command' that revealed it, that command's log
---- 'index', its 'caller', and the command as JSON in 'shown'. A failing sequence
---- has the text of a 'spec', its number of 'calls', and 'is_confirmed' if that
---- spec fails.
+--- 'index', its 'caller', and the command as JSON in 'shown'. A failing
+--- sequence has the text of a 'spec', its number of 'calls', and 'is_confirmed'
+--- if that spec fails.
 ---@class raft.lint.Report
 ---@field ok boolean no problem was found
 ---@field finding table? the first problem, with its 'kind' (such as "diverges")

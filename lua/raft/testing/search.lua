@@ -62,6 +62,11 @@ local function draw_jump(self)
   return self.runner:step("advance", math.min(us, JUMP_MAX))
 end
 
+local function draw_query(self)
+  local question = self.commands:question()
+  return self.runner:step("query", question, self.commands:caller())
+end
+
 -- A client that waits sends the commands of client/line.lua.
 local function draw(self)
   local commands, kind = self.commands, number(self, 32)
@@ -75,8 +80,7 @@ local function draw(self)
     end
     return self.runner:step("propose", value, waiter.caller)
   elseif kind > 25 and kind <= 28 then
-    local question = commands:question()
-    return self.runner:step("query", question, commands:caller())
+    return draw_query(self)
   end
   local value, message, is_question, handler
   for _ = 1, DRAWS_MAX do
@@ -145,7 +149,11 @@ end
 local function repeat_step(self)
   local steps = self.runner.steps
   local step = steps[#steps + 1 - number(self, number(self, #steps))]
-  for _ = 1, self.commands:pick(REPEATS) do
+  local count = self.commands:pick(REPEATS)
+  for _ = 1, math.floor(count / 8) do -- a deep branch may have to wake these
+    play(self, draw_query(self))
+  end
+  for _ = 1, count do
     if not play(self, self.runner:step(step.verb, step.value, step.caller))
        or step.verb ~= "propose" then
       return

@@ -27,7 +27,7 @@ local options = %s
     options.steps = {
       %s
     }
-    local report = assert(require("raft.lint").run(options))
+    local report = assert(require(%q).run(options))
     assert(report.ok, report.finding and report.finding.text)]]
 local TITLES = { invariant = "keeps its invariants", halts = "does not halt",
   error = "raises no Lua error", runaway = "ends each call" }
@@ -119,7 +119,7 @@ local function replay(given, steps)
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,
-    seed = given.seed }, table.concat(lines, "\n      "))
+    seed = given.seed }, table.concat(lines, "\n      "), "raft.lint")
 end
 
 --- Returns the text of a spec with the steps that the runner has just played.

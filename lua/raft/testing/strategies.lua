@@ -33,6 +33,7 @@ local function propose(runner, commands, tally)
   if message then
     return runner:fail("commands", "commands() raised: " .. message)
   end
+  commands:random_bits() -- a seed keeps the commands that it gave in 1.1.0
   local step = runner:step("propose", command, commands:caller())
   local index = #runner.log + 1
   table.insert(tally.commands, step)
@@ -58,10 +59,8 @@ local function propose(runner, commands, tally)
   end
 end
 
---- Plays a query, and then variants that may wait. A query usually waits while
---- its last argument is the current answer, or a field of it.
----@param runner raft.testing.Runner
----@param commands raft.lint.Commands
+-- Plays a query, and then variants that may wait. A query usually waits while
+-- its last argument is the current answer, or a field of it.
 local function watch(runner, commands)
   local question = commands:question()
   local caller = commands:caller()

@@ -29,12 +29,13 @@ end
 --- Warns if the machine's migrate harms a state that needs no conversion.
 ---@param replicas raft.testing.Replicas
 function migration.test(replicas)
-  local original, last = replicas.runner.handle, #replicas.log
-  if not original:status().has_migrate then
+  local handle = replicas:open(0, true,
+    { code = replicas.runner.handle:code(), number = NUMBER })
+  if not handle:status().has_migrate then
     return
   end
-  local effect = effect_of_upgrade(replicas, replicas:open(last, true,
-    { code = original:code(), number = NUMBER }), last)
+  assert(handle:apply(replicas.log))
+  local effect = effect_of_upgrade(replicas, handle, #replicas.log)
   if effect then
     replicas.runner:note { { kind = "migrate", key = "migrate", count = 0,
       text = "an upgrade of this code to itself " .. effect .. "; migrate must"
