@@ -88,8 +88,7 @@ local function inject_fault(cluster, generator)
 end
 
 -- Returns a scenario function that proposes random commands and injects faults.
--- It counts the commands in progress.count.
-local function new_run(commands, generator, has_time, progress)
+local function new_run(commands, generator, has_time, seen)
   return function(cluster)
     local clients = { [""] = cluster:client() }
     for _ = 1, CLUSTER_COMMANDS do
@@ -100,7 +99,7 @@ local function new_run(commands, generator, has_time, progress)
       local caller = commands:caller() or ""
       clients[caller] = clients[caller] or cluster:client { caller = caller }
       clients[caller]:try("propose", command, { timeout = "5s" })
-      progress.count = progress.count + 1
+      seen.cluster_commands = seen.cluster_commands + 1
       if generator:number(6) == 1 then
         inject_fault(cluster, generator)
       end
@@ -113,15 +112,13 @@ end
 ---@return table? finding
 local function test_cluster(runner, commands, has_time, seen)
   local path, given = runner.path, runner.options
-  local progress = { count = 0 }
   local made = require("raft.scenario") {
     name = "lint", nodes = 3, machine = path, sandbox = given.sandbox,
     machine_options = given.machine_options, options = { apply_us = 2000 },
-    run = new_run(commands, random.new(given.seed + 1), has_time, progress),
+    run = new_run(commands, random.new(given.seed + 1), has_time, seen),
   }
   local result = made:run { seed = given.seed, lines = true }
   coverage.add(runner.lines, result.line_hits)
-  seen.cluster_commands = progress.count
   runner:note(result.watched)
   if result.violation and result.violation.name == "invariant" then
     return { kind = "invariant", text = result.violation.text,
@@ -166,9 +163,8 @@ local function run_tests(runner, commands, seen)
     return not is_late
   end
   -- The comparisons of this sequence take about as long again.
-  seen.even = strategies.even(runner, commands, function()
-    return has_time(0.5)
-  end)
+  seen.even = strategies.even(runner, commands,
+    function() return has_time(0.5) end)
   if runner.handle then
     seen.raised = warnings.count_raised(runner.handle:notes())
     seen.has_second_result = runner.handle:status().has_second_result
@@ -213,7 +209,6 @@ local function find(runner, commands, seen)
   if (given.search or given.search_calls)
      and (not finding or IS_SEARCHED[finding.kind]) then
     core.sim_interrupt(true) -- Ctrl-C must not lose what was found so far
-    seen.is_searching = true
     seen.search = search.run(runner)
     finding = findings.shrunk(runner, commands.handlers) or finding
   end
@@ -270,9 +265,10 @@ local function remarks_of(path, runner, commands, seen)
       .. " calls were not tried; raise --limit-time, or lower --commands" }
   end
   local handlers = commands.handlers -- a service may have no queries
-  if commands.refusal and (handlers.question[1] or not handlers.command[1]) then
+  if even.first_answer and not even.is_answered
+     and (handlers.question[1] or not handlers.command[1]) then
     remarks[#remarks + 1] = { place = path, text = "no question was answered;"
-      .. " the first: " .. commands.refusal }
+      .. " the first: " .. tostring(even.first_answer) }
   end
   return remarks
 end
@@ -316,10 +312,10 @@ function lint.run(given)
   end
   local runner = Runner.new(machine, given)
   local commands = Commands.new(machine, given)
-  local seen = { even = { commands = {}, errors = 0,
-    worst = { instructions = 0 } } }
+  local seen = { cluster_commands = 0, raised = 0,
+    even = { commands = {}, errors = 0, worst = { instructions = 0 } } }
   local ran, finding = pcall(find, runner, commands, seen)
-  if seen.is_searching then
+  if given.search or given.search_calls then
     core.sim_interrupt(false)
   end
   runner:close()
@@ -350,9 +346,9 @@ function lint.run(given)
   return {
     ok = finding == nil, machine = path, seed = given.seed,
     commands = #seen.even.commands, errors = seen.even.errors,
-    cluster_commands = seen.cluster_commands or 0,
+    cluster_commands = seen.cluster_commands,
     instructions = seen.even.worst.instructions, finding = finding,
-    remarks = remarks, raised = seen.raised or 0, warnings = warned,
+    remarks = remarks, raised = seen.raised, warnings = warned,
     coverage = coverage.summary(runner.lines), line_hits = runner.lines,
     search = seen.search,
   }

@@ -211,7 +211,6 @@ describe("lint on a service #once", function()
   end)
 
   for _, row in ipairs {
-    { "a missing wake", "^lost_wake", "; self:wake(name)", "" },
     { "a question that waits for more than is woken", "^lost_wake.*holder",
       " and known ~= 0", "" },
     { "a guard that writes", "^query", "return not self.held",

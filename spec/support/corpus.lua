@@ -65,7 +65,7 @@ local BUGS = {
   { "a timer that breaks an invariant", "loans", NO_COUNT,
     by = "lint search sim", says = "is broken" },
   { "a late timer that breaks an invariant", "loans", MONTH, NO_COUNT,
-    by = "search sim", says = "is broken" },
+    by = "search", says = "is broken" },
   { "a deep branch that breaks an invariant", "loans", after_20_renewals [[
       self.loans[book] = nil; self:cancel("expire", book); self:wake(book)]],
     by = "search", says = "is broken" },

@@ -119,9 +119,6 @@ end
 ---@param text string
 function Runner:fail(kind, text)
   self.failure = self.failure or { kind = kind, key = kind, text = text }
-  if kind == "halts" then
-    self.image = nil
-  end
 end
 
 --- Returns the failure that the checks inside an instance have noted.
@@ -151,6 +148,7 @@ end
 ---@param answer any
 function Runner:check_query(step, status, answer)
   if not status then
+    self.image = nil
     self:fail("halts", ("asked %s: %s"):format(explain.show(step.value),
       bare.reason(answer)))
   end
@@ -184,6 +182,7 @@ local function apply(self, entry)
   entry.random = ("%08x%08x"):format(self.seed, self.index - self.seeded)
   local results, message = self.handle:apply { entry }
   if not results then
+    self.image = nil
     return self:fail("halts", bare.reason(message))
   elseif self.is_thorough then
     results[1].instructions = self.handle:status().instructions

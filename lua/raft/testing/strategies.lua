@@ -22,6 +22,8 @@ local WATCHERS = 8 -- queries that may wait while a command is repeated
 ---@field first_error { index: integer, text: string }?
 ---@field succeeded integer the position of the last success in 'commands'
 ---@field refusal string? of the command after that
+---@field is_answered boolean? a query has succeeded
+---@field first_answer any or the error of the first query
 ---@field worst { instructions: integer, index: integer? }
 
 local function play(runner, verb, value, caller)
@@ -96,7 +98,7 @@ local function mix(runner, commands, has_time, after_command)
     if runner.failure then
       break
     end
-    after_command(#tally.commands, tally.commands[#tally.commands])
+    after_command(tally, tally.commands[#tally.commands])
     if not has_time() then
       break
     end
@@ -110,17 +112,15 @@ end
 ---@param has_time fun(): boolean false ends the sequence early
 ---@return raft.testing.Tally
 function strategies.even(runner, commands, has_time)
-  local tally = mix(runner, commands, has_time, function(count)
-    if count % QUERY_EVERY == 0 then
+  local tally = mix(runner, commands, has_time, function(tally)
+    if #tally.commands % QUERY_EVERY == 0 then
       local value = commands:reading(runner.handle:notes())
         or commands:question()
       local ok, answer = play(runner, "query", value, commands:caller())
-      commands:note_answer(ok and "ok" or "failed", answer)
+      tally.is_answered = tally.is_answered or ok
+      tally.first_answer = tally.first_answer or answer
     end
   end)
-  if runner.failure then
-    return tally
-  end
   for _, word in ipairs(commands.vocabulary.words) do
     play(runner, "probe", { word }, commands:caller())
     play(runner, "probe", word, commands:caller())
@@ -138,8 +138,8 @@ end
 ---@param has_time fun(): boolean
 ---@return raft.testing.Tally
 function strategies.timed(runner, commands, has_time)
-  return mix(runner, commands, has_time, function(count, step)
-    if runner.wanted and count % JUMP_EVERY == 0 then
+  return mix(runner, commands, has_time, function(tally, step)
+    if runner.wanted and #tally.commands % JUMP_EVERY == 0 then
       play(runner, "advance", math.min(runner:until_tick(), JUMP_MAX))
     end
     local handler = commands.handlers:find(step.value)
@@ -170,12 +170,13 @@ function strategies.repeats(runner, commands, has_time, steps)
   local least = math.huge
   runner:reset(true)
   for at = 1, #steps, math.max(1, math.floor(#steps / SAMPLES)) do
-    local before = size_of(runner)
-    for _ = 1, REPEATS do
-      play(runner, "propose", steps[at].value, steps[at].caller)
-    end
+    play(runner, "propose", steps[at].value, steps[at].caller) -- may insert
     for _ = 1, WATCHERS do
       watch(runner, commands)
+    end
+    local before = not runner.failure and size_of(runner)
+    for _ = 1, REPEATS do
+      play(runner, "propose", steps[at].value, steps[at].caller)
     end
     if runner.failure then
       return 0

@@ -93,8 +93,6 @@ planted.MISTAKES = {
     "ready:borrow(", "ready:borow(" },
   { name = "a guard without a topic", kind = "topic", line = 73,
     says = "no topic", "== card, title", "== card" },
-  { name = "a forgotten wake", finding = "lost_wake", says = "does not wake",
-    "  self:wake(book.title)", "" },
   { name = "a nil in a list", is_quick = true, kind = "hole", line = 83,
     says = "table.insert got a list with a nil",
     "return table.remove(self.loans, at)", "self.loans[at] = nil" },

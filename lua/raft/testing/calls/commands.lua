@@ -29,8 +29,6 @@ local subject = require "raft.testing.subject"
 ---@field asked any[]? the latest questions of that function, if it asks any
 ---@field callers string[]? the names of callers.test_as
 ---@field named string? the caller that the generator gave its latest call
----@field refusal string|false|nil the error of the first query; false once any
---- query has succeeded
 local Commands = {}
 Commands.__index = Commands
 
@@ -286,18 +284,6 @@ function Commands:forget()
   self.handlers, self.asked = Handlers.new(self.handlers), nil
   if self.source then
     request(self, ("0"):rep(16), { forget = true })
-  end
-end
-
---- Records the outcome of a query. self.refusal holds the first error message,
--- and becomes false once any query has succeeded.
----@param status string "ok" or an error code
----@param message any the error
-function Commands:note_answer(status, message)
-  if status == "ok" then
-    self.refusal = false
-  elseif self.refusal == nil then
-    self.refusal = tostring(message)
   end
 end
 

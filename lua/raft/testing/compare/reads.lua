@@ -59,9 +59,7 @@ function Reads:check_state()
   if handle:digest() ~= self.state then
     if #self.recent == 1 then
       culprit = "the question " .. explain.show(self.recent[1].value)
-      if self.runner.has_ticks then
-        culprit = "next_tick or " .. culprit
-      end
+        .. (self.runner.has_ticks and " or next_tick" or "")
     end
     self.runner:fail("query", culprit .. " changed the state")
   end
