@@ -237,7 +237,7 @@ describe("the search of lint #slow", function()
         function S.command:go() self.x = math.random(300) == 1 end
         function S.]] .. noun .. [[:late()
           return self.x or self:refuse "early"
-        end]], 12000))
+        end]], 16000))
     end)
   end
 
