@@ -114,9 +114,7 @@ function Machine:restore(image)
   for name, value in pairs(image) do
     self[name] = like(rawget(self, name), value, {})
   end
-  if running.is_migrating then
-    call_records("convert", self)
-  end
+  call_records("restored", self, running.is_migrating)
   state.adopt(self, fresh)
   for kind in pairs(self._service.timers.kinds) do
     if not self.timer[kind] and timers.has_kind(self._service.timers, kind) then

@@ -56,6 +56,15 @@ describe("luaraft state after an incident #slow", function ()
     return command_line.run({ "state", ... }, raft)
   end
 
+  it("exports a collection with --records", function ()
+    serve [[require("raft.records").define(S, "items")
+      function S.command:add() self.items:put {} self.items:put {} end]]
+    assert(client:propose { "add" })
+    local code, out = run("items", "--records", "--dir", dir)
+    assert.same({ 0, '{"id":1}\n{"id":2}\n' }, { code, out })
+    assert.equal(2, (run("--records", "--dir", dir)))
+  end)
+
   for _, way in ipairs { "dir", "to" } do
     local function ask(name, given)
       given.path = "quota"

@@ -2,6 +2,7 @@
 --
 -- Schemas, the types map and nullable, and the export of a collection.
 
+local Rig = require "spec.services.rig"
 local lint = require "raft.lint"
 local raft = require "raft"
 local replay = require "raft.state.replay"
@@ -67,6 +68,16 @@ describe("a schema", function()
     assert.equal(1e6, run("update", 1, { n = null }).n)
   end)
 
+  it("leaves a nullable field cleared, although it has a default", function()
+    local schema = "{ n = args.optional(args.nullable(args.%s()), 7) }"
+    unit = raft.unit(file(schema:format "integer"))
+    assert.equal(7, run("put", {}).n)
+    assert.same({ id = 1 }, run("update", 1, { n = null }))
+    assert.same({ id = 2 }, run("put", { n = null }))
+    unit:upgrade(file(schema:format "number"))
+    assert.equal(0, run("count", 7))
+  end)
+
   it("refuses an index on an unknown field", function()
     assert.error_matches(function() raft.unit(file(N, nil, "user.mail")) end,
       'a field of the schema, got "user.mail"')
@@ -130,6 +141,43 @@ describe("a schema", function()
         .. "id = 1, " .. record .. " } end", "a.b") }
       local text = table.concat(shop.column(report.remarks, "text"))
       assert.equal(remarks, (select(2, text:gsub('has the field "a.b"', ""))))
+    end
+  end)
+end)
+
+describe("a collection with a schema", function()
+  local SOURCE = [[local args = require "raft.arguments"
+    local steps = require("raft.atomic").steps
+    require("raft.records").define(S, "items", { schema = ]] .. N .. [[ })
+    function S.command:keep() self.kept = require("raft").map { n = 1 } end
+    function S.command:put()
+      local before = steps()
+      self.items:put(self.kept)
+      return steps() - before
+    end
+    function S.command:spoil(as_old_library)
+      self.items:put { n = 1 }
+      self.items.rows[next(self.items.rows)] = { id = 1, n = 10 }
+      if as_old_library then self._service.limits.has_schemas = nil end
+    end
+  ]]
+
+  it("takes the same steps after a restore", function()
+    local rig, restored = assert(Rig.new(SOURCE)), assert(Rig.new(SOURCE))
+    rig:run "keep"
+    assert(restored:restore(rig))
+    assert.equal(assert(rig:run "put"), (restored:run "put"))
+  end)
+
+  it("is scanned again only after a library without schemas", function()
+    local rig = assert(Rig.new(SOURCE))
+    rig:run "spoil"
+    rig:upgrade(SOURCE)
+    rig:run("spoil", true)
+    for _, more in ipairs { "",
+      "function S:migrate(image) self.items = image.items end" } do
+      assert.error_matches(function() rig:upgrade(SOURCE .. more) end,
+        "{id = 1} does not fit the schema")
     end
   end)
 end)
