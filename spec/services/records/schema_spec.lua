@@ -100,6 +100,8 @@ describe("a schema", function()
     fails(file(N))
     unit:upgrade(file(N, setting(2)))
     fails(file(N, setting(10)))
+    fails(file(N, CALLS .. [[function S:migrate(image)
+      self:restore(image) self.items:put { id = 2 } end]]))
     unit:upgrade(file "{ n = args.any(), m = args.optional(args.any(), 7) }")
     assert.same({ { id = 2, n = 2, m = 7 } },
       run("page", { cursor = cursor }).records)
@@ -149,24 +151,31 @@ describe("a collection with a schema", function()
   local SOURCE = [[local args = require "raft.arguments"
     local steps = require("raft.atomic").steps
     require("raft.records").define(S, "items", { schema = ]] .. N .. [[ })
-    function S.command:keep() self.kept = require("raft").map { n = 1 } end
-    function S.command:put()
+    function S.command:put(has_metatable)
+      local record = { id = 1, n = 1 }
+      if has_metatable then setmetatable(record, {}) end
       local before = steps()
-      self.items:put(self.kept)
+      self.items:put(record)
       return steps() - before
     end
     function S.command:spoil(as_old_library)
       self.items:put { n = 1 }
       self.items.rows[next(self.items.rows)] = { id = 1, n = 10 }
-      if as_old_library then self._service.limits.has_schemas = nil end
+      if as_old_library then self._service.limits.schemas = nil end
     end
   ]]
 
-  it("takes the same steps after a restore", function()
-    local rig, restored = assert(Rig.new(SOURCE)), assert(Rig.new(SOURCE))
-    rig:run "keep"
-    assert(restored:restore(rig))
-    assert.equal(assert(rig:run "put"), (restored:run "put"))
+  it("takes the same steps for a record with a metatable", function()
+    assert.equal(assert(Rig.new(SOURCE):run "put"),
+      (Rig.new(SOURCE):run("put", true)))
+  end)
+
+  it("fails an upgrade that would convert a key", function()
+    local rig = shop.open({ key = { "n" } }, { { n = "1s" } })
+    assert.error_matches(function()
+      rig:upgrade [[require("raft.records").define(S, "items", { key = { "n" },
+        schema = { n = require("raft.arguments").duration() } })]]
+    end, "its key would change")
   end)
 
   it("is scanned again only after a library without schemas", function()
