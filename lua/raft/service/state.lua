@@ -34,6 +34,7 @@ local LAYOUT = 3
 ---@field keep raft.service.Keep
 ---@field accounts string the names of those that are counted
 ---@field layout integer
+---@field schemas table<string, string>? signatures, by the name of a collection
 
 ---@class raft.service.State
 ---@field timers raft.service.Timers
