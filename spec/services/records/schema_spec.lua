@@ -2,6 +2,7 @@
 --
 -- Schemas, the types map and nullable, and the export of a collection.
 
+local Rig = require "spec.services.rig"
 local lint = require "raft.lint"
 local raft = require "raft"
 local replay = require "raft.state.replay"
@@ -67,6 +68,16 @@ describe("a schema", function()
     assert.equal(1e6, run("update", 1, { n = null }).n)
   end)
 
+  it("leaves a nullable field cleared, although it has a default", function()
+    local schema = "{ n = args.optional(args.nullable(args.%s()), 7) }"
+    unit = raft.unit(file(schema:format "integer"))
+    assert.equal(7, run("put", {}).n)
+    assert.same({ id = 1 }, run("update", 1, { n = null }))
+    assert.same({ id = 2 }, run("put", { n = null }))
+    unit:upgrade(file(schema:format "number"))
+    assert.equal(0, run("count", 7))
+  end)
+
   it("refuses an index on an unknown field", function()
     assert.error_matches(function() raft.unit(file(N, nil, "user.mail")) end,
       'a field of the schema, got "user.mail"')
@@ -89,6 +100,8 @@ describe("a schema", function()
     fails(file(N))
     unit:upgrade(file(N, setting(2)))
     fails(file(N, setting(10)))
+    fails(file(N, CALLS .. [[function S:migrate(image)
+      self:restore(image) self.items:put { id = 2 } end]]))
     unit:upgrade(file "{ n = args.any(), m = args.optional(args.any(), 7) }")
     assert.same({ { id = 2, n = 2, m = 7 } },
       run("page", { cursor = cursor }).records)
@@ -130,6 +143,50 @@ describe("a schema", function()
         .. "id = 1, " .. record .. " } end", "a.b") }
       local text = table.concat(shop.column(report.remarks, "text"))
       assert.equal(remarks, (select(2, text:gsub('has the field "a.b"', ""))))
+    end
+  end)
+end)
+
+describe("a collection with a schema", function()
+  local SOURCE = [[local args = require "raft.arguments"
+    local steps = require("raft.atomic").steps
+    require("raft.records").define(S, "items", { schema = ]] .. N .. [[ })
+    function S.command:put(has_metatable)
+      local record = { id = 1, n = 1 }
+      if has_metatable then setmetatable(record, {}) end
+      local before = steps()
+      self.items:put(record)
+      return steps() - before
+    end
+    function S.command:spoil(as_old_library)
+      self.items:put { n = 1 }
+      self.items.rows[next(self.items.rows)] = { id = 1, n = 10 }
+      if as_old_library then self._service.limits.schemas = nil end
+    end
+  ]]
+
+  it("takes the same steps for a record with a metatable", function()
+    assert.equal(assert(Rig.new(SOURCE):run "put"),
+      (Rig.new(SOURCE):run("put", true)))
+  end)
+
+  it("fails an upgrade that would convert a key", function()
+    local rig = shop.open({ key = { "n" } }, { { n = "1s" } })
+    assert.error_matches(function()
+      rig:upgrade [[require("raft.records").define(S, "items", { key = { "n" },
+        schema = { n = require("raft.arguments").duration() } })]]
+    end, "its key would change")
+  end)
+
+  it("is scanned again only after a library without schemas", function()
+    local rig = assert(Rig.new(SOURCE))
+    rig:run "spoil"
+    rig:upgrade(SOURCE)
+    rig:run("spoil", true)
+    for _, more in ipairs { "",
+      "function S:migrate(image) self.items = image.items end" } do
+      assert.error_matches(function() rig:upgrade(SOURCE .. more) end,
+        "{id = 1} does not fit the schema")
     end
   end)
 end)
