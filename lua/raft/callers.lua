@@ -1,16 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- callers.lua - raft.callers: who may read the events of a service, and under
--- which names tests call it. See docs/callers.md.
+-- callers.lua - raft.callers: who may call a service, who may read its events,
+-- and under which names tests call it. See docs/callers.md.
 --
 -- Events leave a member only through the question "events". A watch repeats
 -- that question, so the rules judge each of its answers anew.
 
 require "raft.semantics_4" -- for raft.log_error
 
+local access = require "raft.callers.access"
 local attempts = require "raft.service.attempts"
 local classes = require "raft.service.classes"
 local dispatch = require "raft.service.dispatch"
+local rows = require "raft.callers.rows"
 local running = require "raft.service.running"
 
 ---@class raft.callers
@@ -18,6 +20,8 @@ local callers = {}
 
 local try_rule = attempts.protected "read"
 local topic_rules, event_rules, test_names = {}, {}, {} -- lists, by part
+local tables = {} -- of callers.allow; lists, by part
+local rows_of = {} -- by the parts of a class
 
 local function add(lists, where, part, item, wanted)
   if type(part) ~= "table" or not rawget(part, "_parts")
@@ -73,6 +77,33 @@ function dispatch.admit_reader(self, topic)
   return function(value)
     return allows(self, rules, topic, value)
   end
+end
+
+local function admit(self, noun, call)
+  local all = rows_of[self._parts]
+  if all then
+    access.check(self, all, noun, call)
+  end
+end
+
+local function read_rows(class)
+  local given = of_all_parts(tables, class)
+  if given[1] and not rows_of[class._parts] then
+    rows_of[class._parts] = rows.read(class, given)
+    dispatch.restrict(admit)
+  end
+  return rows_of[class._parts]
+end
+
+--- Says who may call what. Every other call of a client is refused with
+--- 'denied', also one of a built-in part.
+---@param part raft.Service
+---@param rules table<string, boolean|string|function|(string|function)[]> by
+--- the name of a command or a query: true for everybody, a caller's name, a
+--- function that gets self and the call's arguments, or a list of these
+function callers.allow(part, rules)
+  add(tables, "callers.allow", part, rules, "table")
+  running.read_rows = read_rows
 end
 
 --- Refuses the readers of a topic with 'denied' unless a rule returns true.

@@ -245,6 +245,11 @@ local function remarks_of(path, runner, commands, seen)
   for _, text in ipairs(commands.handlers:misordered()) do
     remarks[#remarks + 1] = { place = path, text = text }
   end
+  if commands.has_checks and commands.open and commands.open[1] then
+    remarks[#remarks + 1] = { place = path, text = "no rule says who may call"
+      .. " these built-in handlers: " .. table.concat(commands.open, ", ")
+      .. "; close them with callers.allow" }
+  end
   if runner.is_stateless then
     remarks[#remarks + 1] = { place = path, text = "neither digest() nor"
       .. " snapshot(): states were not compared" }

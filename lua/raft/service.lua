@@ -199,6 +199,9 @@ local function new_instance(class, options)
   if running.declared then
     running.declared.close(class)
   end
+  if running.read_rows then
+    running.read_rows(class)
+  end
   wrap_migrate(class)
   check_handlers(class, dispatch)
   for _, part in ipairs(class._parts) do

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- bank.lua - the example of docs/callers.md.
+-- bank.lua - the examples of docs/callers.md.
 
 local input = require "raft.support.input"
 
 local PAGE = input.read "docs/callers.md"
 
 local bank = {
-  SOURCE = PAGE:match "\n```lua\n(.-)```",
+  SHOP = PAGE:match "\n```lua\n(.-)```",
+  SOURCE = PAGE:match "`bank.lua`:\n\n```lua\n(.-)```",
   DIALOGUE = PAGE:match "\n```text\n(.-)```",
 }
 

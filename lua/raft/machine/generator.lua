@@ -28,11 +28,16 @@ local ANY = {} -- the key of the successes of all names
 ---@field question raft.machine.Handler[]
 ---@field callers string[]? the names of callers.test_as
 ---@field has_invariants boolean?
+---@field has_access boolean? it uses callers.allow; closed handlers are omitted
+---@field open string[]? else its built-in handlers that nothing checks
+---@field has_checks boolean? it has overridden or declared other built-in ones
 
 ---@class raft.machine.Handler
 ---@field name string
 ---@field parameters string[] their names, without self
 ---@field has_guard boolean
+---@field callers string[]? the names in its row of callers.allow
+---@field rule integer? stands for the function in that row
 ---@field takes_more boolean? it may use arguments beyond its parameters
 ---@field types raft.arguments.Type[]? of the parameters, if they are declared
 ---@field written string[]? the handler's own names for declared parameters
@@ -88,6 +93,52 @@ local function add_types(handlers, lists)
       handler.parameters, handler.types = {}, {}
       for i, argument in ipairs(lists[handler.name]) do
         handler.parameters[i], handler.types[i] = argument.name, argument.type
+      end
+    end
+  end
+end
+
+local function add_access(made, rows)
+  local numbers, count = {}, 0 -- by function
+  for _, noun in ipairs { "command", "question" } do
+    local allowed = {}
+    for _, handler in ipairs(made[noun]) do
+      local grants = rows[noun][handler.name] or {}
+      handler.callers = {}
+      for _, grant in ipairs(grants) do
+        if type(grant.rule) == "string" then
+          insert(handler.callers, grant.rule)
+        elseif grant.rule ~= true then
+          count = count + 1
+          handler.rule = numbers[grant.rule] or count
+          numbers[grant.rule] = handler.rule
+        end
+      end
+      if grants[1] then
+        insert(allowed, handler)
+      end
+    end
+    made[noun] = allowed
+  end
+  made.has_access = true
+end
+
+local function is_built_in(handler)
+  return type(handler) == "function"
+    and find(getinfo(handler, "S").source, "^@raft/services/") ~= nil
+end
+
+local function add_open(made, class, kept)
+  made.open = {}
+  for _, noun in ipairs { "command", "question" } do
+    for _, handler in ipairs(made[noun]) do
+      local name = handler.name
+      local is_ours = is_built_in(class[noun][name])
+      if is_ours and not handler.types
+         and (not handler.has_guard or is_built_in(class.ready[name])) then
+        insert(made.open, name)
+      elseif is_ours or kept and kept[noun][name] then
+        made.has_checks = true
       end
     end
   end
@@ -162,6 +213,14 @@ function generator.of(class, loader)
       local all = declared.of(class)
       add_types(made.command, all.command)
       add_types(made.question, all.question)
+    end
+    local read_rows = library and library.running.read_rows
+    local rows = read_rows and read_rows(class)
+    if rows then
+      add_access(made, rows)
+    elseif dispatch then
+      local standard = loader.loaded["raft.services.standard"]
+      add_open(made, class, standard and standard.kept)
     end
     return made
   end

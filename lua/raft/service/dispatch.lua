@@ -60,6 +60,18 @@ local function handler_of(self, noun, list)
   return handler
 end
 
+local handler_for_client = handler_of
+
+--- Lets a function judge each call of a client before anything else runs.
+---@param admit fun(self: raft.Service, noun: string, list: any) may refuse
+function dispatch.restrict(admit)
+  turns.has_owners = true
+  function handler_for_client(self, noun, list)
+    admit(self, noun, list)
+    return handler_of(self, noun, list)
+  end
+end
+
 -- ---- the handlers of every service ------------------------------------------
 
 dispatch.timer[rollcall.KIND] = turns.on_timer
@@ -147,7 +159,7 @@ local function refuse_not_ready(self, command)
 end
 
 local function run_command(self, command)
-  local handler = handler_of(self, "command", command)
+  local handler = handler_for_client(self, "command", command)
   if self.ready[command[1]] then
     local free, line = turns.guard(self, command)
     if line and not turns.may_run(self, free, line) then
@@ -177,7 +189,8 @@ end
 ---@return any
 function dispatch.query(self, question, view)
   running.begin(nil, view)
-  return (call_question(self, handler_of(self, "question", question), question))
+  return (call_question(self, handler_for_client(self, "question", question),
+    question))
 end
 
 return dispatch

@@ -100,6 +100,21 @@ function lines.command(self, ticket)
   return self.commands[self.tickets[ticket] .. ticket]
 end
 
+--- Returns the name of a waiter's client, or "" if it has none. Under
+--- callers.allow, the stored command has that name in the field 'caller'.
+---@param self raft.service.Lines
+---@param ticket string
+---@return string? name nil: the waiter is called, and older than the rules
+function lines.owner(self, ticket)
+  local name = self.waiting[lines.of_ticket(self, ticket) .. ticket]
+  if name == nil then
+    name = lines.command(self, ticket).caller
+  end
+  if name == false or type(name) == "string" then
+    return name or ""
+  end
+end
+
 --- Returns the counts of a line, which the caller must not change.
 ---@param self raft.service.Lines
 ---@param line string

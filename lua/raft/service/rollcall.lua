@@ -20,6 +20,7 @@ local rollcall = {
   CLAIM = "", -- the waiter has to answer before this timer ends
   DOUBT = "d", -- a quarter of that time
   ABSENT = "a", -- it has missed only a roll call, and may have its place back
+  OWNED = "o", -- the same, for a ticket that serves only its caller
   SCAN = "p", -- looks for a ready waiter behind one that is not ready
   SWEEP = "s", -- asks the waiters of all lines, while they are many
 }

@@ -26,6 +26,8 @@ local running = {
   caught = {}, ---@type { noun: string, name: string, error: any }[]
   fired = {}, ---@type string[] the kind of each timer that the entry has run
   declared = nil, ---@type table? raft.arguments.declared, if it is loaded
+  --- Returns the rules of callers.allow, if a class has any.
+  read_rows = nil, ---@type (fun(class: table): raft.callers.Rows?)?
   has_rules = false, -- of raft.callers; tests then read events
   NO_TIME = "time: there is none yet in init or restore",
 }
@@ -133,7 +135,7 @@ end
 
 --- Notes an error after which the call goes on, for the log, lint and the
 --- simulator.
----@param noun "timer"|"ready"|"rule"
+---@param noun "timer"|"ready"|"rule"|"access"
 ---@param name string of the handler, or the topic of a rule
 ---@param raised any
 function running.note_caught(noun, name, raised)

@@ -14,7 +14,10 @@ local running = require "raft.service.running"
 local timers = require "raft.service.timers"
 local values = require "raft.service.values"
 
-local turns = { ACCOUNT = "waiters" }
+local turns = {
+  ACCOUNT = "waiters",
+  has_owners = false, -- a ticket serves only its caller; see callers.allow
+}
 
 local ABSENT, SCAN = rollcall.ABSENT, rollcall.SCAN
 local START = values.sortable(0) -- sorts before all tickets
@@ -209,6 +212,14 @@ function turns.leave(self, ticket)
   return true
 end
 
+-- Returns the key of the timer that keeps the place of an absent waiter.
+local function absence_of(ticket, owner)
+  if owner then
+    return rollcall.OWNED .. values.length(owner) .. owner .. ticket
+  end
+  return ABSENT .. ticket
+end
+
 --- Returns the ticket that a client has sent if it gives a place in this line.
 -- A place in the line of another topic is given up.
 ---@param self raft.Service
@@ -219,8 +230,8 @@ function turns.place(self, line, ticket)
   local own = self._service
   local old = lines.of_ticket(own.lines, ticket)
   if not old then
-    return timers.cancel(own.timers, rollcall.KIND, ABSENT .. ticket)
-      and ticket or nil
+    local key = absence_of(ticket, turns.has_owners and (running.caller or ""))
+    return timers.cancel(own.timers, rollcall.KIND, key) and ticket or nil
   elseif old ~= line then
     turns.leave(self, ticket)
   end
@@ -230,6 +241,9 @@ function turns.place(self, line, ticket)
 end
 
 local function join(own, line, command, ticket)
+  if turns.has_owners then
+    command = values.with(command, "caller", running.caller or false)
+  end
   local all, bytes = own.lines, bytes_of(line, command)
   rollcall.maybe_sweep(own, not room.fits(own, turns.ACCOUNT, bytes))
   if room.exceeds(own.limits.waiters, all.count + 1,
@@ -269,7 +283,8 @@ local function on_claim(self, ticket)
   local own = self._service
   local line = lines.of_ticket(own.lines, ticket)
   if line and not lines.is_called(own.lines, line, ticket) then
-    rollcall.start(own, ABSENT_CLAIMS, ABSENT .. ticket)
+    local owner = turns.has_owners and lines.owner(own.lines, ticket)
+    rollcall.start(own, ABSENT_CLAIMS, absence_of(ticket, owner))
   end
   if turns.leave(self, ticket) then
     rollcall.on_death(own)

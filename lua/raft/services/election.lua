@@ -6,7 +6,9 @@
 -- numbers the leader's term.
 
 local Lock = require "raft.services.lock"
+local judges = require "raft.services.lock.judges"
 local service = require "raft.service"
+local standard = require "raft.services.standard"
 
 local Election = service.new(Lock)
 
@@ -33,5 +35,9 @@ end
 function Election.question:leader(name, known)
   return Lock.question.holder(self, lock_of(name), known)
 end
+
+local as_leader = judges.of_holder "election/"
+standard.finish(Election, "campaign",
+  { reaffirm = as_leader, resign = as_leader, leader = as_leader })
 
 return Election

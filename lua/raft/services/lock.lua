@@ -5,6 +5,7 @@
 -- A lock is not re-entrant, and only its token renews or releases it. Its
 -- record is { owner, token }, unless it is shared; see lock/slots.lua.
 
+local judges = require "raft.services.lock.judges"
 local listing = require "raft.services.lock.listing"
 local ordered = require "raft.ordered"
 local periods = require "raft.services.lock.periods"
@@ -194,6 +195,16 @@ service.default(Lock.command, "acquire_slot", "claim_period", "forget_period")
 service.default(Lock.ready, "acquire_slot")
 service.default(Lock.question, "locks")
 standard.keep(Lock)
+
+local as_holder = judges.of_holder ""
+local FINISHERS = { renew = as_holder, release = as_holder, holder = as_holder }
+standard.finish(Lock, "acquire", FINISHERS)
+standard.finish(Lock, "acquire_slot", FINISHERS)
+standard.finish(Lock, "claim_period", {
+  forget_period = function(self, may_start, name, id)
+    return id and may_start(name, self:caller(), 0, id)
+  end,
+})
 
 function Lock.commands(random, earlier)
   local name = "lock" .. random(3)

@@ -298,6 +298,37 @@ service.default(Queue.command, "put_many", "take_many", "done_many")
 service.default(Queue.ready, "put", "put_many", "take_many")
 standard.keep(Queue)
 
+-- ---- for callers.allow ------------------------------------------------------
+
+-- A late worker must learn that its job is gone, and may finish one that has
+-- died meanwhile. Both need the receipt, since anybody can guess an id.
+local function as_worker(self, may_take, receipt, _, ttl)
+  local job = jobs.find(self, receipt)
+  local is_receipt = type(receipt) == "string" and receipt:find "@"
+  if not job then
+    return is_receipt
+  elseif is_receipt and job.allowed
+     and job.queue:sub(-#queues.DEAD) == queues.DEAD
+     and may_take(job.queue:sub(1, -#queues.DEAD - 1), ttl or 0, 1) then
+    return true
+  end
+  return may_take(job.queue, ttl or 0, 1)
+end
+
+local FINISHERS = { done = as_worker, extend = as_worker }
+
+function FINISHERS.done_many(self, may_take, receipts)
+  for i = 1, length_of(self, receipts, "receipts") do
+    if not as_worker(self, may_take, receipts[i]) then
+      return false
+    end
+  end
+  return true
+end
+
+standard.finish(Queue, "take", FINISHERS)
+standard.finish(Queue, "take_many", FINISHERS)
+
 -- ---- for lint and the simulator ---------------------------------------------
 
 local NAMES = { "mail", "mail", "mail/dead" }

@@ -2,13 +2,39 @@
 --
 -- standard.lua - keeps a part's newer handlers from passing by the checks of a
 -- user's service, such as a guard of put that looks at the caller.
+-- It also lists the handlers that callers.allow opens along with a command.
 
 local running = require "raft.service.running"
 local values = require "raft.service.values"
 
-local standard = {}
-
 local kept = { command = {}, question = {}, ready = {}, timer = {} }
+
+local standard = {
+  kept = kept,
+  finishers = {}, ---@type raft.services.Finisher[]
+}
+
+---@class raft.services.Finisher
+---@field part raft.Service
+---@field start string the command whose work it finishes
+---@field noun "command"|"question"
+---@field name string
+---@field handler function
+---@field judge fun(self: raft.Service, may_start: function, ...): any
+
+--- Names the handlers that a client needs to finish what a command has begun.
+--- If the command's rule is a function, a judge gets it as may_start, with the
+--- arguments of the handler. The judge passes it those of the command.
+---@param part raft.Service
+---@param start string
+---@param judges table<string, function> by the name of a handler
+function standard.finish(part, start, judges)
+  for name, judge in pairs(judges) do
+    local noun = part.command[name] and "command" or "question"
+    table.insert(standard.finishers, { part = part, start = start, noun = noun,
+      name = name, handler = part[noun][name], judge = judge })
+  end
+end
 
 --- Notes the handlers of a part before any user can replace one.
 ---@param class raft.Service

@@ -278,6 +278,13 @@ add_defaults(Store.timer, { [leases.TIMER] = leases.expire,
   [removals.TIMER] = removals.go_on })
 standard.keep(Store)
 
+local function as_lessee(_, may_start, _, ttl)
+  return may_start(ttl or 0)
+end
+
+standard.finish(Store, "lease.grant", { ["lease.renew"] = as_lessee,
+  ["lease.revoke"] = as_lessee, ["lease.lives"] = as_lessee })
+
 -- ---- for lint and the simulator ---------------------------------------------
 
 service.invariant(Store, "each attached key ends with its lease", function(self)

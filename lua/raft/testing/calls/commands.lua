@@ -9,6 +9,7 @@
 -- numbers are used, so that many commands touch the same key.
 
 local Handlers = require "raft.testing.calls.handlers"
+local Names = require "raft.testing.calls.names"
 local bare = require "raft.machine.bare"
 local files = require "raft.machine.files"
 local input = require "raft.support.input"
@@ -28,6 +29,9 @@ local subject = require "raft.testing.subject"
 --- commands(random), if there is such a function
 ---@field asked any[]? the latest questions of that function, if it asks any
 ---@field callers string[]? the names of callers.test_as
+---@field names raft.lint.Names? if the service uses callers.allow
+---@field open string[]? built-in handlers that any client may call
+---@field has_checks boolean? the service seems to care who calls it, or how
 ---@field named string? the caller that the generator gave its latest call
 local Commands = {}
 Commands.__index = Commands
@@ -90,6 +94,12 @@ function Commands.new(name, options)
   end
   self.handlers, self.problem = Handlers.new(description), problem
   self.callers = description and description.callers
+  if description and description.has_access then
+    self.names = Names.new(description)
+  elseif description then
+    self.open = description.open
+    self.has_checks = description.has_checks or self.callers ~= nil
+  end
   if description and description.has_commands then
     self.source = source
   elseif source then
@@ -164,10 +174,18 @@ local function guess(self)
   return list(self, 0)
 end
 
+local function choose_caller(self, call, noun, owner)
+  if not self.names then
+    return owner
+  end
+  return self.names:choose(self.handlers:find(call, noun), self.generator,
+    owner)
+end
+
 -- Makes a call without the machine's generator.
 local function invent(self, noun)
   local call, caller = self.handlers:guess(noun, self.generator)
-  self.named = caller
+  self.named = choose_caller(self, call, noun, caller)
   return call or guess(self)
 end
 
@@ -202,6 +220,11 @@ function Commands:draw()
       and self.generator:number(QUESTION_ODDS) == 1
     drawn.value = invent(self, drawn.is_question and "question" or "command")
     drawn.caller = drawn.caller or self.named
+  elseif drawn.caller then
+    self.has_checks = true
+  else
+    drawn.caller = choose_caller(self, drawn.value,
+      drawn.is_question and "question" or "command")
   end
   if drawn.is_question then
     self.asked = self.asked or {}
@@ -256,7 +279,7 @@ end
 --- Chooses the caller of the latest command or question.
 ---@return string? name nil: a client without a name
 function Commands:caller()
-  local name = self.named
+  local name = self.named or choose_caller(self)
   if not name and self.callers and self.callers[1] then
     name = self:pick(self.callers)
   end
@@ -273,6 +296,9 @@ function Commands:note(command, result, caller)
     return
   end
   self.handlers:note(command, result, caller)
+  if self.names then
+    self.names:note(self.handlers:find(command), caller)
+  end
   if self.source then
     request(self, ("0"):rep(16), { noted = { command = command,
       answer = result, caller = caller } })

@@ -83,6 +83,8 @@ local function check_caught(watcher, caught)
   if caught.noun == "timer" then
     warn(watcher, "the timer " .. caught.name, text, origin,
       watcher.class.timer[caught.name])
+  elseif caught.noun == "access" then
+    warn(watcher, "the rule for " .. caught.name, text, origin)
   elseif caught.noun == "rule" then
     warn(watcher, "a rule for the topic " .. caught.name, text, origin)
   elseif not is_refusal(text, origin) then

@@ -1,0 +1,268 @@
+-- SPDX-License-Identifier: MIT
+--
+-- callers.allow: who may call what.
+
+local Commands = require "raft.testing.calls.commands"
+local SHOP = require("spec.services.bank").SHOP
+local files = require "spec.lua.unit.files"
+local lint = require "raft.lint"
+local raft = require "raft"
+
+teardown(files.remove)
+
+local function machine(code)
+  return files.machine([[
+local args = require "raft.arguments"
+local callers = require "raft.callers"
+local S = require("raft.service").new((require "raft.services"))
+local function own(self, name) return name == self:caller() end
+]] .. code .. "\nreturn S")
+end
+
+local unit
+local function open(code)
+  unit = raft.unit(machine(code))
+end
+
+-- Each returns the answer, or the code of a failure.
+local function sender(verb)
+  return function(caller, ...)
+    local ok, answer, code = unit[verb](unit, { ... }, { caller = caller })
+    if not ok then
+      return code
+    end
+    return answer
+  end
+end
+local propose, query = sender "propose", sender "query"
+
+describe("callers.allow", function()
+  after_each(function()
+    if unit then
+      unit:close()
+      unit = nil
+    end
+  end)
+
+  it("runs the manual's shop", function()
+    unit = raft.unit(files.machine(SHOP))
+    assert.equal(500, query("", "price"))
+    assert.equal("denied", propose("ann", "order"))
+    propose("ops", "admit", "ann")
+    assert.is_number(propose("ann", "order"))
+    assert.equal("denied", query("ann", "jobs", "hooks"))
+    assert.equal("denied", propose("ann", "purge", "hooks"))
+    assert.equal("denied", propose("worker", "take", "other", "1s"))
+    local job = propose("worker", "take", "hooks", "1s")
+    assert.equal("denied", propose("ann", "done", job.receipt))
+    assert.is_true(propose("worker", "done", job.receipt))
+    assert.is_false(propose("worker", "done", job.receipt))
+    propose("ops", "admit", "ann", false)
+    assert.equal("denied", propose("ann", "order"))
+  end)
+
+  for kind, rule in pairs { names = '"ann"',
+    functions = 'function(self) return self:caller() == "ann" end' } do
+    it("denies every handler to a stranger, with " .. kind, function()
+      open("local ann = " .. rule .. [[
+
+function S.question:all()
+  local all = {}
+  for verb, noun in pairs { propose = "command", query = "question" } do
+    for _, from in ipairs { S, (require "raft.service.firing") } do
+      for name in pairs(from[noun]) do all[#all + 1] = { verb, name } end
+    end
+  end
+  return all
+end
+callers.allow(S, { all = ann, acquire = ann, campaign = ann, put = ann,
+  take = ann, set = ann, claim_period = ann, ["lease.grant"] = ann })]])
+      local acquire = { "acquire", "a", "ann", "1h" }
+      local token = propose("ann", "line.try", acquire).result
+      local ticket = propose("ann", "line.try", acquire).ticket
+      propose("ann", "put", "a", "secret")
+      propose("ann", "set", "a", "secret")
+      local job = propose("ann", "take", "a", "1h")
+      local firsts = { "a", job.id, job.receipt, { job.receipt }, acquire,
+        { set = { a = 1 } } }
+      local special = { ["line.leave"] = { ticket }, ["line.turn"] = { ticket },
+        ["lease.revoke"] = { propose("ann", "lease.grant", "1h") } }
+      local all, before = query("ann", "all"), unit:state()
+      assert.is_true(#all > 40)
+      for _, handler in ipairs(all) do
+        local send, name = sender(handler[1]), handler[2]
+        for _, first in ipairs(special[name] or firsts) do
+          assert.equal("denied", send("eve", name, first, token, "1s"), name)
+          assert.equal("denied", send("", name, first), name)
+        end
+      end
+      assert.same(before, unit:state())
+      assert.is_true(propose("ann", "line.leave", ticket))
+    end)
+  end
+
+  local TAKE = { "take", "q", "1h" }
+
+  it("keeps a ticket to its caller, also when its turn has come", function()
+    open "callers.allow(S, { take = true, put = true })"
+    local ticket = propose("ann", "line.try", TAKE).ticket
+    for _ = 1, 2 do
+      assert.equal("denied", propose("bob", "line.try", TAKE, ticket))
+      assert.equal("denied", propose("bob", "line.leave", ticket))
+      assert.equal("denied", query("", "line.turn", ticket))
+      propose("bob", "put", "q", 7)
+      unit:restart()
+    end
+    assert.equal(7, propose("ann", "line.try", TAKE, ticket).result.value)
+  end)
+
+  it("keeps the place of an absent waiter for that caller", function()
+    open "callers.allow(S, { take = true, put = true })"
+    local slow = propose("cy", "line.try", TAKE).ticket
+    local ticket = propose("ann", "line.try", TAKE).ticket
+    propose("bob", "put", "q", 7)
+    unit:advance "500ms" -- Ann is asked whether she lives
+    assert.truthy(propose("cy", "line.try", TAKE, slow).result)
+    unit:advance "10s"
+    assert.is_true(propose("bob", "line.try", TAKE, ticket).ticket > ticket)
+    assert.equal(ticket, propose("ann", "line.try", TAKE, ticket).ticket)
+  end)
+
+  it("keeps waiters through upgrades to the table and back", function()
+    open ""
+    local old = propose("ann", "line.try", TAKE).ticket
+    unit:upgrade(machine "callers.allow(S, { take = true, put = true })")
+    assert.equal("denied", propose("bob", "line.leave", old))
+    local new = propose("bob", "line.try", TAKE).ticket
+    propose("bob", "put", "q", 7)
+    assert.equal(7, propose("ann", "line.try", TAKE, old).result.value)
+    unit:upgrade(machine "")
+    propose("bob", "put", "q", 8)
+    assert.equal(8, propose("bob", "line.try", TAKE, new).result.value)
+  end)
+
+  it("judges the end of a lock by its owner", function()
+    open [[local function rule(self, _, owner) return own(self, owner) end
+callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
+    for start, finish in pairs { acquire = "release", acquire_slot = "release",
+                                 campaign = "resign" } do
+      local token = propose("ann", start, "a", "ann", "1h", 2)
+      assert.equal("denied", propose("bob", finish, "a", token))
+      assert.is_true(propose("ann", finish, "a", token))
+      assert.is_false(propose("ann", finish, "a", token))
+    end
+  end)
+
+  it("judges the end of a job by its queue", function()
+    open "callers.allow(S, { put = true, take = own })"
+    propose("", "put", "ann", 1, { attempts = 1 })
+    local other = propose("", "put", "bob", 2)
+    local job = propose("ann", "take", "ann", "1s")
+    assert.equal("denied", propose("ann", "done_many", { job.id, other }))
+    unit:advance "2s"
+    assert.same({ true }, propose("ann", "done_many", { job.receipt }))
+  end)
+
+  it("lets a user's own rows and handlers win", function()
+    open [[function S.command:done_many() return "mine" end
+function S.question:purge() return "mine" end
+callers.allow(S, { take = true, extend = false, purge = true })]]
+    assert.is_false(propose("ann", "done", 1))
+    assert.equal("denied", propose("ann", "done_many", {}))
+    assert.equal("denied", propose("ann", "extend", 1, 1, 0))
+    assert.equal("mine", query("ann", "purge"))
+    assert.equal("denied", propose("ann", "purge", "q"))
+  end)
+
+  it("gives a rule the declared arguments", function()
+    open [[args.command(S, "pay", { cents = args.optional(args.whole(), 5) })
+function S.command:pay(cents) return cents end
+callers.allow(S, { pay = function(self, cents)
+  return self:caller() == "boss" or cents < 10
+end })]]
+    assert.equal(5, propose("ann", "pay"))
+    assert.equal("denied", propose("ann", "pay", 10))
+    assert.equal("denied", propose("ann", "pay", "x"))
+    assert.equal("invalid", propose("boss", "pay", "x"))
+  end)
+
+  it("ends a waiting query whose right is withdrawn", function()
+    open [[function S.command:close() self.is_closed = true end
+callers.allow(S, { close = true, set = true,
+  events = function(self) return not self.is_closed end })]]
+    local position = query("", "events", "changes").position
+    local call = unit:send_query({ "events", "changes", position },
+      { wait = "1h" })
+    propose("", "close")
+    assert.equal("denied", (select(3,
+      unit:query({ "events", "other" }, { wait = "1h" }))))
+    assert.is_false(call:is_done())
+    propose("", "set", "a", 1)
+    assert.equal("denied", (select(3, call:wait())))
+  end)
+
+  for rows, text in pairs {
+    ["{ putt = true }"] = "putt: expected the name of a command",
+    ["{ put = 5 }"] = "put: expected true, a name or a function",
+    ["{ put = { ann = true } }"] = "put: expected a list",
+    ["{ put = true, ['command.put'] = true }"] = "expected one row",
+    ["{ ['line.try'] = true }"] = "follows the rule",
+  } do
+    it("refuses the table " .. rows, function()
+      assert.error_matches(function()
+        open("callers.allow(S, " .. rows .. ")")
+      end, text)
+    end)
+  end
+end)
+
+describe("tests of access rules", function()
+  local function report_of(path)
+    return assert(lint.run { machine = path, commands = 100, time = "5min" })
+  end
+
+  it("choose allowed callers, and sometimes others", function()
+    local commands = Commands.new(machine [[
+callers.allow(S, { put = "ann", set = "bob", purge = "cy" })]],
+      { seed = 1, sandbox = true })
+    finally(function() commands:close() end)
+    local wanted, allowed = { put = "ann", set = "bob", purge = "cy" }, 0
+    for _ = 1, 200 do
+      if wanted[commands:next()[1]] == commands:caller() then
+        allowed = allowed + 1
+      end
+    end
+    assert.is_true(allowed > 160 and allowed < 200, allowed)
+  end)
+
+  it("pass the shop #slow", function()
+    local report = report_of(files.machine(SHOP))
+    assert.same({ true, {}, {} },
+      { report.ok, report.warnings, report.remarks })
+  end)
+
+  it("demand no wake for a withdrawn right #slow", function()
+    local report = report_of(machine [[
+function S.command:flip() self.is_closed = not self.is_closed end
+function S.question:idle() self:wait "never" return 1 end
+callers.allow(S, { flip = true,
+  idle = function(self) return not self.is_closed end })]])
+    assert.same({ {} }, { report.warnings, report.finding })
+  end)
+
+  it("warn of a rule that raises an error #slow", function()
+    local report = report_of(machine [[
+callers.allow(S, { set = true, put = function() error "oops" end })]])
+    assert.matches("the rule for put.*oops", report.warnings[1].text)
+  end)
+
+  it("remark on handlers that stay open #slow", function()
+    local report = report_of(files.machine [[
+local args = require "raft.arguments"
+local Queue = require "raft.services.queue"
+args.command(Queue, "put", { queue = args.text() }, { value = args.text() })
+return require("raft.service").new(Queue)]])
+    assert.matches("built%-in handlers: .*purge, put_many",
+      report.remarks[1].text)
+  end)
+end)
