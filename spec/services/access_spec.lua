@@ -10,8 +10,8 @@ local raft = require "raft"
 
 teardown(files.remove)
 
-local function machine(code)
-  return files.machine([[
+local function machine(code, head)
+  return files.machine((head or "") .. [[
 local args = require "raft.arguments"
 local callers = require "raft.callers"
 local S = require("raft.service").new((require "raft.services"))
@@ -163,6 +163,17 @@ callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
     assert.same({ true }, propose("ann", "done_many", { job.receipt }))
   end)
 
+  it("judges a full batch within the steps of raft.atomic #slow", function()
+    unit = raft.unit(machine("callers.allow(S, { put_many = own, take = own })",
+      'require "raft.atomic"\n'))
+    local jobs = {}
+    for i = 1, 1000 do
+      jobs[i] = i
+    end
+    local ids = propose("ann", "put_many", "ann", jobs)
+    assert.equal(1000, #propose("ann", "done_many", ids))
+  end)
+
   it("lets a user's own rows and handlers win", function()
     open [[function S.command:done_many() return "mine" end
 function S.question:purge() return "mine" end
@@ -244,8 +255,9 @@ callers.allow(S, { put = "ann", set = "bob", purge = "cy" })]],
   it("demand no wake for a withdrawn right #slow", function()
     local report = report_of(machine [[
 function S.command:flip() self.is_closed = not self.is_closed end
-function S.question:idle() self:wait "never" return 1 end
-callers.allow(S, { flip = true,
+function S.command:ring() self.rings = not self.rings self:wake "bell" end
+function S.question:idle() if not self.rings then self:wait "bell" end end
+callers.allow(S, { flip = true, ring = true,
   idle = function(self) return not self.is_closed end })]])
     assert.same({ {} }, { report.warnings, report.finding })
   end)

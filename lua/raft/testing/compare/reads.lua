@@ -81,9 +81,10 @@ function Reads:check_wakes(entry, woken)
     if status ~= "ok" then
       self.runner:check_query(one.step, status, message)
     end
-    if topic then
+    -- A query that has lost its right names a topic, and needs no wake.
+    if topic and status == "ok" then
       one.topic = topic
-    elseif is_woken(woken, one.topic) then
+    elseif topic or is_woken(woken, one.topic) then
       table.remove(self.parked, i)
     else
       return self.runner:fail("lost_wake", ("%sthis command ends the wait of"
