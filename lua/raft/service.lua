@@ -18,6 +18,7 @@ require "raft.semantics_3"
 local Service = require "raft.service.methods"
 local classes = require "raft.service.classes"
 local dispatch = require "raft.service.dispatch"
+local firing = require "raft.service.firing"
 local gauges = require "raft.service.gauges"
 local invariants = require "raft.service.invariants"
 local lines = require "raft.service.lines"
@@ -68,12 +69,18 @@ Machine["service.library"] = { running = running, invariants_of = invariants.of,
   call_invariant = invariants.call }
 
 function Machine:next_tick()
+  if firing.recurring then
+    return firing.recurring.next_tick(self)
+  end
   return timers.next_tick(self._service.timers)
 end
 
 -- bindings/machine/versions/migrate.c calls this at the end of an upgrade.
 Machine["service.upgraded"] = function(self)
   timers.retry_errors(self._service.timers)
+  if not (firing.recurring and firing.recurring.has_any(self)) then
+    self._service.timers.is_recurring = nil
+  end
   call_records("upgraded", self)
 end
 
@@ -199,6 +206,9 @@ local function new_instance(class, options)
   if running.declared then
     running.declared.close(class)
   end
+  if firing.recurring then
+    firing.recurring.close(class)
+  end
   wrap_migrate(class)
   check_handlers(class, dispatch)
   for _, part in ipairs(class._parts) do
@@ -272,6 +282,23 @@ function service.default(handlers, ...)
       error("service.default: expected a handler, got " .. tostring(name), 2)
     end
     is_default[handlers[name]] = true
+  end
+end
+
+--- Calls `S.timer:KIND()` at each multiple of a period, by the wall clock in
+--- UTC. See docs/services.md#recurring-timers.
+---@param part raft.Service the service
+---@param period string|number such as "10min" or "24h", at least a second
+---@param kind string the name of the timer's handler
+---@param options { at: string? }? shifts the times, as with `{ at = "02:00" }`
+function service.every(part, period, kind, options)
+  if classes.is_closed then
+    error("service.every: expected a call at the top of a file", 2)
+  end
+  firing.recurring = require "raft.service.recurring"
+  local ok, why = pcall(firing.recurring.add, part, period, kind, options)
+  if not ok then
+    error("service.every: " .. tostring(why), 2)
   end
 end
 

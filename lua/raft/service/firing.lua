@@ -13,7 +13,9 @@ local timers = require "raft.service.timers"
 local values = require "raft.service.values"
 
 --- 'command' and 'question' have the handlers for operators.
-local firing = { command = {}, question = {} }
+local firing = { command = {}, question = {},
+  recurring = nil, ---@type table? raft.service.recurring, if it is loaded
+}
 
 local FIRED_MAX = 1000 -- timers per entry, so that commands come in between
 -- A tick also ends once its timers have freed so much, since they have read it.
@@ -89,6 +91,9 @@ end
 function firing.on_tick(self, entry)
   local all, has_failed, latest = self._service.timers, false, nil
   local least_bytes = self._service.bytes - FREED_BYTES
+  if firing.recurring then
+    firing.recurring.on_tick(self, entry)
+  end
   timers.advance(all, entry)
   for _ = 1, FIRED_MAX do
     local kind, key, is_retry = timers.take(all)

@@ -258,7 +258,7 @@ function settings.warnings(result)
   if result.dropped_timers then
     texts[#texts + 1] = ("only the new init sets these timers, so they do not"
       .. " run after an upgrade: %s. Set them in migrate too, after"
-      .. " self:restore(image)"):format(
+      .. " self:restore(image), or use service.every"):format(
       printable.line(table.concat(result.dropped_timers, ", ")))
   end
   if result.kept_fields then

@@ -1,0 +1,102 @@
+-- SPDX-License-Identifier: MIT
+--
+-- service.every: recurring timers.
+
+local Rig = require "spec.services.rig"
+local files = require "spec.lua.unit.files"
+local raft = require "raft"
+
+teardown(files.remove)
+
+local BODY = [[
+require "raft.atomic"
+function S:init() self.runs = {} end
+function S.timer:sweep()
+  table.insert(self.runs, os.date("%d %H:%M:%S", self:time() / 1e6))
+  if self.is_broken then self:refuse "broken" end
+end
+function S.timer:other() end
+function S.command:other() self:after("1s", "other") end
+function S.command:set_broken(is_broken) self.is_broken = is_broken end
+function S.question:runs() return table.concat(self.runs, ", ") end
+]]
+local OFTEN = 'service.every(S, "10min", "sweep")'
+
+describe("a recurring timer", function()
+  local unit
+  local function open(line)
+    unit = raft.unit(files.service(BODY .. line), { quiet = true,
+      time = "2030-05-01T01:43:07Z", allow = { "error" } })
+  end
+  local function runs_after(duration)
+    unit:advance(duration)
+    return (select(2, assert(unit:query { "runs" })))
+  end
+  after_each(function()
+    if unit then
+      unit:close()
+    end
+  end)
+
+  it("runs at multiples of its period, also across a restart", function()
+    open(OFTEN)
+    assert.equal("01 01:50:00", runs_after "13min")
+    unit:restart()
+    assert.equal("01 01:50:00, 01 02:00:00, 01 02:10:00", runs_after "20min")
+  end)
+
+  it("runs daily at a time, also as a part", function()
+    open 'service.every(S, "24h", "sweep", { at = "02:00" }) S = service.new(S)'
+    assert.equal("01 02:00:00, 02 02:00:00", runs_after "25h")
+  end)
+
+  it("goes on after a failed run, which is listed until then", function()
+    local function failed()
+      return #select(2, unit:query { "timers.failed" }).timers
+    end
+    open(OFTEN)
+    assert(unit:propose { "set_broken", true })
+    assert.same({ "", 1 }, { runs_after "20min", failed() })
+    assert(unit:propose { "set_broken", false })
+    assert.same({ "01 02:10:00", 0 }, { runs_after "10min", failed() })
+  end)
+
+  it("starts and ends with an upgrade, and makes up for no pause", function()
+    open ""
+    assert(unit:propose { "other" }) -- so there is an old tick
+    local expected = { "01 02:50:00", "01 02:50:00, 01 04:00:00" }
+    for round = 1, 2 do
+      unit:advance "1h"
+      unit:upgrade(files.service(BODY .. OFTEN))
+      assert.equal(expected[round], runs_after "10min")
+      unit:upgrade(files.service(BODY))
+    end
+  end)
+
+  it("runs once after an outage", function()
+    local rig = assert(Rig.new(BODY .. OFTEN))
+    rig:run("set_broken", false)
+    assert.equal(0, rig.next_tick) -- the first tick starts the schedule
+    rig:apply { elapsed = 0 }
+    rig.time = rig.time + 86400 * 1000000
+    rig:apply { elapsed = 1000 }
+    rig:apply { elapsed = 1000 }
+    assert.matches("^[%d :]+$", rig:ask "runs")
+  end)
+
+  it("is refused with a reason", function()
+    for words, reason in pairs {
+      ['"10min", "swep"'] = "expected a handler timer.swep",
+      ['600, "sweep"'] = ":%d+: service.every: expected a period of at least",
+      ['"24h", "sweep", { at = "2am" }'] = "expected a time in UTC",
+      ['"10min"'] = "expected a service, a duration and a kind",
+    } do
+      assert.error_matches(function()
+        open("service.every(S, " .. words .. ")")
+      end, reason)
+    end
+    assert.error_matches(function()
+      open("function S:init() " .. OFTEN .. " end")
+    end, "at the top of a file")
+  end)
+end)
