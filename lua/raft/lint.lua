@@ -108,7 +108,7 @@ local function new_run(commands, generator, has_time, seen)
 end
 
 -- Applies commands in a simulated cluster with faults. The simulator compares
--- the states of the members.
+-- the states of the members. It checks no wakes, so its lines are not covered.
 ---@return table? finding
 local function test_cluster(runner, commands, has_time, seen)
   local path, given = runner.path, runner.options
@@ -117,8 +117,7 @@ local function test_cluster(runner, commands, has_time, seen)
     machine_options = given.machine_options, options = { apply_us = 2000 },
     run = new_run(commands, random.new(given.seed + 1), has_time, seen),
   }
-  local result = made:run { seed = given.seed, lines = true }
-  coverage.add(runner.lines, result.line_hits)
+  local result = made:run { seed = given.seed }
   runner:note(result.watched)
   if result.violation and result.violation.name == "invariant" then
     return { kind = "invariant", text = result.violation.text,

@@ -22,4 +22,30 @@ describe("the corpus:", function()
     assert.same({ true, 1 }, { report.ok, #report.remarks })
     assert.matches("since command 3 of 60", report.remarks[1].text)
   end)
+
+  it("lint lets time pass without a timer #slow #once", function()
+    finally(files.remove)
+    local report = lint.run { commands = 20, time = "1h", strict = true,
+      machine = files.service [[
+        function S.command:bid()
+          if self:time() < 1767225602000000 then self:refuse "early" end
+          self.has_bid = true
+        end]] }
+    assert.is_nil(report.finding)
+    assert.equal(report.coverage.lines, report.coverage.ran)
+  end)
+
+  it("lint covers no line that only its cluster ran #slow #once", function()
+    finally(files.remove)
+    local report = lint.run { commands = 1, time = "1h",
+      machine = files.service [[
+        function S.command:add()
+          self.n = (self.n or 0) + 1
+          if self.n == 50 then
+            self.is_full = true
+          end
+        end]] }
+    assert.equal(60, report.cluster_commands)
+    assert.equal(report.coverage.lines - 1, report.coverage.ran)
+  end)
 end)

@@ -11,6 +11,7 @@ local strategies = {}
 local QUERY_EVERY = 3 -- commands
 local JUMP_EVERY = 4 -- commands
 local JUMP_MAX = 3600 * 1000 * 1000
+local JUMP_IDLE = 1000 * 1000 -- a machine without timers may read the time
 local PROBES = 100
 local SAMPLES = 12 -- commands that are repeated
 local REPEATS = 40
@@ -139,8 +140,9 @@ end
 ---@return raft.testing.Tally
 function strategies.timed(runner, commands, has_time)
   return mix(runner, commands, has_time, function(tally, step)
-    if runner.wanted and #tally.commands % JUMP_EVERY == 0 then
-      play(runner, "advance", math.min(runner:until_tick(), JUMP_MAX))
+    if #tally.commands % JUMP_EVERY == 0 then
+      local us = runner.wanted and runner:until_tick() or JUMP_IDLE
+      play(runner, "advance", math.min(us, JUMP_MAX))
     end
     local handler = commands.handlers:find(step.value)
     if handler and handler.has_guard then
