@@ -224,55 +224,51 @@ end
 -- Collects remarks, which do not fail the lint. They cover tests that could not
 -- run, and uses of functions that may behave differently on each member.
 local function remarks_of(path, runner, commands, seen)
-  local given, even, timed = runner.options, seen.even, seen.timed
-  local remarks = seen.remarks
-  if not given.sandbox then
+  local handlers, even, timed = commands.handlers, seen.even, seen.timed
+  local function remark(text, line)
+    table.insert(seen.remarks,
+      { place = line and ("%s:%d"):format(path, line) or path, text = text })
+  end
+  if not runner.options.sandbox then
     for _, use in ipairs(lint_source.unsteady(commands.text)) do
-      remarks[#remarks + 1] = { place = ("%s:%d"):format(path, use.line),
-        text = use.name .. ": " .. use.why }
+      remark(use.name .. ": " .. use.why, use.line)
     end
-    remarks[#remarks + 1] = { place = path, text = "without the sandbox, the"
-      .. " source is not checked for undeclared names and similar slips" }
+    remark("without the sandbox, the source is not checked for undeclared"
+      .. " names and similar slips")
   end
   local line = lint_source.second_result(commands.text or "")
   if line or seen.has_second_result then
-    remarks[#remarks + 1] = {
-      place = line and ("%s:%d"):format(path, line) or path,
-      text = "a second result is dropped: the client gets the first, even nil,"
-        .. " as a success; return a table, or refuse with error(message, 0)" }
+    remark("a second result is dropped: the client gets the first, even nil, as"
+      .. " a success; return a table, or refuse with error(message, 0)", line)
   end
-  for _, text in ipairs(commands.handlers:misordered()) do
-    remarks[#remarks + 1] = { place = path, text = text }
+  for _, text in ipairs(handlers:misordered()) do
+    remark(text)
   end
   if runner.is_stateless then
-    remarks[#remarks + 1] = { place = path, text = "neither digest() nor"
-      .. " snapshot(): states were not compared" }
+    remark "neither digest() nor snapshot(): states were not compared"
   elseif runner.has_snapshots == false then
-    remarks[#remarks + 1] = { place = path, text = "no snapshot() with"
-      .. " restore(): restoring was not tried" }
+    remark "no snapshot() with restore(): restoring was not tried"
   end
   if even.first_error then
-    remarks[#remarks + 1] = { place = path, text = ("%d of %d commands fail;"
-      .. " the first at entry %d: %s"):format(even.errors,
-      #even.commands, even.first_error.index, even.first_error.text) }
+    remark(("%d of %d commands fail; the first at entry %d: %s"):format(
+      even.errors, #even.commands, even.first_error.index,
+      even.first_error.text))
   end
   if timed and timed.succeeded > 0 and #timed.commands - timed.succeeded
      >= math.max(REFUSED_MIN, timed.succeeded) then
-    remarks[#remarks + 1] = { place = path, text = ("no command has succeeded"
-      .. " since command %d of %d; the next: %s"):format(timed.succeeded,
-      #timed.commands, tostring(timed.refusal)) }
+    remark(("no command has succeeded since command %d of %d; the next: %s")
+      :format(timed.succeeded, #timed.commands, tostring(timed.refusal)))
   end
   if seen.is_late then
-    remarks[#remarks + 1] = { place = path, text = "the time ran out, so some"
-      .. " calls were not tried; raise --limit-time, or lower --commands" }
+    remark("the time ran out, so some calls were not tried; raise"
+      .. " --limit-time, or lower --commands")
   end
-  local handlers = commands.handlers -- a service may have no queries
-  if even.first_answer and not even.is_answered
+  if even.first_answer and not even.is_answered -- a service may have no queries
      and (handlers.question[1] or not handlers.command[1]) then
-    remarks[#remarks + 1] = { place = path, text = "no question was answered;"
-      .. " the first: " .. tostring(even.first_answer) }
+    remark("no question was answered; the first: "
+      .. tostring(even.first_answer))
   end
-  return remarks
+  return seen.remarks
 end
 
 --- A 'finding' may have the 'command' that revealed it, that command's log

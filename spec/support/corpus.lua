@@ -88,7 +88,7 @@ local BUGS = {
     by = "lint search", says = "unexercised", sample = "lint" },
   { "a list that grows beside events", "dial",
     before("self.level = level", "self[#self + 1] = level"),
-    by = "lint", says = "grows", sample = "lint" },
+    by = "lint", says = "grows: .* by %d+ bytes or more", sample = "lint" },
 }
 
 local function has(tools, tool)

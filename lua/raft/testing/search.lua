@@ -36,14 +36,13 @@ local CLOCK_EVERY = 16 -- calls
 ---@field calls integer
 ---@field calls_max number
 ---@field check_clock fun() may lower calls_max
----@field message string? the error of the machine's generator
 
 local function number(self, bound)
   return self.commands.generator:number(bound)
 end
 
 local function is_over(self)
-  return self.runner.failure or self.message or self.calls >= self.calls_max
+  return self.runner.failure or self.calls >= self.calls_max
     or core.sim_interrupted()
 end
 
@@ -93,7 +92,10 @@ local function draw(self)
   if handler and handler.has_guard and number(self, 2) == 1 then
     value = { "line.try", value }
   end
-  self.message = message
+  if message then
+    self.calls = self.calls + 1
+    self.runner:fail("commands", "commands() raised: " .. message)
+  end
   return self.runner:step(is_question and "query" or "propose", value,
     commands:caller())
 end
@@ -213,14 +215,9 @@ function search.run(runner)
     run_round(self)
     runner:finish()
   until is_over(self) or not self.runner.steps[1]
-  local result = { calls = self.calls, seconds = os.clock() - start,
-    interrupted = core.sim_interrupted() or nil }
-  if self.message then
-    result.calls = self.calls + 1
-    runner:fail("commands", "commands() raised: " .. self.message)
-  end
   self.commands:close()
-  return result
+  return { calls = self.calls, seconds = os.clock() - start,
+    interrupted = core.sim_interrupted() or nil }
 end
 
 return search

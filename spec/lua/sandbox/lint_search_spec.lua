@@ -116,6 +116,29 @@ describe("the search of lint #slow", function()
     end)
   end
 
+  it("finds a waiting query that writes when it is woken", function()
+    local runner = runner_of(files.service [[
+      function S.command:open() self.is_open = true; self:wake "x" end
+      function S.question:get()
+        if self.is_open then self.seen = true else self:wait "x" end
+      end]])
+    runner:replay { runner:step("query", { "get" }),
+      runner:step("propose", { "open" }) }
+    runner:close()
+    assert.matches("^a queried member has another state", runner.failure.text)
+  end)
+
+  it("keeps a waiting query once for each caller", function()
+    local runner = runner_of(files.service [[
+      function S.question:get() self:wait "x" end]])
+    runner:reset()
+    for _, caller in ipairs { "ann", "bob", "bob", "ann" } do
+      runner:play(runner:step("query", { "get" }, caller))
+    end
+    runner:close()
+    assert.equal(2, #runner.reads.parked)
+  end)
+
   it("gives each entry the index, time and chance of raft.unit", function()
     local path = files.service [[
       local apply, on_tick = S.apply, S.on_tick

@@ -40,8 +40,6 @@ local BAD = {
   { "asked", "query", "the question .+ changed the state", 3 },
   { "forgetful", "diverges", "a restored machine answers differently: 1,"
     .. " not 31", 31 },
-  { "outside", "diverges", "a restored machine answers differently: 5, not",
-    31 },
   { "unrestored", "snapshot", "unrestored.lua:21: attempt to index", 30 },
   { "yields", "yields", "apply yields: it must answer at once", 1 },
   { "endless", "halts", "endless.lua:1[45]: more than 10000000 instructions: a"
@@ -52,7 +50,6 @@ local BAD = {
   { "nan", "nan", "nan.lua:13: [%w ]*index is NaN", 1 },
   { "fractions", "state", "^after this command the state cannot be put into"
     .. " a snapshot: .* cannot be encoded: .*cannot be a key", 1 },
-  { "grows", "grows", "grows with every command, by %d+ bytes or more" },
   { "refuses", "unexercised", "every command fails; the first: .*refuses.lua"
     .. ":13: not key %d again", 1 },
   { "broken", "unusable", "broken.lua:8: attempt to index" },

@@ -5,11 +5,12 @@
 -- A query that waits is kept, and runs again after each entry. If it no longer
 -- waits although its topic was not woken, its client would get no answer.
 
+local core = require "raft.core"
 local explain = require "raft.testing.compare.explain"
 
 ---@class raft.testing.Reads
 ---@field runner raft.testing.Runner
----@field parked { step: raft.testing.Step, topic: any }[] newest first
+---@field parked { step: raft.testing.Step, topic: any, key: string }[]
 ---@field recent raft.testing.Step[] the queries since the last entry
 ---@field state string? the state's hash before those
 local Reads = {}
@@ -41,7 +42,13 @@ function Reads:ask(step)
   end
   local status, answer, topic = query(runner, step)
   if status == "ok" and topic then
-    table.insert(self.parked, 1, { step = step, topic = topic })
+    local _, key = core.encode { value = step.value, caller = step.caller }
+    for i = #self.parked, 1, -1 do
+      if self.parked[i].key == key then
+        table.remove(self.parked, i)
+      end
+    end
+    table.insert(self.parked, 1, { step = step, topic = topic, key = key })
     self.parked[most + 1] = nil
   end
   return status, answer
