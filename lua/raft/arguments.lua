@@ -287,7 +287,7 @@ local function declare(noun, part, name, ...)
     local label, wanted = next(pair)
     expect_type(wanted, 2, label)
     list[i] = { name = label, type = wanted }
-    list.keeps_nulls = list.keeps_nulls or wanted.is_nullable
+    list.keeps_nulls = list.keeps_nulls or list[i].type.is_nullable
   end
   if not declared.add(part, noun, name, list) then
     error("raft.arguments: expected a declaration at the top of a file, got one"

@@ -137,11 +137,13 @@ local function replace_compile(loader, in_c)
     local text = host.rewritten(source, name, loader.templates, host.semantics)
     if not text then
       local chunk, message = compile(source, name, env)
-      if chunk then
-        text, message = rewrite.file(source, host.semantics)
-      end
-      if not text then
+      if not chunk then
         return nil, message
+      end
+      local problem
+      text, problem = rewrite.file(source, host.semantics)
+      if not text then
+        return nil, problem
       end
     end
     return bind(in_c, env, compile_file(text, name))

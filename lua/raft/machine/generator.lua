@@ -40,7 +40,7 @@ local ANY = {} -- the key of the successes of all names
 local function line_starts(text)
   local starts = { 1 }
   for at in gmatch(text, "\n()") do
-    starts[#starts + 1] = at
+    starts[#starts + 1] = at --[[@as integer]]
   end
   return starts
 end

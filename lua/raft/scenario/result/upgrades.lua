@@ -50,6 +50,7 @@ local function dry_run(versions, record)
       number = old.number + 1, time = before.time } and machine:switch() then
       return compare(code)
     end
+    return nil
   end))
 end
 

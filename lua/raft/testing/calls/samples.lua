@@ -206,7 +206,7 @@ local function sample(self, wanted, name, is_field)
     local map, left = {}, clamp(wanted, pick(self, { 1, 2, 3, 0 }))
     local spares = wanted.key.choices or wanted.key.examples or {}
     for i = 1, 2 * left + #spares do
-      local key = sample(self, wanted.key, name .. " key")
+      local key = assert(sample(self, wanted.key, name .. " key"))
       if map[key] ~= nil then -- the usual few names may not reach 'min'
         key = spare_key(wanted.key, spares, i) or key
       end
