@@ -245,9 +245,8 @@ local function remarks_of(path, runner, commands, seen)
     remark(text)
   end
   if commands.has_checks and commands.open and commands.open[1] then
-    remarks[#remarks + 1] = { place = path, text = "no rule says who may call"
-      .. " these built-in handlers: " .. table.concat(commands.open, ", ")
-      .. "; close them with callers.allow" }
+    remark("no rule says who may call these built-in handlers: "
+      .. table.concat(commands.open, ", ") .. "; close them with callers.allow")
   end
   if runner.is_stateless then
     remark "neither digest() nor snapshot(): states were not compared"
