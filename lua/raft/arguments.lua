@@ -274,10 +274,23 @@ function arguments.check(wanted, value, name)
   return check.argument(wanted, value, name or "value")
 end
 
+--- Declares what a handler returns, as the last argument of args.command or
+--- args.question. Tests check the answers, and members do not.
+---@param wanted raft.arguments.Type the type of the answer
+---@return table
+function arguments.answer(wanted)
+  expect_type(wanted, 1, "the answer")
+  return { is_answer = true, type = wanted }
+end
+
 local function declare(noun, part, name, ...)
   expect(type(part) == "table" and rawget(part, "_parts"), 2, "a service", part)
   expect(type(name) == "string", 2, "the name of a " .. noun, name)
   local list, count = {}, select("#", ...)
+  local last = count > 0 and select(count, ...)
+  if type(last) == "table" and last.is_answer == true then
+    list.answer, count = last.type, count - 1
+  end
   expect(count <= declared.COUNT_MAX, 2, "at most 7 arguments", count)
   for i = 1, count do
     local pair = select(i, ...)
@@ -299,7 +312,7 @@ end
 ---@param part raft.Service
 ---@param name string
 ---@param ... table<string, raft.arguments.Type> one { name = type } for each
---- argument
+--- argument. args.answer may follow them.
 function arguments.command(part, name, ...)
   declare("command", part, name, ...)
 end
@@ -308,7 +321,7 @@ end
 ---@param part raft.Service
 ---@param name string
 ---@param ... table<string, raft.arguments.Type> one { name = type } for each
---- argument
+--- argument. args.answer may follow them.
 function arguments.question(part, name, ...)
   declare("question", part, name, ...)
 end

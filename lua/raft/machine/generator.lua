@@ -28,6 +28,7 @@ local ANY = {} -- the key of the successes of all names
 ---@field question raft.machine.Handler[]
 ---@field callers string[]? the names of callers.test_as
 ---@field has_invariants boolean?
+---@field mistake string? in the declarations, which are then incomplete
 
 ---@class raft.machine.Handler
 ---@field name string
@@ -35,6 +36,7 @@ local ANY = {} -- the key of the successes of all names
 ---@field has_guard boolean
 ---@field takes_more boolean? it may use arguments beyond its parameters
 ---@field types raft.arguments.Type[]? of the parameters, if they are declared
+---@field answer raft.arguments.Type? if it is declared
 ---@field written string[]? the handler's own names for declared parameters
 
 local function line_starts(text)
@@ -84,6 +86,7 @@ end
 local function add_types(handlers, lists)
   for _, handler in ipairs(handlers) do
     if lists[handler.name] then
+      handler.answer = lists[handler.name].answer
       handler.written = handler.parameters
       handler.parameters, handler.types = {}, {}
       for i, argument in ipairs(lists[handler.name]) do
@@ -159,7 +162,8 @@ function generator.of(class, loader)
     made.has_invariants = library and library.invariants_of(class)[1] ~= nil
     local declared = dispatch and loader.loaded["raft.arguments.declared"]
     if declared and rawget(class, "_parts") then
-      local all = declared.of(class)
+      local all, mistake = declared.of(class)
+      made.mistake = mistake
       add_types(made.command, all.command)
       add_types(made.question, all.question)
     end

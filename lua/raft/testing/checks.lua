@@ -22,8 +22,9 @@
 
 -- Modules of raft.testing.checks, in the order in which they run.
 local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
-  "holes", "lengths", "restores", "variables", "invariants" }
-local BRIEF_CHECKS = { "undos", "errors", "invariants" } -- for lint's search
+  "holes", "lengths", "restores", "variables", "answers", "invariants" }
+-- For lint's search.
+local BRIEF_CHECKS = { "undos", "errors", "answers", "invariants" }
 
 local error_text = require "raft.machine.error_text"
 local loading = require "raft.machine.loading"

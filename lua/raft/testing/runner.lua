@@ -132,11 +132,11 @@ function Runner:failure_of(handle)
       traceback = note.traceback }
   end
   for _, note in ipairs(notes) do
-    if note.kind == "error" and self.stops_at_errors
-       or note.kind == "runaway" then
+    local is_error = note.kind == "error" or note.kind == "answer"
+    if is_error and self.stops_at_errors or note.kind == "runaway" then
       note.count = 0
       return { kind = note.kind, text = printable.line(warnings.headline(note)),
-        key = note.kind == "error" and note.key or note.kind,
+        key = is_error and note.key or note.kind,
         traceback = note.traceback }
     end
   end

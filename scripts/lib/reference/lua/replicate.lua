@@ -274,14 +274,15 @@ local arguments = {
   text = [[
 Below, 'args' is `require "raft.arguments"`. For an introduction, see
 docs/arguments.md.]],
-  { "arguments", "arguments.", as = "args.", only = "command question check" },
+  { "arguments", "arguments.", as = "args.",
+    only = "command question answer check" },
   object("Types of arguments", "raft.arguments.Type", [[
 Each of the following functions returns a type. A call whose argument does not
 have its declared type is refused as 'invalid'.]]),
   { heading = "Options of a type", class = "raft.arguments.Options", level = 3,
     is_options = true },
   { "arguments", "arguments.", as = "args.",
-    without = "command question check" },
+    without = "command question answer check" },
 }
 
 local callers = {
