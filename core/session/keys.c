@@ -34,6 +34,30 @@ static void key_free (struct session_table *table, struct session_key *key) {
   raft_release (table->memory, key, sizeof *key + text_size (key));
 }
 
+/* ---- counting bytes ---------------------------------------------------- */
+
+struct key_counters {
+  size_t first;
+  size_t second;
+};
+
+static struct key_counters counters_of (const uint8_t *client, size_t size) {
+  uint64_t hash = raft_checksum (client, size, 0);
+  size_t half = SESSION_KEY_COUNTERS / 2;
+  return (struct key_counters){ (size_t)(hash % half),
+                                half + (size_t)(hash / half % half) };
+}
+
+/* 'record' belongs to a key. 'change' is negative for freed bytes. */
+static void count_bytes (struct session_keys *keys,
+                         const struct session_record *record, int64_t change) {
+  const struct session_key *key = (const struct session_key *)record;
+  struct key_counters at = counters_of (key->text, key->client_size);
+  keys->bytes += (uint64_t)change;
+  keys->client_bytes[at.first] += (uint64_t)change;
+  keys->client_bytes[at.second] += (uint64_t)change;
+}
+
 /* ---- finding keys ------------------------------------------------------ */
 
 /* Returns the number before the next dot or 'end', or 0 if there is none. */
@@ -219,8 +243,9 @@ static void key_unlink (struct session_keys *keys, struct session_key *key) {
 }
 
 static void key_drop (struct session_table *table, struct session_key *key) {
+  uint64_t size = SESSION_KEY_BYTES + text_size (key) + key->record.size;
   table->keys.count--;
-  table->keys.bytes -= SESSION_KEY_BYTES + text_size (key) + key->record.size;
+  count_bytes (&table->keys, &key->record, -(int64_t)size);
   key_free (table, key);
 }
 
@@ -234,7 +259,8 @@ struct session_record *replica_keys_add (struct session_table *table,
   replica_slots_add (&keys->slots, &key->record.link);
   insert (keys, key);
   keys->count++;
-  keys->bytes += SESSION_KEY_BYTES + text_size (key);
+  count_bytes (keys, &key->record,
+               SESSION_KEY_BYTES + (int64_t)text_size (key));
   return &key->record;
 }
 
@@ -293,13 +319,13 @@ void replica_keys_keep (struct session_table *table,
                         struct wire_view result) {
   record->status = status;
   record->size = result.size;
-  table->keys.bytes += result.size;
+  count_bytes (&table->keys, record, (int64_t)result.size);
   replica_session_copy_result (table, record, result.data);
 }
 
 void replica_keys_forget (struct session_table *table,
                           struct session_record *record) {
-  table->keys.bytes -= record->size;
+  count_bytes (&table->keys, record, -(int64_t)record->size);
   raft_block_release (record->large);
   record->large = NULL;
   record->has_result = false;
@@ -309,12 +335,28 @@ void replica_keys_forget (struct session_table *table,
 
 /* ---- limits ------------------------------------------------------------ */
 
+/* Returns whether a client may add a key although the keys exceed 'bytes_max'.
+** The share shrinks well before results are dropped, at twice the limit. The
+** small shares of all counters add up to 'bytes_max', which bounds the memory
+** for any number of clients. */
+static bool is_within_share (const struct session_keys *keys,
+                             struct wire_view client, uint64_t bytes_max) {
+  struct key_counters at = counters_of (client.data, client.size);
+  uint64_t share = bytes_max / SESSION_KEY_COUNTERS;
+  if (keys->bytes - bytes_max < bytes_max / 2) {
+    share = bytes_max / 16;
+  }
+  return keys->client_bytes[at.first] <= share
+         || keys->client_bytes[at.second] <= share;
+}
+
 bool replica_keys_have_space (const struct session_table *table,
                               const struct wire_entry *entry,
                               uint64_t bytes_max) {
   const struct session_keys *keys = &table->keys;
   return keys->oldest == NULL || keys->bytes < bytes_max
-         || keys->oldest->expires <= entry->time || find (keys, entry) != NULL;
+         || keys->oldest->expires <= entry->time || find (keys, entry) != NULL
+         || is_within_share (keys, entry->client, bytes_max);
 }
 
 void replica_keys_sweep (struct session_table *table, raft_time time) {

@@ -81,8 +81,9 @@ void replica_keys_forget (struct session_table *table,
                           struct session_record *record);
 
 /* Returns whether a leader may append this entry. It may if the stored keys
-** take less than 'bytes_max', if the oldest key has expired, or if the entry's
-** key or its series is already stored. */
+** take less than 'bytes_max', if the oldest key has expired, if the entry's
+** key or its series is already stored, or if its client uses few of the bytes.
+** Only the leader asks, so this rule is no part of the replicated state. */
 bool replica_keys_have_space (const struct session_table *table,
                               const struct wire_entry *entry,
                               uint64_t bytes_max);

@@ -91,6 +91,8 @@ struct session {
   uint8_t owner[WIRE_ENTRY_TEXT_MAX]; /* name of the client that opened it */
 };
 
+#define SESSION_KEY_COUNTERS 256
+
 /* The idempotency keys (keys.h), in the order in which they expire. */
 struct session_keys {
   struct session_slots slots;
@@ -104,6 +106,9 @@ struct session_keys {
   struct session_key *spare_last;
   uint64_t count;
   uint64_t bytes;
+  /* A count-min sketch of 'bytes' by client: the hash of a name selects two
+  ** counters, and the client uses at most the lesser. It is never stored. */
+  uint64_t client_bytes[SESSION_KEY_COUNTERS];
 };
 
 struct session_pool; /* memory for sessions or records */

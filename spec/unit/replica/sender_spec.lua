@@ -179,6 +179,41 @@ describe("replica: an idempotency key", function ()
     assert.equal(2, #made:applied(1))
   end)
 
+  -- Returns how many new keys the client gets.
+  local function fill(client, command)
+    for count = 0, 1000 do
+      if keyed(client, command, command .. count).code == "overloaded" then
+        return count
+      end
+    end
+  end
+
+  it("is granted at the limit to a client that uses little", function ()
+    for _, from_snapshot in ipairs { false, true } do
+      local made = harness.new({ limits = { key_bytes = 16000,
+        key_expire_us = 10e6 } }, 2)
+      local ann, bob = three_clients(made)
+      assert.equal(6, fill(bob, "big"))
+      restart(made, from_snapshot)
+      assert.same({ 0, 7 }, { fill(bob, "a"), fill(ann, "a") })
+      assert.equal(7, keyed(ann, "a", "a0").result)
+      made:run(11e6)
+      assert.same({ 6, 7 }, { fill(ann, "big"), fill(bob, "a") })
+    end
+  end)
+
+  it("is granted far beyond the limit, to a bounded number", function ()
+    local made = harness.new({ limits = { key_bytes = 16000 } }, 2)
+    local ann, bob = three_clients(made)
+    assert.equal(1, fill(bob, ("big"):rep(20)))
+    assert.equal(1, fill(ann, "a"))
+    for i = 1, 400 do
+      fill(harness.client(made, 1, 4, "client " .. i), "a")
+    end
+    local keys = status(made).keys
+    assert.is_true(keys > 100 and keys <= 256, keys)
+  end)
+
   it("is refused unless it is a string of 1 to 255 bytes", function ()
     local ann = three_clients(harness.new({}, 2))
     for _, option in ipairs { { key = "" }, { key = ("k"):rep(256) }, 7,
