@@ -570,6 +570,7 @@ function throwRefusal(error) {
  * @property {boolean} [isInSeries] it gets a key when it leaves its queue
  * @property {string} [ticket] the end of that key
  * @property {string} [parameters] of the URL, each after an "&"
+ * @property {boolean} [isForAnyMember] it does not need the leader
  * @property {boolean} [isBackground] it does not keep the process alive
  * @property {() => void} [onConnected]
  * @property {number} [sent] when the first request that may have taken effect
@@ -612,7 +613,8 @@ class Members {
   /** @param {string[]} addresses @param {string} [tlsPath] */
   constructor(addresses, tlsPath) {
     this.addresses = addresses;
-    this.first = addresses[0];
+    this.first = { leader: addresses[0],
+      reader: addresses[crypto.randomInt(addresses.length)] };
     this.secure = tlsPath ? () => this.loadTls(tlsPath) : undefined;
   }
 
@@ -812,7 +814,8 @@ class Members {
   async askAll(call, place, stop, { timeout, waitEnds, ends }) {
     const count = this.addresses.length;
     const queue = this.queue(call), { answered } = queue;
-    let address = this.first, turn = this.addresses.indexOf(address);
+    const role = call.isForAnyMember ? "reader" : "leader";
+    let address = this.first[role], turn = this.addresses.indexOf(address);
     /** @type {Map<string, Failed>} */
     const errors = new Map();
     /** @type {Record<string, number>} */
@@ -841,6 +844,9 @@ class Members {
       tries[address] = (tries[address] ?? 0) + 1;
       const isRoundOver = attempt % (count + 1) === 0;
       address = location.split("/")[2];
+      if (call.isForAnyMember && this.addresses.includes(address)) {
+        address = ""; // or all readers would gather at the leader
+      }
       if (!address || isRoundOver) address = this.addresses[++turn % count];
       // The more calls there are, the less often each may try.
       const pause = PAUSE * Math.ceil(queue.given / CALLS_MAX);
@@ -848,14 +854,14 @@ class Members {
         const longer = pause + CROWDED * (1 + Math.random());
         await stop.pause(Math.min(longer, waitEnds - now()), call);
       } else {
-        this.first = address;
+        this.first[role] = address;
         if (isRoundOver) await stop.pause(Math.min(pause, ends - now()), call);
       }
       if (call.queue === "wait") { // too many to connect again all at once
         queue.leave(place);
         if (!queue.join(place).isGiven) {
           await stop.pause(ends - now(), { place });
-          address = this.first;
+          address = this.first[role];
         }
       }
       const denied = [...errors].filter(([at, { code }]) =>
@@ -1120,7 +1126,7 @@ export class Watch {
     for (let hasContact = true; !isOver();) {
       /** @type {Call} */
       const call = { path: "/query", parameters: "&read=follower",
-        queue: hasContact ? "wait" : "follower",
+        queue: hasContact ? "wait" : "follower", isForAnyMember: true,
         body: encode(["events", topic, this.position, prefix]) };
       const answer = await members.run([signal, this._stop.signal], (stop) =>
         members.send(call, client.timeout, stop, hasContact ? POLL : 0),
@@ -1231,6 +1237,7 @@ export class Client {
     let parameters = `&read=${encodeURIComponent(read)}`;
     if (maxAge !== undefined) parameters += `&max_age=${duration(maxAge)}`;
     const call = { path: "/query", body: encode(question), parameters,
+      isForAnyMember: read === "follower" || read === "stale",
       queue: wait > 0 ? "wait" : read };
     return this._members.run([signal], (stop) => this._poll(call, ends, stop));
   }

@@ -20,6 +20,7 @@ import itertools
 import json
 import math
 import os
+import random
 import re
 import selectors
 import socket
@@ -416,6 +417,9 @@ class _Call:
                  **parameters: str) -> None:
         self.path, self.body, self.key = path, body, key
         self.parameters = parameters
+        self.role = "leader"
+        if parameters.get("read") in ("follower", "stale"):
+            self.role = "reader"  # any member can answer
         self.large_at: str | None = None  # the sender of a large response
         # When the first request that may have taken effect was sent.
         self.sent: float | None = None
@@ -522,7 +526,8 @@ class _Members:
     """Sends calls to the member that answers."""
 
     def __init__(self, addresses: list[str], tls: Path | None) -> None:
-        self.addresses, self.tls, self.first = addresses, tls, addresses[0]
+        self.addresses, self.tls = addresses, tls
+        self.first = {"leader": addresses[0]}  # by _Call.role
         self.loaded: _Tls | None = None
         self.closed = Cancel()
         self.failed_at: dict[Any, float] = {}  # by _Link.peer
@@ -531,7 +536,11 @@ class _Members:
         with _guard:
             _inherited.add(self)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _Members, (self.addresses, self.tls)
+
     def after_fork(self) -> None:
+        self.first["reader"] = random.SystemRandom().choice(self.addresses)
         self.idle: list[_Link] = []
         self.in_line: list[int] = []  # threads, in order of arrival
         self.naps: dict[int, Cancel] = {}  # by thread
@@ -665,7 +674,7 @@ class _Members:
              wait: float = 0) -> Any:
         """Asks one member after the other, and returns the result."""
         wait_ends, count = monotonic() + wait, len(self.addresses)
-        ends, address = wait_ends + timeout, self.first
+        ends, address = wait_ends + timeout, self.first[call.role]
         turn = (self.addresses + [address]).index(address)
         errors: dict[str, Error] = {}
         for attempt in itertools.count(1):
@@ -687,6 +696,8 @@ class _Members:
                 continue
             errors[address] = error
             address = answer.get("leader", "")
+            if call.role == "reader" and address in self.addresses:
+                address = ""  # or all readers would gather at the leader
             if not address or attempt % (count + 1) == 0:
                 turn += 1
                 address = self.addresses[turn % count]
@@ -694,7 +705,7 @@ class _Members:
                 pause = _CROWDED * (1 + os.urandom(1)[0] / 256)
                 stop.wait(min(pause, wait_ends - monotonic()))
             else:
-                self.first = address
+                self.first[call.role] = address
                 if attempt % (count + 1) == 0:
                     stop.wait(_PAUSE)
             denied = sum(one.code == "denied" for one in errors.values())
@@ -1316,6 +1327,9 @@ class _Threads:
         self.after_fork()
         with _guard:
             _inherited.add(self)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _Threads, (self.timeout,)
 
     def after_fork(self) -> None:
         # Importing this class at the top would fail while Python exits.

@@ -114,6 +114,25 @@ describe("each client #once", function ()
     end)
   end
 
+  -- The two servers have states of their own, so an answer names its server.
+  for _, read in ipairs { "follower", "stale" } do
+    it(("picks a random member for %s reads"):format(read), function ()
+      for _, server in ipairs { "single", "leader" } do
+        begin { to = { server } }
+        drivers:ask({ propose = { "set", "server", server } }, round)
+      end
+      local seen = { single = {}, leader = {} }
+      for _ = 1, 30 do
+        begin { to = { "single", "leader" } }
+        local order = { query = { "get", "server" }, read = read }
+        for name, answer in pairs(drivers:ask(order, round)) do
+          seen[answer[1]][name] = true
+        end
+      end
+      assert.same(seen.single, seen.leader)
+    end)
+  end
+
   -- It is sent only once, and the clients over HTTP have no such call.
   it("in C asks for a status past a name's closed address", function ()
     begin { name = { "closed", "leader" } }

@@ -6,6 +6,7 @@ import base64
 import contextlib
 import os
 import pathlib
+import pickle
 import signal
 import socket
 import ssl
@@ -447,6 +448,16 @@ async def cancelled_block(other):
             await asyncio.gather(lock.wait_ended(),
                                  other.propose(["release", NAME, lock.token]))
         raise AssertionError("it was not lost")
+
+
+async def pickled(other):
+    await other.propose(["set", NAME, 1])
+    with client.lock(NAME) as lock:
+        with pickle.loads(pickle.dumps(client)) as twin:
+            assert twin.timeout == 60 and twin.query(["get", NAME])
+        assert lock.held
+    async with pickle.loads(pickle.dumps(other)) as twin:
+        assert await twin.query(["get", NAME]) == client.query(["get", NAME])
 
 
 async def cancelled_watch(other):

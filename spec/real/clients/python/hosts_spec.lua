@@ -39,6 +39,7 @@ local CASES = {
 }
 
 local TLS_CASES = {
+  { "pickled", "is pickled as its settings" },
   { "handshake", "does not fork while OpenSSL works on a handshake" },
   { "patched_ssl", "connects after gevent has replaced the class for TLS" },
   { "forged_list", "refuses a revocation list with a wrong signature" },
