@@ -83,6 +83,14 @@ export class Watch {
     [Symbol.asyncIterator](): AsyncGenerator<Event, void>;
 }
 
+/** Iterates over the changing answer to a query. */
+export class Follow<T = any> {
+    protected constructor();
+    /** Ends the iteration. */
+    close(): void;
+    [Symbol.asyncIterator](): AsyncGenerator<T, void>;
+}
+
 /** Calls a cluster. One client can serve a whole process. */
 export class Client {
     constructor(addresses?: string | string[] | undefined, { tls, timeout }?: {
@@ -124,7 +132,15 @@ export class Client {
     /** Follows the events after a position, or from now on. It outlasts an
      *  outage, and calls onContact(false) and onContact(true) around it. */
     watch(topic: string, options?: WatchOptions | undefined): Promise<Watch>;
+    /** Yields the answer, and then each changed answer. It may skip states, but
+     *  never goes back. It outlasts an outage, as a watch does. */
+    follow(question: any, options?: FollowOptions | undefined): Follow<any>;
 }
+
+export type FollowOptions = {
+    signal?: AbortSignal;
+    onContact?: (hasContact: boolean) => void;
+};
 
 export type Event = {
     position: string;

@@ -1094,6 +1094,50 @@ export class Job extends Hold {
   }
 }
 
+// ---- watches and followed queries -------------------------------------------
+
+/** @typedef {{signal?: AbortSignal,
+ *    onContact?: (hasContact: boolean) => void}} FollowOptions */
+
+/** Repeats a waiting query through outages. */
+class Stream {
+  closing = new AbortController();
+  hasContact = true;
+
+  /** @param {Client} client @param {FollowOptions} options */
+  constructor(client, { signal, onContact }) {
+    this.client = client;
+    this.signal = signal;
+    this.onContact = onContact;
+  }
+
+  isOver() {
+    this.signal?.throwIfAborted();
+    return this.closing.signal.aborted || this.client._members.isClosed;
+  }
+
+  /** Returns the answer, or nothing once it is closed.
+   *  @param {string} body @returns {Promise<any>} */
+  async ask(body, parameters = "") {
+    const { _members: members, timeout } = this.client;
+    while (!this.isOver()) {
+      const call = { path: "/query", parameters: `&read=follower${parameters}`,
+        queue: this.hasContact ? "wait" : "follower", isForAnyMember: true,
+        body };
+      const answer = await members.run([this.signal, this.closing.signal],
+        (stop) => members.send(call, timeout, stop, this.hasContact ? POLL : 0),
+      ).catch((error) => {
+        if (!this.isOver() && !isPassing(error)) throw error;
+      });
+      if (!this.isOver() && this.hasContact !== Boolean(answer)) {
+        this.hasContact = !this.hasContact;
+        this.onContact?.(this.hasContact);
+      }
+      if (answer && !this.isOver()) return answer;
+    }
+  }
+}
+
 /** @typedef {{position: string, index: number, value: any}} Event */
 /** @typedef {{after?: string, prefix?: string, signal?: AbortSignal,
  *    onContact?: (hasContact: boolean) => void}} WatchOptions */
@@ -1105,45 +1149,65 @@ export class Watch {
   constructor(client, topic, position, options) {
     /** A watch that starts after it gets the events that are still to come. */
     this.position = position;
-    this._stop = new AbortController();
-    /** @type {WatchOptions & {client: Client, topic: string}} */
-    this._terms = { ...options, client, topic };
+    this._stream = new Stream(client, options);
+    this._topic = topic;
+    this._prefix = options.prefix;
   }
 
   /** Ends the iteration. */
   close() {
-    this._stop.abort();
+    this._stream.closing.abort();
   }
 
   /** @returns {AsyncGenerator<Event, void>} */
   async *[Symbol.asyncIterator]() {
-    const { client, topic, prefix, signal, onContact = () => {} } = this._terms;
-    const members = client._members;
-    const isOver = () => {
-      if (signal) signal.throwIfAborted();
-      return this._stop.signal.aborted || members.isClosed;
-    };
-    for (let hasContact = true; !isOver();) {
-      /** @type {Call} */
-      const call = { path: "/query", parameters: "&read=follower",
-        queue: hasContact ? "wait" : "follower", isForAnyMember: true,
-        body: encode(["events", topic, this.position, prefix]) };
-      const answer = await members.run([signal, this._stop.signal], (stop) =>
-        members.send(call, client.timeout, stop, hasContact ? POLL : 0),
-      ).catch((error) => {
-        if (!isOver() && !isPassing(error)) throw error;
-      });
-      if (!isOver() && hasContact !== Boolean(answer)) {
-        hasContact = !hasContact;
-        onContact(hasContact);
-      }
-      if (!answer) continue;
+    for (;;) {
+      const answer = await this._stream.ask(
+        encode(["events", this._topic, this.position, this._prefix]));
+      if (!answer) return;
       for (const event of answer.events) {
-        if (isOver()) return;
+        if (this._stream.isOver()) return;
         this.position = event.position;
         yield event;
       }
       this.position = answer.position;
+    }
+  }
+}
+
+/** A member of 1.1.0 says only in the text what it does not know.
+ *  @param {any} error */
+function throwExplained(error) {
+  if (error?.code === "malformed" && error.message.includes('got "follow"')) {
+    throw new Failed("unsupported",
+      "the member runs an older luaraft, which cannot follow queries");
+  }
+  throw error;
+}
+
+/** Iterates over the changing answer to a query.
+ *  @template [T=any] */
+export class Follow {
+  /** @param {Client} client @param {any} question
+   *  @param {FollowOptions} options */
+  constructor(client, question, options) {
+    this._stream = new Stream(client, options);
+    this._body = encode(question);
+  }
+
+  /** Ends the iteration. */
+  close() {
+    this._stream.closing.abort();
+  }
+
+  /** @returns {AsyncGenerator<T, void>} */
+  async *[Symbol.asyncIterator]() {
+    for (let cursor = ""; ;) {
+      const result = await this._stream.ask(this._body,
+        `&follow=${encodeURIComponent(cursor)}`).catch(throwExplained);
+      if (!result) return;
+      cursor = result.cursor;
+      if (result.changed) yield result.answer ?? null;
     }
   }
 }
@@ -1284,6 +1348,14 @@ export class Client {
     const after = options.after || (await this.query(["events", topic],
       { signal: options.signal })).position;
     return new Watch(this, topic, after, options);
+  }
+
+  /** Yields the answer, and then each changed answer. It may skip states, but
+   *  never goes back. It outlasts an outage, as a watch does.
+   *  @param {any} question @param {FollowOptions} [options]
+   *  @returns {Follow<any>} */
+  follow(question, options = {}) {
+    return new Follow(this, question, options);
   }
 
   /** @template {Hold} H @param {any[]} command @param {Terms} options

@@ -195,6 +195,19 @@ function Client:watch(topic, given, fn)
     task = tasks.new(self, "watch") }, Call)
 end
 
+--- Makes a followed query. Its method 'wait' calls fn(answer) with the answer,
+--- and then with each changed answer.
+---@param question any
+---@param given raft.client.FollowOptions|function|nil
+---@param fn fun(answer: any)? receives each answer; default: required
+---@return raft.plain.Call call
+function Client:follow(question, given, fn)
+  check_client(self, "follow", 2)
+  local task = tasks.new(self, "watch")
+  return setmetatable({ task = task,
+    steps = steps.of_follow(task:copy(question), given, fn) }, Call)
+end
+
 --- Makes a mirror of the store's keys with a prefix. Its method 'wait' calls
 --- fn(items, changes) when the copy is complete, and after each change.
 ---@param prefix string the beginning of the keys

@@ -33,7 +33,7 @@ import weakref
 from concurrent.futures import Executor, Future
 from pathlib import Path
 from time import monotonic
-from typing import Any, Callable, Iterable, Iterator, TypeVar
+from typing import Any, Callable, Generic, Iterable, Iterator, TypeVar
 from urllib.parse import unquote, urlencode, urlsplit
 
 __version__ = "1.1.0"
@@ -62,6 +62,7 @@ _CANCELLED = "the call was cancelled, or the client is closed"
 
 _H = TypeVar("_H", bound="Hold")
 _A = TypeVar("_A", bound="AsyncHold")
+_S = TypeVar("_S")
 _T = TypeVar("_T")
 
 
@@ -994,51 +995,48 @@ class Job(Hold):
             self.release()
 
 
-class Watch:
-    """Iterates over {position, index, value} of each event, for one thread.
+# ---- watches and followed queries ------------------------------------------
 
-    A watch that starts after 'position' gets the events that are still to come.
-    """
+class _Stream(Generic[_T]):
+    """Repeats a waiting query through outages, and iterates over the items."""
 
-    def __init__(self, client: Client, topic: str, position: str,
-                 prefix: str | None,
+    def __init__(self, client: Client,
                  on_contact: Callable[[bool], object] | None) -> None:
-        self.position = position
-        self._client, self._topic, self._prefix = client, topic, prefix
+        self._client = client
         self._on_contact, self._has_contact = on_contact, True
-        self._events: collections.deque[dict[str, Any]] = collections.deque()
-        # Leads from the last event of an answer past the skipped events that
-        # follow it. The topic may drop those before the next question.
-        self._ahead: dict[str, str] = {}
+        self._items: collections.deque[_T] = collections.deque()
         self._stop = Cancel(client._members.closed)
 
     def close(self) -> None:
         """Ends the iteration, also from another thread."""
         self._stop.set()
 
-    def __iter__(self) -> Watch:
+    def __iter__(self: _S) -> _S:
         return self
 
-    def __next__(self) -> dict[str, Any]:
+    def __next__(self) -> _T:
         while not self._stop.is_set():
-            if self._events:
+            if self._items:
                 return self._pop()
             self._accept(self._fetch(self._stop))
         raise StopIteration
 
-    def _pop(self) -> dict[str, Any]:
-        self.position = self._events[0]["position"]
-        return self._events.popleft()
+    def _next_call(self) -> _Call:
+        raise NotImplementedError
+
+    def _advance(self, answer: Any) -> None:
+        raise NotImplementedError
+
+    def _pop(self) -> _T:
+        return self._items.popleft()
 
     def _fetch(self, stop: Cancel) -> Any:
         """Returns None in an outage. It changes nothing, so that its answer
         may be dropped."""
-        after = self._ahead.get(self.position, self.position)
-        question = ["events", self._topic, after, self._prefix]
         try:
             return self._client._members.send(
-                _Call("/query", _encode(question), read="follower"),
-                self._client.timeout, stop, _POLL if self._has_contact else 0)
+                self._next_call(), self._client.timeout, stop,
+                _POLL if self._has_contact else 0)
         except Failed as error:
             if stop.is_set() or error.code in _PASSING:
                 return None
@@ -1047,18 +1045,70 @@ class Watch:
     def _accept(self, answer: Any) -> None:
         if self._stop.is_set():
             return
-        self._note_contact(answer is not None)
+        had_contact, self._has_contact = self._has_contact, answer is not None
+        if self._on_contact and self._has_contact != had_contact:
+            self._on_contact(self._has_contact)
         if answer is not None:
-            self._events.extend(answer["events"])
-            if self._events:
-                self._ahead = {self._events[-1]["position"]: answer["position"]}
-            else:
-                self.position = answer["position"]
+            self._advance(answer)
 
-    def _note_contact(self, has_contact: bool) -> None:
-        had_contact, self._has_contact = self._has_contact, has_contact
-        if self._on_contact and has_contact != had_contact:
-            self._on_contact(has_contact)
+
+class Watch(_Stream[dict[str, Any]]):
+    """Iterates over {position, index, value} of each event, for one thread.
+
+    A watch that starts after 'position' gets the events that are still to come.
+    """
+
+    def __init__(self, client: Client, topic: str, position: str,
+                 prefix: str | None,
+                 on_contact: Callable[[bool], object] | None) -> None:
+        super().__init__(client, on_contact)
+        self.position, self._topic, self._prefix = position, topic, prefix
+        # Leads from the last event of an answer past the skipped events that
+        # follow it. The topic may drop those before the next question.
+        self._ahead: dict[str, str] = {}
+
+    def _pop(self) -> dict[str, Any]:
+        self.position = self._items[0]["position"]
+        return self._items.popleft()
+
+    def _next_call(self) -> _Call:
+        after = self._ahead.get(self.position, self.position)
+        question = ["events", self._topic, after, self._prefix]
+        return _Call("/query", _encode(question), read="follower")
+
+    def _advance(self, answer: Any) -> None:
+        self._items.extend(answer["events"])
+        if self._items:
+            self._ahead = {self._items[-1]["position"]: answer["position"]}
+        else:
+            self.position = answer["position"]
+
+
+class Follow(_Stream[_T]):
+    """Iterates over the changing answer to a query, for one thread."""
+
+    def __init__(self, client: Client, question: Any,
+                 on_contact: Callable[[bool], object] | None) -> None:
+        super().__init__(client, on_contact)
+        self._body, self._cursor = _encode(question), ""
+
+    def _next_call(self) -> _Call:
+        return _Call("/query", self._body, read="follower", follow=self._cursor)
+
+    def _fetch(self, stop: Cancel) -> Any:
+        try:
+            return super()._fetch(stop)
+        except Failed as error:
+            # A member of 1.1.0 says only in the text what it does not know.
+            if error.code == "malformed" and 'got "follow"' in error.message:
+                raise Failed("unsupported", "the member runs an older luaraft,"
+                             " which cannot follow queries") from None
+            raise
+
+    def _advance(self, answer: Any) -> None:
+        if answer["changed"]:
+            self._items.append(answer.get("answer"))
+        self._cursor = answer["cursor"]
 
 
 # ---- the client ------------------------------------------------------------
@@ -1170,6 +1220,13 @@ class Client:
         if after is None:
             after = self.query(["events", topic])["position"]
         return Watch(self, topic, after, prefix, on_contact)
+
+    def follow(self, question: Any, *,
+               on_contact: Callable[[bool], object] | None = None,
+               ) -> Follow[Any]:
+        """Yields the answer, and then each changed answer. It may skip states,
+        but never goes back. It outlasts an outage, as a watch does."""
+        return Follow(self, question, on_contact)
 
     def _make_attempts(self, command: Any, wait: float | None,
                        keys: _Series | _GivenKey, stop: Cancel) -> Any:
@@ -1418,30 +1475,38 @@ class AsyncJob(AsyncHold):
         return await _run(lambda _: self._hold.done())
 
 
-class AsyncWatch:
+class _AsyncStream(Generic[_T]):
+    def __init__(self, stream: _Stream[_T]) -> None:
+        self._stream = stream
+
+    def close(self) -> None:
+        self._stream.close()
+
+    def __aiter__(self: _S) -> _S:
+        return self
+
+    async def __anext__(self) -> _T:
+        stream = self._stream
+        while not stream._stop.is_set():
+            if stream._items:
+                return stream._pop()
+            stream._accept(await _run(
+                lambda cancel: stream._fetch(Cancel(cancel, stream._stop))))
+        raise StopAsyncIteration
+
+
+class AsyncWatch(_AsyncStream[dict[str, Any]]):
     """A Watch for one task. A cancellation loses no event."""
 
-    def __init__(self, watch: Watch) -> None:
-        self._watch = watch
+    _stream: Watch
 
     @property
     def position(self) -> str:
-        return self._watch.position
+        return self._stream.position
 
-    def close(self) -> None:
-        self._watch.close()
 
-    def __aiter__(self) -> AsyncWatch:
-        return self
-
-    async def __anext__(self) -> dict[str, Any]:
-        watch = self._watch
-        while not watch._stop.is_set():
-            if watch._events:
-                return watch._pop()
-            watch._accept(await _run(
-                lambda cancel: watch._fetch(Cancel(cancel, watch._stop))))
-        raise StopAsyncIteration
+class AsyncFollow(_AsyncStream[_T]):
+    """A Follow for one task. A cancellation loses no change."""
 
 
 class AsyncClient:
@@ -1495,3 +1560,8 @@ class AsyncClient:
         if after is None:
             after = (await self.query(["events", topic]))["position"]
         return AsyncWatch(Watch(self._client, topic, after, prefix, on_contact))
+
+    def follow(self, question: Any, *,
+               on_contact: Callable[[bool], object] | None = None,
+               ) -> AsyncFollow[Any]:
+        return AsyncFollow(self._client.follow(question, on_contact=on_contact))

@@ -271,10 +271,10 @@ end
 ---@param question any
 ---@param read string
 ---@param timeout integer? microseconds
----@param ... number? max_age, index and wait, as for the C client
+---@param ... any max_age, index, wait and cursor, as for the C client
 ---@return true? ok, any result, string? code, table? detail
 function request.query(task, question, read, timeout, ...)
-  local max_age, index, wait = ...
+  local max_age, index, wait, cursor = ...
   local body, message, code = body_of(question)
   if not body then
     return nil, message, code
@@ -287,7 +287,7 @@ function request.query(task, question, read, timeout, ...)
   local response
   response, message, code = run(call, "query", function()
     -- A retry sends what remains of the wait.
-    local bounds = { max_age_us = max_age, index = index,
+    local bounds = { max_age_us = max_age, index = index, follow = cursor,
       wait_us = wait_until and math.max(1, math.ceil(wait_until - now()))
         or nil }
     return next(bounds) and "\147" .. body .. encode(read) .. encode(bounds)
@@ -295,6 +295,10 @@ function request.query(task, question, read, timeout, ...)
   end)
   if wait_until and response and response.code == "malformed"
      and response.message:find "^query: expected %[" then
+    if cursor then
+      return nil, "the member runs an older luaraft, which cannot follow"
+        .. " queries", "unsupported"
+    end
     return nil, "the member runs an older luaraft, whose queries cannot wait",
       "unsupported"
   end

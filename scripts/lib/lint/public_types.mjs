@@ -8,8 +8,8 @@ import { createRequire } from "node:module";
 
 const ts = createRequire(import.meta.url)("typescript");
 
-const PUBLIC_TYPES = ["Event", "Terms", "WatchOptions"];
-const MADE_BY_CLIENT = ["Hold", "Lock", "Lease", "Job", "Watch"];
+const PUBLIC_TYPES = ["Event", "FollowOptions", "Terms", "WatchOptions"];
+const MADE_BY_CLIENT = ["Hold", "Lock", "Lease", "Job", "Watch", "Follow"];
 
 const path = process.argv[2];
 const file = ts.createSourceFile(path, fs.readFileSync(path, "utf8"),

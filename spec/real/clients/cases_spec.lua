@@ -63,8 +63,23 @@ describe("each client #once", function ()
       timeout = case.timeout or Cluster.WAIT }, round)
   end
 
+  local function act(step)
+    if type(step) == "string" then
+      servers[step](servers)
+    elseif step.at then
+      servers:propose(step.at, step.command)
+    else
+      install(step.client, step.member)
+    end
+  end
+
   local function call(step, number, wrong)
-    for name, answer in pairs(drivers:ask(step, round)) do
+    local answers = drivers:ask(step, round, function ()
+      for _, action in ipairs(step.meanwhile or {}) do
+        act(action)
+      end
+    end)
+    for name, answer in pairs(answers) do
       local expected, difference = step.gives, (step.but or {})[name]
       if difference then
         assert.is_string(difference[2])
@@ -83,12 +98,10 @@ describe("each client #once", function ()
     begin(case)
     for i = 2, #case do
       local step = case[i]
-      if type(step) == "string" then
-        servers[step](servers)
-      elseif step.gives then
+      if type(step) == "table" and step.gives ~= nil then
         call(step, i - 1, wrong)
       else
-        install(step.client, step.member)
+        act(step)
       end
     end
     return wrong

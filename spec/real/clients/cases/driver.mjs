@@ -5,9 +5,18 @@
 import { createInterface } from "node:readline";
 import { Client } from "./luaraft_client.mjs";
 
-let client;
+let client, followed;
 
-async function run({ propose, key, query, read, to, tls, timeout }) {
+async function run(order) {
+  const { propose, key, query, read, follow, next, to, tls, timeout } = order;
+  if (follow) {
+    followed = client.follow(follow)[Symbol.asyncIterator]();
+    follow.length = 0; // the client must have a copy
+  }
+  if (follow || next) {
+    const { value } = await followed.next();
+    return value === null ? "nothing" : value;
+  }
   if (propose) return client.propose(propose, { key });
   if (query) return client.query(query, { read });
   await client?.close();

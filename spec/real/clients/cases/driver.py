@@ -6,11 +6,17 @@ import sys
 
 from luaraft_client import Client, Error
 
-client = None
+client = followed = None
 
 
 def run(order):
-    global client
+    global client, followed
+    if "follow" in order:
+        followed = client.follow(order["follow"])
+        order["follow"].clear()  # the client must have a copy
+    if "follow" in order or "next" in order:
+        answer = next(followed)
+        return "nothing" if answer is None else answer
     if "propose" in order:
         return client.propose(order["propose"], key=order.get("key"))
     if "query" in order:

@@ -7,8 +7,11 @@
 --   to, tls, timeout   replaces its client; unusable files count as "denied"
 --   propose, key       sends a command
 --   query, read        sends a question
+--   follow             follows a query, and gives its first answer
+--   next               gives the next answer to that query
 --
--- It answers with a line [RESULT] or [CODE, MESSAGE].
+-- It answers with a line [RESULT] or [CODE, MESSAGE]. A followed answer that is
+-- nil becomes "nothing".
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -45,8 +48,9 @@ end
 
 --- Gives all clients an order at once. "$own" in it becomes a text that differs
 -- for each client and 'round'. A client that could not be made repeats why.
+-- @param meanwhile optional: a function to call while the clients work
 -- @return the answers, by the name of the client
-function Drivers:ask(order, round)
+function Drivers:ask(order, round, meanwhile)
   local answers = {}
   for name, pipe in pairs(self.pipes) do
     if order.to or not pipe.failure then
@@ -54,6 +58,9 @@ function Drivers:ask(order, round)
       pipe.orders:write(json.encode(order):gsub("%$own", name .. round), "\n")
       pipe.orders:flush()
     end
+  end
+  if meanwhile then
+    meanwhile()
   end
   for name, pipe in pairs(self.pipes) do
     answers[name] = pipe.failure

@@ -17,7 +17,9 @@
 --   a call      an order of drivers.lua. 'gives' is its result or error code
 --   folders     new ones for 'client' or 'member'; the member then restarts
 --   a string    a method of servers.lua
+--   a command   which another client sends to the server 'at'
 --
+-- A call's 'meanwhile' lists steps that happen while the call is in flight.
 -- A call's 'but' permits a difference: { CLIENT = { what it gives, why } }.
 
 local function add(gives, but)
@@ -31,6 +33,18 @@ end
 
 local function get(gives, read)
   return { query = { "get", "$own" }, read = read, gives = gives }
+end
+
+local function set(at, value)
+  return { at = at, command = { "set", "followed", value } }
+end
+
+local function follow(gives)
+  return { follow = { "get", "followed" }, gives = gives }
+end
+
+local function changes_to(gives, ...)
+  return { next = true, gives = gives, meanwhile = { ... } }
 end
 
 local function app(ca, lists)
@@ -90,6 +104,32 @@ local list = {
     add(1), "backup", "restore", add(2, { C = { "session_expired",
       "it writes to its old connection first, so that attempt is in doubt" } }),
     { propose = { "add", "$own again", 1 }, gives = 1 } },
+
+  -- ---- followed queries ----
+  { "follows only changed answers, also nil and false", to = { "guarded" },
+    set("guarded", nil), follow "nothing", changes_to(1, set("guarded", 1)),
+    changes_to(false, set("guarded", 1), set("guarded", false)),
+    changes_to("nothing", set("guarded", nil)) },
+  { "follows on to the latest answer, at a follower", to = { "follower" },
+    set("leader", 1), follow(1), set("leader", 2), set("leader", 3),
+    changes_to(3), changes_to(4, "transfer", set("leader", 4)) },
+  { "follows a query while leaders are killed",
+    to = { "trio", "trio 2", "trio 3" }, set("trio", 1), follow(1),
+    changes_to(2, "kill_leader", set("trio", 2)), "restart_killed",
+    changes_to(3, "kill_leader", set("trio", 3)), "restart_killed" },
+  { "follows a query into a restored cluster", to = { "single" },
+    set("single", 1), "backup", set("single", 2), follow(2),
+    changes_to(1, "restore"), changes_to(3, set("single", 3)) },
+  { "follows a query until the right is withdrawn", to = { "guarded" },
+    set("guarded", 1), follow(1),
+    changes_to("denied", set("guarded", "secret")) },
+  { "follows a query as a reader, with TLS", member = MEMBER,
+    client = { "old/client-reader", ca = "old/ca" }, set("secure", 1),
+    follow(1), changes_to(2, { member = MEMBER }, set("secure", 2)) },
+  { "follows no query once it is revoked", member = MEMBER, client = INTERN,
+    follow "denied" },
+  { "follows no query at a member of 1.1.0 #full", to = { "older" },
+    follow "unsupported", add(1) },
 
   -- ---- folders of luaraft cert ----
   { "connects without a list", member = MEMBER, client = app "old/ca", add(1) },

@@ -4,6 +4,7 @@
 -- Each starts when a case first names it.
 
 local Cluster = require "spec.real.cluster"
+local earlier = require "spec.support.earlier"
 local probe = require "raft.probe"
 local raft = require "raft"
 local rig = require "spec.real.clients.rig"
@@ -16,6 +17,9 @@ local CLUSTERS = {
   leaderless = { count = 2 }, -- member 2 never runs
   forgetful = { limits = { session_expire = "200ms", key_expire = "200ms" } },
   single = {},
+  trio = { count = 3 },
+  guarded = { machine = "spec/real/clients/cases/guarded.lua" },
+  older = { commit = "6fdb346d" }, -- 1.1.0
   secure = {}, -- see Servers:restart_secure
 }
 
@@ -27,12 +31,18 @@ end
 local function cluster_of(self, name)
   if not self.clusters[name] then
     local cluster = Cluster.new { count = CLUSTERS[name].count or 1,
-      steady = true, member = { machine = "raft.kv", format = 2,
+      steady = true, member = { format = 2,
+        machine = CLUSTERS[name].machine or "raft.kv",
         http_hosts = "raft.test", limits = CLUSTERS[name].limits } }
     self.clusters[name] = cluster
     if name == "leaderless" then
       cluster:start(1)
       cluster:wait("the member", function () return cluster:status(1) end)
+    elseif CLUSTERS[name].commit then
+      local old = earlier.build(CLUSTERS[name].commit)
+      old:init(cluster)
+      old:start(cluster, 1)
+      cluster:ready()
     elseif name ~= "secure" then
       cluster:start_all()
       cluster:ready()
@@ -52,9 +62,12 @@ local function front_of(self)
   return self.front
 end
 
---- Returns HOST:PORT. All servers but the follower have the port 7101.
+--- Returns HOST:PORT. All servers but the follower, "trio 2" and "trio 3" have
+-- the port 7101.
 function Servers:address(name)
-  if name == "follower" then
+  if name:find "^trio %d" then
+    return cluster_of(self, "trio").addresses[tonumber(name:sub(-1))]
+  elseif name == "follower" then
     return cluster_of(self, "leader").addresses[2]
   elseif name == "front" then
     return front_of(self).host .. ":7101"
@@ -86,6 +99,23 @@ end
 function Servers:transfer()
   local cluster = cluster_of(self, "leader")
   cluster:transfer(3 - cluster:ready())
+end
+
+--- Sends a command with another client than those under test.
+function Servers:propose(name, command)
+  assert(cluster_of(self, name).watcher:propose(command,
+    { timeout = Cluster.WAIT .. "s", key = Cluster.host() }))
+end
+
+function Servers:kill_leader()
+  local cluster = cluster_of(self, "trio")
+  self.killed = cluster:ready()
+  cluster:kill(self.killed)
+  cluster:wait_end(self.killed)
+end
+
+function Servers:restart_killed()
+  cluster_of(self, "trio"):start(self.killed)
 end
 
 function Servers:freeze()

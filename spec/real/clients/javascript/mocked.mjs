@@ -24,6 +24,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
       response.writeHead(status).end(JSON.stringify(value));
     const request = { body, verb: body?.[0] ?? "forget",
       key: incoming.headers["idempotency-key"]?.slice(1, -1),
+      cursor: /follow=(\w*)/.exec(incoming.url)?.[1],
       waits: incoming.url.includes("wait="),
       answer: (result) => send(200, { result }),
       fail: (status, error) => send(status, { error, message: error }),
@@ -240,6 +241,28 @@ const cases = {
     net.connect = (to) => open(to).once("connect", () => opened++);
     await client.lock("door", { ttl: HOUR }, () => {});
     assert.equal(opened, 0);
+  },
+
+  async follow() {
+    const stopping = new AbortController(), answers = [];
+    const results = [{ changed: true, cursor: "a", answer: 1 },
+      { changed: false, cursor: "b" }, null, { changed: true, cursor: "c" }];
+    const client = await connect(({ answer, drop }) => {
+      if (results.length === 0) return stopping.abort();
+      const result = results.shift();
+      return result ? answer(result) : drop();
+    });
+    await assert.rejects(async () => {
+      const followed = client.follow(["get"], { signal: stopping.signal });
+      for await (const answer of followed) answers.push(answer);
+    }, { name: "AbortError" });
+    assert.deepEqual(answers, [1, null]);
+    assert.equal(seen.map(({ cursor }) => cursor).join(), ",a,b,b,c");
+    const closed = client.follow(["get"]);
+    const next = closed[Symbol.asyncIterator]().next();
+    await until(() => seen.length === 6);
+    closed.close();
+    assert.ok((await next).done);
   },
 
   async copy() {

@@ -23,6 +23,7 @@ local CASES = {
   { "handshakes", "opens a few connections at a time, also after a failure" },
   { "waiters", "puts only 64 equal commands into a line, and lets others by" },
   { "brief", "needs no new connection for a brief lock" },
+  { "follow", "yields only changes, until its signal or close" },
   { "copy", "keeps the signal in a copy of a job" },
   { "overloaded", "pauses if a member has no room for a wait" },
   { "signal", "cancels many calls with one listener, and frees their places" },

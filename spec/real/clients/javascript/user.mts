@@ -15,7 +15,11 @@ for await (const event of await client.watch("changes")) {
   await client.propose(["set", event.position.trim(), attempt])
     .catch((error: unknown) => error instanceof OutcomeUnknown && error.key);
 }
+const counts: AsyncIterable<number> = client.follow(["count"], terms);
+for await (const count of counts) count.toFixed();
 
+// @ts-expect-error: only a watch has a position
+client.follow(["count"], { after: "0-0" });
 // @ts-expect-error: times are numbers
 await client.lock("door", { ttl: "3s" });
 // @ts-expect-error: no such kind of read

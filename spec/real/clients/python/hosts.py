@@ -450,6 +450,28 @@ async def cancelled_block(other):
         raise AssertionError("it was not lost")
 
 
+async def cancelled_follow(other):
+    luaraft_client._POLL, responses = 0.02, []
+    followed = other.follow(["get", NAME])
+    assert await followed.__anext__() is None
+    after_responses(responses.append)
+    task = asyncio.create_task(followed.__anext__())
+    while len(responses) < 3 and not task.done():  # these waits end unchanged
+        await asyncio.sleep(0.02)
+    await cancelled(task)
+    await other.propose(["set", NAME, 1])
+    responses.clear()
+    task = asyncio.create_task(followed.__anext__())
+    await asyncio.sleep(0)
+    until(lambda: responses)
+    await cancelled(task)
+    answers = []
+    async for answer in followed:
+        answers.append(answer)
+        followed.close()
+    assert answers == [client.query(["get", NAME])]
+
+
 async def pickled(other):
     await other.propose(["set", NAME, 1])
     with client.lock(NAME) as lock:

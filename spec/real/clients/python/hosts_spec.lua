@@ -36,6 +36,7 @@ local CASES = {
   { "late_task", "gives back a lock that a cancelled task has not seen" },
   { "cancelled_block", "ends an asynchronous block like any other" },
   { "cancelled_watch", "loses no event if a watching task is cancelled" },
+  { "cancelled_follow", "loses no change if a following task is cancelled" },
 }
 
 local TLS_CASES = {
