@@ -25,13 +25,14 @@ local CLUSTERS = {
 
 --- The server "front" shows the certificate in DIR/front.
 function Servers.new(dir)
-  return setmetatable({ dir = dir, clusters = {}, listeners = {} }, Servers)
+  return setmetatable({ dir = dir, clusters = {}, listeners = {}, keys = 0 },
+    Servers)
 end
 
 local function cluster_of(self, name)
   if not self.clusters[name] then
     local cluster = Cluster.new { count = CLUSTERS[name].count or 1,
-      steady = true, member = { format = 2,
+      steady = name ~= "trio", member = { format = 2,
         machine = CLUSTERS[name].machine or "raft.kv",
         http_hosts = "raft.test", limits = CLUSTERS[name].limits } }
     self.clusters[name] = cluster
@@ -103,8 +104,9 @@ end
 
 --- Sends a command with another client than those under test.
 function Servers:propose(name, command)
+  self.keys = self.keys + 1
   assert(cluster_of(self, name).watcher:propose(command,
-    { timeout = Cluster.WAIT .. "s", key = Cluster.host() }))
+    { timeout = Cluster.WAIT .. "s", key = "other " .. self.keys }))
 end
 
 function Servers:kill_leader()
