@@ -570,6 +570,7 @@ function throwRefusal(error) {
  * @property {boolean} [isInSeries] it gets a key when it leaves its queue
  * @property {string} [ticket] the end of that key
  * @property {string} [parameters] of the URL, each after an "&"
+ * @property {boolean} [isForAnyMember] it does not need the leader
  * @property {boolean} [isBackground] it does not keep the process alive
  * @property {() => void} [onConnected]
  * @property {number} [sent] when the first request that may have taken effect
@@ -612,7 +613,8 @@ class Members {
   /** @param {string[]} addresses @param {string} [tlsPath] */
   constructor(addresses, tlsPath) {
     this.addresses = addresses;
-    this.first = addresses[0];
+    this.first = { leader: addresses[0],
+      reader: addresses[crypto.randomInt(addresses.length)] };
     this.secure = tlsPath ? () => this.loadTls(tlsPath) : undefined;
   }
 
@@ -812,7 +814,8 @@ class Members {
   async askAll(call, place, stop, { timeout, waitEnds, ends }) {
     const count = this.addresses.length;
     const queue = this.queue(call), { answered } = queue;
-    let address = this.first, turn = this.addresses.indexOf(address);
+    const role = call.isForAnyMember ? "reader" : "leader";
+    let address = this.first[role], turn = this.addresses.indexOf(address);
     /** @type {Map<string, Failed>} */
     const errors = new Map();
     /** @type {Record<string, number>} */
@@ -841,6 +844,9 @@ class Members {
       tries[address] = (tries[address] ?? 0) + 1;
       const isRoundOver = attempt % (count + 1) === 0;
       address = location.split("/")[2];
+      if (call.isForAnyMember && this.addresses.includes(address)) {
+        address = ""; // or all readers would gather at the leader
+      }
       if (!address || isRoundOver) address = this.addresses[++turn % count];
       // The more calls there are, the less often each may try.
       const pause = PAUSE * Math.ceil(queue.given / CALLS_MAX);
@@ -848,14 +854,14 @@ class Members {
         const longer = pause + CROWDED * (1 + Math.random());
         await stop.pause(Math.min(longer, waitEnds - now()), call);
       } else {
-        this.first = address;
+        this.first[role] = address;
         if (isRoundOver) await stop.pause(Math.min(pause, ends - now()), call);
       }
       if (call.queue === "wait") { // too many to connect again all at once
         queue.leave(place);
         if (!queue.join(place).isGiven) {
           await stop.pause(ends - now(), { place });
-          address = this.first;
+          address = this.first[role];
         }
       }
       const denied = [...errors].filter(([at, { code }]) =>
@@ -1088,6 +1094,50 @@ export class Job extends Hold {
   }
 }
 
+// ---- watches and followed queries -------------------------------------------
+
+/** @typedef {{signal?: AbortSignal,
+ *    onContact?: (hasContact: boolean) => void}} FollowOptions */
+
+/** Repeats a waiting query through outages. */
+class Stream {
+  closing = new AbortController();
+  hasContact = true;
+
+  /** @param {Client} client @param {FollowOptions} options */
+  constructor(client, { signal, onContact }) {
+    this.client = client;
+    this.signal = signal;
+    this.onContact = onContact;
+  }
+
+  isOver() {
+    this.signal?.throwIfAborted();
+    return this.closing.signal.aborted || this.client._members.isClosed;
+  }
+
+  /** Returns the answer, or nothing once it is closed.
+   *  @param {string} body @returns {Promise<any>} */
+  async ask(body, parameters = "") {
+    const { _members: members, timeout } = this.client;
+    while (!this.isOver()) {
+      const call = { path: "/query", parameters: `&read=follower${parameters}`,
+        queue: this.hasContact ? "wait" : "follower", isForAnyMember: true,
+        body };
+      const answer = await members.run([this.signal, this.closing.signal],
+        (stop) => members.send(call, timeout, stop, this.hasContact ? POLL : 0),
+      ).catch((error) => {
+        if (!this.isOver() && !isPassing(error)) throw error;
+      });
+      if (!this.isOver() && this.hasContact !== Boolean(answer)) {
+        this.hasContact = !this.hasContact;
+        this.onContact?.(this.hasContact);
+      }
+      if (answer && !this.isOver()) return answer;
+    }
+  }
+}
+
 /** @typedef {{position: string, index: number, value: any}} Event */
 /** @typedef {{after?: string, prefix?: string, signal?: AbortSignal,
  *    onContact?: (hasContact: boolean) => void}} WatchOptions */
@@ -1099,45 +1149,65 @@ export class Watch {
   constructor(client, topic, position, options) {
     /** A watch that starts after it gets the events that are still to come. */
     this.position = position;
-    this._stop = new AbortController();
-    /** @type {WatchOptions & {client: Client, topic: string}} */
-    this._terms = { ...options, client, topic };
+    this._stream = new Stream(client, options);
+    this._topic = topic;
+    this._prefix = options.prefix;
   }
 
   /** Ends the iteration. */
   close() {
-    this._stop.abort();
+    this._stream.closing.abort();
   }
 
   /** @returns {AsyncGenerator<Event, void>} */
   async *[Symbol.asyncIterator]() {
-    const { client, topic, prefix, signal, onContact = () => {} } = this._terms;
-    const members = client._members;
-    const isOver = () => {
-      if (signal) signal.throwIfAborted();
-      return this._stop.signal.aborted || members.isClosed;
-    };
-    for (let hasContact = true; !isOver();) {
-      /** @type {Call} */
-      const call = { path: "/query", parameters: "&read=follower",
-        queue: hasContact ? "wait" : "follower",
-        body: encode(["events", topic, this.position, prefix]) };
-      const answer = await members.run([signal, this._stop.signal], (stop) =>
-        members.send(call, client.timeout, stop, hasContact ? POLL : 0),
-      ).catch((error) => {
-        if (!isOver() && !isPassing(error)) throw error;
-      });
-      if (!isOver() && hasContact !== Boolean(answer)) {
-        hasContact = !hasContact;
-        onContact(hasContact);
-      }
-      if (!answer) continue;
+    for (;;) {
+      const answer = await this._stream.ask(
+        encode(["events", this._topic, this.position, this._prefix]));
+      if (!answer) return;
       for (const event of answer.events) {
-        if (isOver()) return;
+        if (this._stream.isOver()) return;
         this.position = event.position;
         yield event;
       }
       this.position = answer.position;
+    }
+  }
+}
+
+/** A member of 1.1.0 says only in the text what it does not know.
+ *  @param {any} error */
+function throwExplained(error) {
+  if (error?.code === "malformed" && error.message.includes('got "follow"')) {
+    throw new Failed("unsupported",
+      "the member runs an older luaraft, which cannot follow queries");
+  }
+  throw error;
+}
+
+/** Iterates over the changing answer to a query.
+ *  @template [T=any] */
+export class Follow {
+  /** @param {Client} client @param {any} question
+   *  @param {FollowOptions} options */
+  constructor(client, question, options) {
+    this._stream = new Stream(client, options);
+    this._body = encode(question);
+  }
+
+  /** Ends the iteration. */
+  close() {
+    this._stream.closing.abort();
+  }
+
+  /** @returns {AsyncGenerator<T, void>} */
+  async *[Symbol.asyncIterator]() {
+    for (let cursor = ""; ;) {
+      const result = await this._stream.ask(this._body,
+        `&follow=${encodeURIComponent(cursor)}`).catch(throwExplained);
+      if (!result) return;
+      cursor = result.cursor;
+      if (result.changed) yield result.answer ?? null;
     }
   }
 }
@@ -1231,6 +1301,7 @@ export class Client {
     let parameters = `&read=${encodeURIComponent(read)}`;
     if (maxAge !== undefined) parameters += `&max_age=${duration(maxAge)}`;
     const call = { path: "/query", body: encode(question), parameters,
+      isForAnyMember: read === "follower" || read === "stale",
       queue: wait > 0 ? "wait" : read };
     return this._members.run([signal], (stop) => this._poll(call, ends, stop));
   }
@@ -1277,6 +1348,14 @@ export class Client {
     const after = options.after || (await this.query(["events", topic],
       { signal: options.signal })).position;
     return new Watch(this, topic, after, options);
+  }
+
+  /** Yields the answer, and then each changed answer. It may skip states, but
+   *  never goes back. It outlasts an outage, as a watch does.
+   *  @param {any} question @param {FollowOptions} [options]
+   *  @returns {Follow<any>} */
+  follow(question, options = {}) {
+    return new Follow(this, question, options);
   }
 
   /** @template {Hold} H @param {any[]} command @param {Terms} options
