@@ -6,7 +6,7 @@
 ** These methods start a call and return a number that identifies it:
 **
 **   handle:propose (value, deadline_us, key, lane, patience_us)
-**   handle:query (value, read, deadline_us, max_age_us, index, wait_us)
+**   handle:query (value, read, deadline_us, max_age_us, index, wait_us, cursor)
 **   handle:ask (endpoint, method, params, deadline_us)
 **
 ** 'lane' is "plain", "paced" or "urgent" (client/call.h).
@@ -168,6 +168,13 @@ static int client_handle_query (lua_State *L) {
   query.max_age_us = check_time (L, 5);
   query.index = (raft_index)luaL_optnumber (L, 6, 0);
   query.wait_us = check_time (L, 7);
+  if (!lua_isnoneornil (L, 8)) {
+    size_t size;
+    const char *cursor = luaL_checklstring (L, 8, &size);
+    luaL_argcheck (L, query.max_age_us == 0 && query.index == 0
+                        && wire_follow_parse (cursor, size, &query.follow),
+                   8, "expected a cursor, and no bounds");
+  }
   status = encode (L, box, 2, &detail);
   if (status == RAFT_OK) {
     query.question = encoded (box);

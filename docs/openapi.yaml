@@ -83,6 +83,13 @@ paths:
           description: How long the query may wait for a change, or a stale read for its index. The timeout counts on top.
           schema: {$ref: "#/components/schemas/duration"}
           example: 30s
+        - name: follow
+          in: query
+          description: >-
+            Empty, or the cursor of the last result. The query then waits for a changed answer, and the
+            result is {changed, cursor, answer}. Not with read=stale.
+          allowEmptyValue: true
+          schema: {type: string}
         - $ref: "#/components/parameters/timeout"
       requestBody:
         required: true
@@ -115,6 +122,25 @@ paths:
         "200":
           description: >-
             Server-sent events. Each has its position as the id, and {index, position, value} as data.
+            An event of the type failure, with the last id and an error as data, ends the stream.
+          content:
+            text/event-stream: {schema: {type: string}}
+        "422": {$ref: "#/components/responses/raised"}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /follow:
+    get:
+      operationId: follow
+      summary: Follow the answer of a query
+      parameters:
+        - {name: query, in: query, required: true, description: The query as JSON., schema: {type: string}, example: '["offers","ann"]'}
+        - {name: Last-Event-ID, in: header, description: The id of the last event., schema: {type: string}, example: 5b1e0c7d92a4f36188d0e2b7c4a91f05}
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: >-
+            Server-sent events. Each has a cursor as the id, and a changed answer as data.
             An event of the type failure, with the last id and an error as data, ends the stream.
           content:
             text/event-stream: {schema: {type: string}}

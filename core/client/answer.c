@@ -271,8 +271,12 @@ static void on_error (struct client *client, struct client_call *request,
     return;
   }
   if (lacks_waiting (request, rpc)) {
-    client_finish (client, request, RAFT_EUNSUPPORTED, "the member runs an "
-                   "older luaraft, whose queries cannot wait");
+    client_finish (client, request, RAFT_EUNSUPPORTED,
+                   request->query.follow.is_on
+                     ? "the member runs an older luaraft, which cannot follow "
+                       "queries"
+                     : "the member runs an older luaraft, whose queries cannot "
+                       "wait");
     return;
   }
   if (request->kind == CLIENT_OPEN) {

@@ -19,7 +19,7 @@
 #include "wire/value.h"
 
 #define HEAD_MAX (16 + CLIENT_METHOD_MAX) /* bytes before the body */
-#define TAIL_MAX 64                       /* bytes after the body */
+#define TAIL_MAX 72                       /* bytes after the body */
 /* Message buffers of up to this size are reused for later requests. */
 #define KEPT_BYTES (64 * RAFT_KIB)
 

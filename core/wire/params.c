@@ -179,16 +179,21 @@ static int put_option (struct raft_buffer *out, const char *key,
 int wire_query_encode (struct raft_buffer *out,
                        const struct wire_query *query) {
   bool is_bounded = query->max_age_us != 0 || query->index != 0;
+  bool has_map = query->wait_us != 0 || query->follow.is_on;
   size_t start = out->size;
-  int status = wire_value_array (out, query->wait_us != 0 ? 3
-                                      : is_bounded ? 4 : 2);
+  int status = wire_value_array (out, has_map ? 3 : is_bounded ? 4 : 2);
   status |= raft_buffer_append (out, query->question.data,
                                 query->question.size);
   status |= wire_value_string (out, read_names[query->read],
                                strlen (read_names[query->read]));
-  if (query->wait_us != 0) {
-    status |= wire_value_map (out, 1u + (query->index != 0)
-                                     + (query->max_age_us != 0));
+  if (has_map) {
+    int pairs = query->follow.is_on + (query->index != 0)
+                + (query->max_age_us != 0) + (query->wait_us != 0);
+    status |= wire_value_map (out, (uint32_t)pairs);
+    if (query->follow.is_on) {
+      status |= wire_value_string (out, "follow", 6);
+      status |= wire_follow_cursor (out, &query->follow);
+    }
     status |= put_option (out, "index", query->index);
     status |= put_option (out, "max_age_us", query->max_age_us);
     status |= put_option (out, "wait_us", query->wait_us);
@@ -240,7 +245,23 @@ static int query_read_bound (struct wire_cursor *cursor,
   return RAFT_OK;
 }
 
-/* Reads the map { max_age_us = n, index = n, wait_us = n }, in which all keys
+static int query_read_follow (struct wire_cursor *cursor,
+                              struct wire_query *read,
+                              struct raft_detail *detail) {
+  struct wire_view text;
+  if (read->read == WIRE_READ_STALE) {
+    return raft_fail (detail, RAFT_EMALFORMED, "follow: expected a linear, "
+                      "lease or follower read, got a stale one");
+  }
+  if (wire_cursor_string (cursor, &text) != RAFT_OK
+      || !wire_follow_parse (text.data, text.size, &read->follow)) {
+    return raft_fail (detail, RAFT_EMALFORMED, "follow: expected an empty "
+                      "string, or the cursor of the last result");
+  }
+  return RAFT_OK;
+}
+
+/* Reads the map { max_age_us, index, wait_us, follow }, in which all keys
 ** are optional; the first two are for stale reads. An unknown key is refused,
 ** because ignoring a bound could return a state that is staler than the client
 ** allows. */
@@ -254,6 +275,10 @@ static int query_read_bounds (struct wire_cursor *cursor,
     status = wire_cursor_string (cursor, &key);
     if (status == RAFT_OK && view_is (key, "wait_us")) {
       status = wire_cursor_unsigned (cursor, RAFT_TIME_MAX, &read->wait_us);
+    } else if (status == RAFT_OK && view_is (key, "follow")) {
+      if (query_read_follow (cursor, read, detail) != RAFT_OK) {
+        return RAFT_EMALFORMED;
+      }
     } else if (read->read != WIRE_READ_STALE) {
       status = RAFT_EMALFORMED;
     } else if (status == RAFT_OK && view_is (key, "max_age_us")) {

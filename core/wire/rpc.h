@@ -17,6 +17,7 @@
 #include "base/buffer.h"
 #include "base/error.h"
 #include "base/types.h"
+#include "wire/follow.h"
 
 enum wire_rpc_type {
   WIRE_REQUEST = 0,
@@ -82,6 +83,7 @@ struct wire_query {
   raft_time max_age_us; /* STALE: maximum age of the state; 0: any */
   raft_index index;     /* STALE: minimum applied index; 0: any */
   raft_time wait_us;    /* how long the query may wait; 0: not at all */
+  struct wire_follow follow; /* not with STALE */
 };
 
 RAFT_HIDDEN_BEGIN

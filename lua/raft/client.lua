@@ -316,6 +316,7 @@ end
 
 Client.lock = require("raft.client.lock").acquire
 Client.watch = require("raft.client.watch").start
+Client.follow = require("raft.client.watch").follow
 Client.lease = require("raft.client.store").lease
 Client.mirror = require("raft.client.store").mirror
 Client.failed_timers = require("raft.client.timers").list

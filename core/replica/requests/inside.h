@@ -34,12 +34,19 @@ struct replica_waits {
   raft_time ask_pause_us;
 };
 
+/* The pace of followed queries (follow.c). */
+struct replica_follows {
+  raft_time next_at; /* no query gets its turn before this time */
+  uint64_t reruns;   /* since the start */
+};
+
 /* The state that the files in replica/requests share. */
 struct replica_requests {
   struct replica_queue queue;
   struct replica_lanes lanes;
   struct replica_reads reads;
   struct replica_waits waits;
+  struct replica_follows follows;
   struct replica_lag lag;
   struct replica_runaway runaway;
   struct replica_features features;
@@ -83,9 +90,22 @@ int replica_explain_behind (const struct replica *replica, raft_index index,
                             struct raft_detail *why);
 
 /* ---- waits.c ---------------------------------------------------------- */
-/* Makes the read in 'slot' wait for 'topic', or for its index if 'topic' is 0.
+/* Makes the read in 'slot' wait in 'state'. READ_PARKED needs its 'topic'.
 ** Refuses the read if too many wait. */
-void replica_wait (struct replica *replica, uint32_t slot, uint64_t topic);
+void replica_wait (struct replica *replica, uint32_t slot,
+                   enum read_state state);
+
+/* ---- follow.c --------------------------------------------------------- */
+/* Returns whether the machine shall run the followed query in 'slot' now.
+** Otherwise the query waits, or has been answered. */
+bool replica_follow_admit (struct replica *replica, uint32_t slot);
+/* Sends the machine's answer if it has changed, or lets the query wait. */
+void replica_follow_on_answer (struct replica *replica, uint32_t slot,
+                               const struct machine_request *request);
+/* Returns the slot of the followed query whose turn has come, or 0. */
+uint32_t replica_follow_next (struct replica *replica);
+/* Returns when the next turn comes, if only time holds it back. */
+raft_time replica_follow_deadline (const struct replica *replica);
 
 /* ---- features.c ------------------------------------------------------- */
 

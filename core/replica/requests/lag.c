@@ -132,6 +132,8 @@ static void refuse_reads (struct replica *replica, const char *why) {
   refuse_all (replica, READ_APPLYING, why);
   refuse_all (replica, READ_BEHIND, why);
   refuse_all (replica, READ_PARKED, why);
+  refuse_all (replica, READ_CURRENT, why);
+  refuse_all (replica, READ_DUE, why);
   if (replica_is_query_stalled (replica)) {
     refuse_all (replica, READ_READY, why);
     refuse_asked (replica, why);

@@ -253,16 +253,22 @@ static void finish (struct replica *replica, uint32_t slot,
 
 static void conclude (struct replica *replica, uint32_t slot,
                       const struct machine_request *request) {
-  if (is_waiting (replica, replica_reads_at (&replica->requests->reads, slot),
-                  request)) {
-    replica_wait (replica, slot, request->signals.topic);
+  struct replica_read *read
+    = replica_reads_at (&replica->requests->reads, slot);
+  if (read->follow.is_on && replica_is_running (replica)
+      && request->status == RAFT_OK && request->results->status == RAFT_OK) {
+    replica_follow_on_answer (replica, slot, request);
+  } else if (is_waiting (replica, read, request)) {
+    read->topic = request->signals.topic;
+    replica_wait (replica, slot, READ_PARKED);
   } else {
     finish (replica, slot, request);
   }
 }
 
 static bool may_share (const struct replica_read *read) {
-  return read->wait_until != 0 && read->kind != RAFT_READ_STALE;
+  return read->wait_until != 0 && read->kind != RAFT_READ_STALE
+         && !read->follow.is_on;
 }
 
 static bool is_same (struct raft_slice a, struct raft_slice b) {
@@ -366,6 +372,9 @@ static void ask (struct replica *replica, uint32_t slot) {
       && replica_runaway_refuses (replica, slot)) {
     return;
   }
+  if (read->follow.is_on && !replica_follow_admit (replica, slot)) {
+    return;
+  }
   while (reads->asked[i] != 0) {
     i++;
     raft_assert (i < READS_ASKED_MAX);
@@ -421,6 +430,11 @@ bool replica_process_reads (struct replica *replica) {
          && replica_reads_at (reads, slot)->index
               <= replica_applied (replica)) {
     replica_reads_move (reads, slot, READ_READY);
+  }
+  while ((reads->lists[READ_CURRENT].count | reads->lists[READ_DUE].count) != 0
+         && (slot = replica_follow_next (replica)) != 0 && has_room (reads)) {
+    ask (replica, slot);
+    moved = true;
   }
   while ((slot = reads->turns.first) != 0 && has_room (reads)
          && ask_reserve (replica)) {

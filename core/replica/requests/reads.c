@@ -212,7 +212,7 @@ void replica_reads_move (struct replica_reads *reads, uint32_t slot,
 }
 
 int replica_reads_wait (struct replica_reads *reads, uint32_t slot,
-                        uint64_t topic) {
+                        enum read_state state) {
   struct replica_read *read = replica_reads_at (reads, slot);
   if (reads->buckets == NULL) {
     reads->buckets = raft_allocate_zeroed (
@@ -223,8 +223,7 @@ int replica_reads_wait (struct replica_reads *reads, uint32_t slot,
   }
   reads->waited_count += !read->has_waited;
   read->has_waited = true;
-  read->topic = topic;
-  replica_reads_move (reads, slot, topic != 0 ? READ_PARKED : READ_BEHIND);
+  replica_reads_move (reads, slot, state);
   return RAFT_OK;
 }
 

@@ -12,7 +12,7 @@
 ** finally for the machine's answer. Stale reads without a maximum age and
 ** requests for the state hash need no read index from the engine.
 ** A query with a wait may also be parked or behind, and then goes back to an
-** earlier state (waits.c).
+** earlier state (waits.c). So does a followed query (follow.c).
 **
 ** Connections take turns at the machine. The list 'turns' has the oldest ready
 ** read of each connection. When that read leaves, the connection's next one
@@ -26,6 +26,7 @@
 #include "port/machine.h"
 #include "raft/event.h"
 #include "replica/replies/replies.h"
+#include "wire/follow.h"
 
 #define READS_ASKED_MAX 32 /* limit of queries pending in the machine */
 #define READS_LANES 256
@@ -37,6 +38,8 @@ enum read_state {
   READ_APPLYING, /* waits until 'index' is applied */
   READ_BEHIND,   /* a stale read that waits until 'index' is applied */
   READ_PARKED,   /* waits until the machine wakes 'topic' */
+  READ_CURRENT,  /* a followed query that waits for another state */
+  READ_DUE,      /* a followed query that waits for its turn to run again */
   READ_READY,    /* can go to the machine */
   READ_ASKED,
   READ_STATES
@@ -74,6 +77,9 @@ struct replica_read {
   struct raft_slice client; /* the client's name; empty if it has none */
   raft_time wait_until;     /* 0: the query does not wait */
   uint64_t topic;
+  struct wire_follow follow;
+  uint64_t state_id;        /* followed: names the state that it last saw */
+  bool is_paced;            /* followed: it runs because its turn has come */
   bool has_waited;
   bool has_turn;
   bool is_cancelled;        /* while the machine had it */
@@ -129,10 +135,9 @@ struct replica_read *replica_reads_at (const struct replica_reads *reads,
 /* Moves a read to the end of the list for 'state'. */
 void replica_reads_move (struct replica_reads *reads, uint32_t slot,
                          enum read_state state);
-/* Makes a read wait for 'topic', or for its index if 'topic' is 0. Errors:
-** RAFT_ENOMEM. */
+/* Makes a read wait in 'state'. Errors: RAFT_ENOMEM. */
 int replica_reads_wait (struct replica_reads *reads, uint32_t slot,
-                        uint64_t topic);
+                        enum read_state state);
 /* Returns the list in which the parked reads of 'topic' are, among others. Some
 ** read must have been parked before. */
 struct read_list *replica_reads_bucket (const struct replica_reads *reads,

@@ -91,6 +91,9 @@ void replica_requests_map (const struct replica *replica,
   if (reads->buckets != NULL) {
     map_number (map, "waiting_reads", reads->waited_count);
   }
+  if (replica->requests->follows.reruns > 0) {
+    map_number (map, "follow_reruns", replica->requests->follows.reruns);
+  }
   map_boolean (map, "query_stalled", replica_is_query_stalled (replica));
   map_boolean (map, "log_stalled", replica_is_log_stalled (replica));
   map_boolean (map, "read_stalled", replica_is_read_stalled (replica));

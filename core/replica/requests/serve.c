@@ -290,6 +290,7 @@ static struct replica_read *add_read (struct replica *replica,
   read = replica_reads_at (&replica->requests->reads, slot);
   read->is_check = request->is_check;
   read->client = client;
+  read->follow = asked->follow;
   if (asked->wait_us > 0) {
     read->wait_until
       = replica->now + (asked->wait_us < most ? asked->wait_us : most);
@@ -319,7 +320,7 @@ static void serve_stale (struct replica *replica,
   if (is_behind) {
     read->index = asked->index;
     replica_wait (replica, (uint32_t)(read - replica->requests->reads.slots),
-                  0);
+                  READ_BEHIND);
   } else {
     replica->requests->reads.served[RAFT_READ_STALE] += asked->max_age_us == 0;
   }

@@ -2,6 +2,7 @@
 **
 ** waits.c - queries that wait: for a topic that the machine wakes
 ** (READ_PARKED), or, if they are stale, for their index (READ_BEHIND).
+** The waits of followed queries (follow.c) end by the same rules.
 **
 ** Rule: no wake is lost. The machine completes requests in order, so a query
 **       that did not see a batch is parked before that batch's wakes arrive.
@@ -28,7 +29,8 @@
 #define ASK_MAX_US (32 * RAFT_MILLISECOND)
 
 static bool has_waits (const struct replica_reads *reads) {
-  return (reads->lists[READ_PARKED].count | reads->lists[READ_BEHIND].count)
+  return (reads->lists[READ_PARKED].count | reads->lists[READ_BEHIND].count
+          | reads->lists[READ_CURRENT].count | reads->lists[READ_DUE].count)
          != 0;
 }
 
@@ -59,7 +61,8 @@ static void refuse (struct replica *replica, uint32_t slot, int status,
   replica_answer_refused (replica, &caller, status, text);
 }
 
-void replica_wait (struct replica *replica, uint32_t slot, uint64_t topic) {
+void replica_wait (struct replica *replica, uint32_t slot,
+                   enum read_state state) {
   struct replica_reads *reads = &replica->requests->reads;
   if (!has_waits (reads)) {
     struct replica_wakes earlier; /* this query has seen their batches */
@@ -71,7 +74,7 @@ void replica_wait (struct replica *replica, uint32_t slot, uint64_t topic) {
       && reads->waited_count >= replica->options.limits.waits) {
     refuse (replica, slot, RAFT_EOVERLOADED,
             "too many queries wait at this member (the limit waits)");
-  } else if (replica_reads_wait (reads, slot, topic) != RAFT_OK) {
+  } else if (replica_reads_wait (reads, slot, state) != RAFT_OK) {
     refuse (replica, slot, RAFT_EOVERLOADED, NULL);
   } else {
     note_wait (replica, replica_reads_at (reads, slot));
@@ -202,17 +205,22 @@ bool replica_process_waits (struct replica *replica) {
   begin_round (replica);
   sweep (replica, READ_PARKED, has_new_term);
   sweep (replica, READ_BEHIND, has_new_term);
+  sweep (replica, READ_DUE, has_new_term);
+  sweep (replica, READ_CURRENT, has_new_term);
   replica_flush_reads (replica);
   return true;
 }
 
 raft_time replica_waits_deadline (const struct replica *replica) {
   const struct replica_waits *waits = &replica->requests->waits;
+  raft_time due = replica_follow_deadline (replica);
   if (!has_waits (&replica->requests->reads)) {
     return RAFT_TIME_MAX;
   }
-  return waits->uncommitted != 0 && waits->ask_at < waits->sweep_at
-           ? waits->ask_at : waits->sweep_at;
+  if (waits->uncommitted != 0 && waits->ask_at < due) {
+    due = waits->ask_at;
+  }
+  return due < waits->sweep_at ? due : waits->sweep_at;
 }
 
 bool replica_next_parked (const struct replica *replica, uint32_t *slot,

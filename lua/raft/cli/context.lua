@@ -47,6 +47,29 @@ function Context:finish(ok, result, code, detail)
   return self:fail(result, code)
 end
 
+--- Prints each value that a call delivers, until the call fails or stdout
+--- closes. Outages are reported on stderr.
+---@param name string of the command
+---@param start fun(client: raft.Client, on_contact: function, fn: function): any
+---@return integer exit_code
+function Context:print_each(name, start)
+  local function on_contact(has_contact, message)
+    self.console.err(("luaraft %s: %s\n"):format(name,
+      has_contact and "the cluster answers again"
+      or message .. "; still trying"))
+  end
+  return self:with_client(function(client)
+    local call
+    call = start(client, on_contact, function(value)
+      if not self.console.out(json.encode(value) .. "\n") then
+        call:cancel()
+      end
+    end)
+    local _, message, code = call:wait()
+    return code == "cancelled" and 1 or self:fail(message, code)
+  end)
+end
+
 --- Calls fn(client) and closes the client afterwards, also after an error.
 ---@param fn fun(client: raft.Client): integer
 ---@return integer exit_code

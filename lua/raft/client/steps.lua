@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- steps.lua - calls that consist of several requests: a command with the option
--- wait or index, and a watch. raft.client and raft.plain share them, so this
--- file must not need the C module.
+-- wait or index, a watch, and a followed query. raft.client and raft.plain
+-- share them, so this file must not need the C module.
 
 local keys = require("raft.client.keys")
 local line = require("raft.client.line")
@@ -169,14 +169,14 @@ end
 -- request fails too; that one does not wait, so it tells at once.
 ---@param task raft.client.Steps
 ---@param o { timeout: integer?, on_contact: function? }
----@return fun(question: table, may_wait: boolean): any, any, string?, table?
+---@return fun(question: any, may_wait: boolean, cursor: string?): ...
 function steps.new_asker(task, o)
   local is_in_doubt, is_lost = o.on_contact ~= nil, false
-  return function(question, may_wait)
+  return function(question, may_wait, cursor)
     while true do
       local ok, answer, code, detail = task:send("query", question, "follower",
         o.timeout, nil, nil,
-        may_wait and not is_in_doubt and wait_of(task, o) or 1)
+        may_wait and not is_in_doubt and wait_of(task, o) or 1, cursor)
       if ok then
         if is_lost and not task:is_over() then
           o.on_contact(true)
@@ -196,7 +196,7 @@ function steps.new_asker(task, o)
   end
 end
 
-local function follow(task, topic, o, fn)
+local function watch(task, topic, o, fn)
   local position, ask = o.after, steps.new_asker(task, o)
   while true do
     local ok, answer, code, detail = ask({ "events", topic, position,
@@ -231,7 +231,59 @@ function steps.of_watch(topic, given, fn)
   end
   local o = options.check("client:watch", given --[[@as table?]], WATCH, 2)
   return function(task)
-    return follow(task, topic, o, fn)
+    return watch(task, topic, o, fn)
+  end
+end
+
+-- ---- followed queries -----------------------------------------------------
+
+---@class raft.client.FollowOptions
+---@field timeout string? the timeout of each request, on top of its wait;
+--- default: the client's
+---@field on_contact fun(has_contact: boolean, message: string?, code: string?)?
+--- is called when the client loses the cluster, and when it finds it again
+
+local FOLLOW = { on_contact = WATCH.on_contact, timeout = WATCH.timeout }
+
+-- Inside the result's map, nil has become raft.null, or ngx.null.
+local function answer_of(result)
+  local answer = result.answer
+  if type(answer) == "userdata" or getmetatable(answer) == "raft.null" then
+    return nil
+  end
+  return answer
+end
+
+local function follow(task, question, o, fn)
+  local cursor, ask = "", steps.new_asker(task, o)
+  while true do
+    local ok, result, code, detail = ask(question, cursor ~= "", cursor)
+    if not ok then
+      return nil, result, code, detail
+    end
+    cursor = result.cursor
+    if result.changed and not task:is_over() then
+      fn(answer_of(result))
+    end
+  end
+end
+
+--- Checks the arguments of client:follow, and returns the steps of that call.
+---@param question any
+---@param given raft.client.FollowOptions|function|nil
+---@param fn function?
+---@return fun(task: raft.client.Steps): nil, string, string, table?
+function steps.of_follow(question, given, fn)
+  if fn == nil and type(given) == "function" then
+    given, fn = nil, given
+  end
+  if type(fn) ~= "function" then
+    error("client:follow: " .. select(2, messages.expected("a function", fn)),
+      3)
+  end
+  local o = options.check("client:follow", given --[[@as table?]], FOLLOW, 2)
+  return function(task)
+    return follow(task, task:copy(question), o, fn)
   end
 end
 

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- watch.lua - client:watch: follows the events of a service's topic.
+-- watch.lua - client:watch and client:follow, which deliver a service's events
+-- and a query's answers.
 
 local steps = require("raft.client.steps")
 local tasks = require("raft.client.task")
@@ -27,6 +28,21 @@ local watch = {}
 function watch.start(client, topic, given, fn)
   tasks.check_client(client, "watch")
   return tasks.start(client, nil, steps.of_watch(topic, given, fn))
+end
+
+---@alias raft.client.OnAnswer fun(answer: any): any
+
+--- Calls fn(answer) with the answer of a query, and then with each changed
+--- answer, while the client's loop runs. The call ends only when it is
+--- cancelled, or when the query fails. See docs/follow.md.
+---@param client raft.Client
+---@param question any
+---@param given raft.client.FollowOptions|function|nil
+---@param fn raft.client.OnAnswer? receives each answer; default: required
+---@return raft.Call call
+function watch.follow(client, question, given, fn)
+  tasks.check_client(client, "follow")
+  return tasks.start(client, nil, steps.of_follow(question, given, fn))
 end
 
 return watch

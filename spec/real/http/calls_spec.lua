@@ -141,7 +141,7 @@ describe("HTTP", function ()
       ["/forget"] = "200 400 400",
       ["/query"] = "200 307 400 422", ["/health"] = read, ["/status"] = read,
       ["/members"] = read, ["/cluster"] = read, ["/metrics"] = read,
-      ["/events"] = "422 400 400", ["/"] = read },
+      ["/events"] = "422 400 400", ["/follow"] = "422 400 400", ["/"] = read },
       web.python("openapi", leader, follower))
   end)
 

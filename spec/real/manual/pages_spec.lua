@@ -69,6 +69,12 @@ describe("the commands of #once", function ()
       .. "%(too_stale%)", out)
   end)
 
+  it("docs/follow.md succeed", function ()
+    local code, out = run "docs/follow.md"
+    assert.equal(0, code, out)
+    assert.matches("^null\n3\n$", out:sub(-7))
+  end)
+
   it("docs/snapshots.md succeed", function ()
     local code, out = run "docs/snapshots.md"
     assert.equal(0, code, out)

@@ -82,7 +82,7 @@ struct http_parameters {
   raft_time timeout_us;
   struct wire_query query;
   bool leader, linear, live;
-  const char *topic, *after, *prefix; /* NULL: absent */
+  const char *topic, *after, *prefix, *question; /* NULL: absent */
 };
 
 struct http_request {
@@ -101,7 +101,7 @@ struct http_request {
   struct raft_detail why;
   unsigned status;
   struct MHD_Response *response;
-  struct http_stream *stream;   /* of /events; else NULL */
+  struct http_stream *stream;   /* of /events and /follow; else NULL */
 };
 
 struct http_connection {
@@ -234,6 +234,7 @@ void http_render (struct http_connection *connection, struct wire_view status);
 
 /* ---- stream.c ----------------------------------------------------------- */
 void http_stream_start (struct http_connection *connection);
+void http_stream_follow (struct http_connection *connection);
 void http_stream_on_result (struct http_connection *connection,
                             struct wire_view result);
 /* Returns whether the request is for events, and its response has begun. */

@@ -56,6 +56,14 @@ static const char *read_parameter (const char *name, const char *text,
   if (strcasecmp (name, "index") == 0) {
     return http_read_number (text, &to->query.index) ? NULL : "a whole number";
   }
+  if (strcasecmp (name, "follow") == 0) {
+    return wire_follow_parse (text, strlen (text), &to->query.follow)
+             ? NULL : "nothing, or the cursor of the last result";
+  }
+  if (strcasecmp (name, "query") == 0) {
+    to->question = text;
+    return NULL;
+  }
   if (http_list_has ("topic,after,prefix", name, strlen (name))) {
     *(strcasecmp (name, "topic") == 0   ? &to->topic
       : strcasecmp (name, "after") == 0 ? &to->after : &to->prefix) = text;

@@ -84,7 +84,7 @@ static bool check_route (struct http_connection *connection, const char *path,
   }
   if (route == NULL) {
     return http_refuse (connection, 0, RAFT_ENOT_FOUND, "expected /propose, "
-                        "/query, /forget, /events, /status, /members, "
+                        "/query, /forget, /events, /follow, /status, /members, "
                         "/cluster, /metrics, /health or /, got %s", path);
   }
   if (!has_method (route, method)) {

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** stream.c - GET /events: the events of a service, as server-sent events.
+** stream.c - GET /events and GET /follow, which send server-sent events.
 **
-** A stream repeats the waiting query ["events", topic, position, prefix]. Its
-** connection alternates between the phases HTTP_CALLING and HTTP_SENDING.
+** A stream repeats the waiting query ["events", topic, position, prefix], or a
+** followed query, whose position is its cursor. The connection alternates
+** between the phases HTTP_CALLING and HTTP_SENDING.
 **
 ** Rule: the next query is made only when libmicrohttpd has taken all of the
 **       last answer. So a slow client costs the memory of one answer.
@@ -24,6 +25,7 @@
 
 struct http_stream {
   char topic[HTTP_TARGET_MAX], prefix[HTTP_TARGET_MAX];
+  char question[HTTP_TARGET_MAX]; /* as JSON; empty for /events */
   char position[POSITION_MAX]; /* empty: the topic's last event */
   bool is_resumed;             /* the client has sent Last-Event-ID */
   bool is_open;                /* the response has begun */
@@ -55,6 +57,26 @@ static void ask_for_events (struct http_connection *connection) {
     http_call_query (connection, "query", &query);
   } else {
     (void)http_refuse (connection, 0, RAFT_ENOMEM, "out of memory");
+  }
+  http_buffer_clear (question);
+}
+
+static void ask_for_answer (struct http_connection *connection) {
+  const struct http_stream *stream = connection->request.stream;
+  struct raft_buffer *question = &connection->daemon->value;
+  struct wire_query query = connection->request.parameters.query;
+  struct wire_view json
+    = { (const uint8_t *)stream->question, strlen (stream->question) };
+  struct raft_detail why = { "" };
+  int status = http_json_read (json, question, &why);
+  if (status == RAFT_OK) {
+    query.question = (struct wire_view){ question->data, question->size };
+    query.read = WIRE_READ_FOLLOWER;
+    (void)wire_follow_parse (stream->position, strlen (stream->position),
+                             &query.follow);
+    http_call_query (connection, "query", &query);
+  } else {
+    (void)http_refuse (connection, 0, status, "parameter query: %s", why.text);
   }
   http_buffer_clear (question);
 }
@@ -98,6 +120,29 @@ void http_stream_start (struct http_connection *connection) {
   }
 }
 
+void http_stream_follow (struct http_connection *connection) {
+  struct http_request *request = &connection->request;
+  const char *question = request->parameters.question;
+  const char *id = request->headers.last_event;
+  size_t id_size = id != NULL ? http_value_size (id) : 0;
+  struct wire_follow follow;
+  if (question == NULL || question[0] == '\0') {
+    (void)http_refuse (connection, 0, RAFT_EMALFORMED, "expected the parameter "
+                       "query, got none");
+  } else if (!wire_follow_parse (id, id_size, &follow)) {
+    (void)http_refuse (connection, 0, RAFT_EMALFORMED, "Last-Event-ID: "
+                       "expected the id of an event of /follow");
+  } else if ((request->stream = calloc (1, sizeof *request->stream)) == NULL) {
+    (void)http_refuse (connection, 0, RAFT_ENOMEM, "out of memory");
+  } else {
+    /* It is a part of request.target, so it fits. */
+    memcpy (request->stream->question, question, strlen (question));
+    request->stream->is_resumed
+      = id_size > 0 && set_position (request->stream, id, id_size);
+    ask_for_answer (connection);
+  }
+}
+
 /* ---- sending ------------------------------------------------------------ */
 
 /* libmicrohttpd calls this for more of the body. Before it returns 0, the call
@@ -112,7 +157,11 @@ static ssize_t take_bytes (void *argument, uint64_t offset, char *out,
     if (stream->has_ended) {
       return MHD_CONTENT_READER_END_OF_STREAM;
     }
-    ask_for_events (connection);
+    if (stream->question[0] != '\0') {
+      ask_for_answer (connection);
+    } else {
+      ask_for_events (connection);
+    }
   }
   if (connection->phase == HTTP_CALLING) {
     return 0;
@@ -154,7 +203,10 @@ static bool put_id (struct raft_buffer *out, const char *position) {
 
 /* Writes the position of an event or an answer as the id, and remembers it. */
 static int write_id (struct http_request *request, struct wire_view map) {
-  struct wire_view found = wire_map_find (map, "position"), text;
+  bool is_followed = request->stream->question[0] != '\0';
+  struct wire_view text;
+  struct wire_view found
+    = wire_map_find (map, is_followed ? "cursor" : "position");
   struct wire_cursor cursor = { found.data, found.size, 0 };
   if (wire_cursor_string (&cursor, &text) != RAFT_OK || text.size == 0
       || !set_position (request->stream, (const char *)text.data, text.size)) {
@@ -207,13 +259,28 @@ static int write_answer (struct http_request *request,
            ? status : RAFT_ENOMEM;
 }
 
+static int write_change (struct http_request *request,
+                         struct wire_view result) {
+  struct raft_buffer *out = &request->bytes;
+  struct wire_view answer = wire_map_find (result, "answer");
+  bool ok = write_id (request, result) == RAFT_OK;
+  if (answer.size > 0) {
+    ok = ok && http_put (out, "data: ") && http_json_write (out, answer);
+  } else {
+    ok = ok && http_put (out, ":");
+  }
+  return ok && http_put (out, "\n\n") ? RAFT_OK : RAFT_ENOMEM;
+}
+
 void http_stream_on_result (struct http_connection *connection,
                             struct wire_view result) {
   struct http_stream *stream = connection->request.stream;
   char before[POSITION_MAX];
   int status;
   memcpy (before, stream->position, sizeof before);
-  status = write_answer (&connection->request, result);
+  status = stream->question[0] != '\0'
+             ? write_change (&connection->request, result)
+             : write_answer (&connection->request, result);
   if (status == RAFT_OK) {
     send_part (connection);
   } else {

@@ -22,6 +22,7 @@ local command = {
       .. " have applied.", read = parsers.number() },
     { "--wait TIME", "How long the query may wait for a change. The timeout"
       .. " counts on top.", read = parsers.duration, implied = "no wait" },
+    { "--follow", "Keep running, and print each changed answer on a line." },
   },
 }
 
@@ -31,11 +32,21 @@ function command.check(given)
     return mistake
   elseif given.read ~= "stale" and (given.max_age or given.index) then
     return (given.max_age and "--max-age" or "--index") .. " needs --read stale"
+  elseif given.follow and given.wait then
+    return "expected --follow or --wait, got both"
+  elseif given.follow and given.read == "stale" then
+    return "expected --follow or --read stale, got both"
   end
 end
 
 ---@type raft.cli.Run
 function command.run(_, given, context)
+  if given.follow then
+    return context:print_each("query", function(client, on_contact, on_answer)
+      return client:follow(given.json.value,
+        { timeout = given.timeout, on_contact = on_contact }, on_answer)
+    end)
+  end
   return context:with_client(function(client)
     local ok, answer, code = client:query(given.json.value,
       { timeout = given.timeout, read = given.read,

@@ -3,7 +3,6 @@
 -- watch.lua - the command luaraft watch.
 
 local flags = require "raft.cli.flags"
-local json = require "raft.support.json"
 local target = require "raft.cli.target"
 
 ---@class raft.cli.command.watch: raft.cli.Command
@@ -20,27 +19,12 @@ local command = {
   check = target.check_client,
 }
 
-local function watch(console, client, given, context)
-  local function on_contact(has_contact, message)
-    console.err(("luaraft watch: %s\n"):format(
-      has_contact and "the cluster answers again"
-      or message .. "; still trying"))
-  end
-  local call
-  call = client:watch(given.topic, { after = given.after, prefix = given.prefix,
-    timeout = given.timeout, on_contact = on_contact }, function(event)
-    if not console.out(json.encode(event) .. "\n") then
-      call:cancel()
-    end
-  end)
-  local _, message, code = call:wait()
-  return code == "cancelled" and 1 or context:fail(message, code)
-end
-
 ---@type raft.cli.Run
-function command.run(console, given, context)
-  return context:with_client(function(client)
-    return watch(console, client, given, context)
+function command.run(_, given, context)
+  return context:print_each("watch", function(client, on_contact, on_event)
+    return client:watch(given.topic, { after = given.after,
+      prefix = given.prefix, timeout = given.timeout, on_contact = on_contact },
+      on_event)
   end)
 end
 
