@@ -16,6 +16,7 @@ local methods = {}
 
 ---@class raft.stubs.Method
 ---@field name string
+---@field follow string? of a query: the name of the method that follows it
 ---@field verb "propose"|"query"
 ---@field call string the items of the call's list, as code
 ---@field parameters raft.stubs.Parameter[]
@@ -87,6 +88,20 @@ function methods.literal(value)
   return (text:gsub("\226\128\168", "\\u2028"):gsub("\226\128\169", "\\u2029"))
 end
 
+--- Replaces each ${name} of a template.
+---@param template string
+---@param sources table[] the first that has the name gives its text
+---@return string
+function methods.fill(template, sources)
+  return (template:gsub("%${(%l+)}", function(name)
+    for _, source in ipairs(sources) do
+      if source[name] then
+        return source[name]
+      end
+    end
+  end))
+end
+
 -- Lua has one empty table for [] and {}. A shape tells the client which is
 -- meant: ["list", shape], ["map", shape], ["object", [name, shape], …], or [].
 local function shape_of(wanted)
@@ -152,6 +167,9 @@ function methods.of(description, scope, keywords)
   end
   for i, name in ipairs(claim_all(scope, texts, prefixes)) do
     list[i].name = name
+    if list[i].verb == "query" then
+      list[i].follow = methods.claim(scope, "follow_" .. name)
+    end
   end
   return list
 end

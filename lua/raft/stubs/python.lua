@@ -8,9 +8,10 @@ local python = {}
 
 local concat, insert = table.concat, table.insert
 
-local KEYWORDS = [[False None True and as assert async await break class
+local RESERVED = [[False None True and as assert async await break class
   continue def del elif else except finally for from global if import in is
-  lambda nonlocal not or pass raise return try while with yield self]]
+  lambda nonlocal not or pass raise return try while with yield self Api
+  AsyncApi Follow AsyncFollow]]
 local SCALARS = { text = "str", whole = "int", number = "float",
   duration = "int", boolean = "bool", any = "object" }
 
@@ -21,6 +22,8 @@ local OPTIONS = {
     { "key", "_t.Optional[$str] = None" }, CANCEL },
   query = { { "wait", "$float = 0" }, { "read", '$str = "linear"' },
     { "max_age", "_t.Optional[$float] = None" }, CANCEL },
+  follow = {
+    { "on_contact", "_t.Optional[_t.Callable[[$bool], $object]] = None" } },
 }
 
 local HEAD = [[
@@ -33,6 +36,7 @@ import typing as _t
 
 import luaraft_client as _raft
 
+_T = _t.TypeVar("_T")
 _OMITTED: _t.Any = object()
 
 
@@ -56,22 +60,50 @@ def _shaped(value: _t.Any, shape: _t.Any) -> _t.Any:
             if name in value:
                 value[name] = _shaped(value[name], inner)
     return value
+
+
+class _Follow:
+    def __init__(self, answers: _t.Any, shape: object) -> None:
+        self._answers, self._shape = answers, shape
+
+    def close(self) -> None:
+        self._answers.close()
+
+
+class Follow(_Follow, _t.Iterator[_T]):
+    def __next__(self) -> _T:
+        return _t.cast(_T, _shaped(next(self._answers), self._shape))
+
+
+class AsyncFollow(_Follow, _t.AsyncIterator[_T]):
+    async def __anext__(self) -> _T:
+        answer = await self._answers.__anext__()
+        return _t.cast(_T, _shaped(answer, self._shape))
 ]]
 
 local CLASS = [[
-class %sApi:
-    def __init__(self, client: _raft.%sClient) -> None:
+class ${prefix}Api:
+    def __init__(self, client: _raft.${prefix}Client) -> None:
         self._client = client
 ]]
 
 local METHOD = [[
-    %sdef %s(
-        %s,
-    ) -> %s:
-        _answer: %s = _shaped(%sself._client.%s(
-            _call(%s), %s,
-        ), %s)
+    ${async}def ${name}(
+        ${parameters}${options},
+    ) -> ${answer}:
+        _answer: ${answer} = _shaped(${await}self._client.${verb}(
+            _call(${call}), ${passed},
+        ), ${shape})
         return _answer
+]]
+
+local FOLLOW = [[
+    def ${follow}(
+        ${parameters}${options},
+    ) -> ${prefix}Follow[${answer}]:
+        return ${prefix}Follow(self._client.follow(
+            _call(${call}), ${passed},
+        ), ${shape})
 ]]
 
 local function builtins(file, text)
@@ -174,38 +206,38 @@ local function options_of(file, method, verb, is_async)
       insert(passed, option[1] .. "=" .. name)
     end
   end
-  return concat(declared, ",\n        "), concat(passed, ", ")
+  return { options = concat(declared, ",\n        "),
+    passed = concat(passed, ", ") }
 end
 
 --- Returns a module with the classes Api and AsyncApi.
 ---@param description raft.machine.Description
 ---@return string
 function python.write(description)
-  local scope = methods.scope(KEYWORDS .. " Api AsyncApi")
-  local list = methods.of(description, scope, KEYWORDS)
+  local scope = methods.scope(RESERVED)
+  local list = methods.of(description, scope, RESERVED)
   for _, method in ipairs(list) do -- parameters hide types too
     for name in pairs(method.scope) do
       scope[name] = true
     end
   end
   local file = { HEAD, scope = scope }
-  local classes = { { CLASS:format("", ""), def = "", await = "" },
-    { CLASS:format("Async", "Async"), def = "async ", await = "await ",
-      is_async = true } }
+  local classes = { { prefix = "", async = "", await = "" },
+    { prefix = "Async", async = "async ", await = "await ", is_async = true } }
   for _, method in ipairs(list) do
-    local parameters = parameters_of(file, method)
-    local answer = type_of(file, method.answer, method.name .. " answer", false,
-      true)
+    local types = { parameters = parameters_of(file, method), answer = type_of(
+      file, method.answer, method.name .. " answer", false, true) }
     for _, class in ipairs(classes) do
-      local options, passed = options_of(file, method, method.verb,
-        class.is_async)
-      insert(class, METHOD:format(class.def, method.name, parameters .. options,
-        answer, answer, class.await, method.verb, method.call, passed,
-        method.shape))
+      insert(class, methods.fill(METHOD, { types, method, class,
+        options_of(file, method, method.verb, class.is_async) }))
+      if method.follow then
+        insert(class, methods.fill(FOLLOW, { types, method, class,
+          options_of(file, method, "follow") }))
+      end
     end
   end
   for _, class in ipairs(classes) do
-    insert(file, concat(class, "\n"))
+    insert(file, methods.fill(CLASS, { class }) .. "\n" .. concat(class, "\n"))
   end
   return concat(file, "\n\n")
 end

@@ -12,9 +12,9 @@ local KEYWORDS = [[arguments await break case catch class const continue
   debugger default delete do else enum eval export extends false finally for
   function if implements import in instanceof interface let new null package
   private protected public return static super switch this throw true try typeof
-  var void while with yield]]
+  var void while with yield Symbol]]
 -- 'await' would call a method "then".
-local RESERVED = [[constructor then Api Array AsyncGenerator Client Object
+local RESERVED = [[constructor then Api Array AsyncIterable Client Object
   Parameters Partial Promise Record]]
 local SCALARS = { text = "string", whole = "number", number = "number",
   duration = "number", boolean = "boolean", any = "unknown" }
@@ -56,6 +56,20 @@ ${parameters}    _options?: Parameters<Client["${verb}"]>[1],
   ): Promise<${answer}> {
     const _answer = await this._client.${verb}(_call(${call}), _options);
     return _shaped(_answer, ${shape});
+  }
+]]
+
+local FOLLOW = [[
+  ${follow}(
+${parameters}    _options?: Parameters<Client["follow"]>[1],
+  ): AsyncIterable<${answer}> & { close(): void } {
+    const _answers = this._client.follow(_call(${call}), _options);
+    return {
+      close: () => _answers.close(),
+      async *[Symbol.asyncIterator]() {
+        for await (const _answer of _answers) yield _shaped(_answer, ${shape});
+      },
+    };
   }
 ]]
 
@@ -115,10 +129,12 @@ function typescript.write(description)
         one.may_be_omitted and "?" or "",
         type_of(file, one.type, method.name .. " " .. one.name, true, true))
     end
-    local values = { name = method.name, verb = method.verb, call = method.call,
-      shape = method.shape, parameters = concat(parameters), answer = type_of(
-        file, method.answer, method.name .. " answer", false, true) }
-    insert(class, (METHOD:gsub("%${(%l+)}", values)))
+    local types = { parameters = concat(parameters), answer = type_of(file,
+      method.answer, method.name .. " answer", false, true) }
+    insert(class, methods.fill(METHOD, { types, method }))
+    if method.follow then
+      insert(class, methods.fill(FOLLOW, { types, method }))
+    end
   end
   return concat(file, "\n") .. "\n" .. concat(class, "\n") .. "}\n"
 end

@@ -44,7 +44,7 @@ function S.command.words(_, ...) return table.concat { ... } end
 
 for _, name in ipairs { "a.b", "a_b", "list", "str", "import", "then", "2fa",
     "constructor", "__init__", "note", "query_note", "EchoAll", "follow_half",
-    "", ODD } do
+    "Follow", "", ODD } do
   args.question(S, name, args.answer(TEXT))
   S.question[name] = function() return name end
 end

@@ -33,6 +33,8 @@ export async function wrong(api: Api) {
   (await api.empty()).absent.x;
   // @ts-expect-error: an option of commands
   api.half(2, { key: "k" });
+  // @ts-expect-error: a followed answer has its type
+  for await (const half of api.follow_half_(2)) half.length;
 }
 
 function same(got: unknown, wanted: unknown) {
@@ -51,5 +53,11 @@ same(await api.gap(null, 1, { wait: 5000 }), null);
 same(await api.words(1, 2, 3, 4, 5, 6, 7), "1234567");
 same(await Promise.all([api.a_b(), api.a_b_(), api.import(), api.then_(),
   api.constructor_()]), ["a_b", "a.b", "import", "then", "constructor"]);
+const answers = api.follow_empty(), seen = [];
+for await (const answer of answers) {
+  seen.push(answer);
+  answers.close();
+}
+same(seen, [EMPTY]);
 await client.close();
 console.log("done");

@@ -24,6 +24,9 @@ async def wrong(api: Api, later: AsyncApi) -> None:
     api.echo(ALL)["map"]["z"]  # type: ignore[index]
     len(api.gap(1))  # type: ignore[arg-type]
     len(await later.half(2))  # type: ignore[arg-type]
+    len(next(api.follow_half_(2)))  # type: ignore[arg-type]
+    async for half in later.follow_half_(2):
+        len(half)  # type: ignore[arg-type]
 
 
 def same(got: object, wanted: object) -> None:
@@ -38,6 +41,10 @@ async def main() -> None:
         api = AsyncApi(client)
         same(await api.empty(), EMPTY)
         same(await api.propose_note(1, "x", wait=5), "1x")
+        answers = api.follow_empty()
+        same(await answers.__anext__(), EMPTY)
+        answers.close()
+        same([answer async for answer in answers], [])
 
 
 with Client() as client:
@@ -45,6 +52,10 @@ with Client() as client:
     same(api.echo(ALL), dict(ALL, ttl=1000000))
     same(api.empty(), EMPTY)
     same(api.half(4), 2)
+    answers = api.follow_empty()
+    same(next(answers), EMPTY)
+    answers.close()
+    same(list(answers), [])
     same([api.propose_note(), api.propose_note(text=None)], ["7nil", "7null"])
     same(api.gap(None, wait=5), None)
     same(api.words(1, 2, key=3, class__=4, class_=5, x_options=6, key_=7,
