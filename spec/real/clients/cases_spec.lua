@@ -63,8 +63,23 @@ describe("each client #once", function ()
       timeout = case.timeout or Cluster.WAIT }, round)
   end
 
+  local function act(step)
+    if type(step) == "string" then
+      servers[step](servers)
+    elseif step.at then
+      servers:propose(step.at, step.command)
+    else
+      install(step.client, step.member)
+    end
+  end
+
   local function call(step, number, wrong)
-    for name, answer in pairs(drivers:ask(step, round)) do
+    local answers = drivers:ask(step, round, function ()
+      for _, action in ipairs(step.meanwhile or {}) do
+        act(action)
+      end
+    end)
+    for name, answer in pairs(answers) do
       local expected, difference = step.gives, (step.but or {})[name]
       if difference then
         assert.is_string(difference[2])
@@ -83,12 +98,10 @@ describe("each client #once", function ()
     begin(case)
     for i = 2, #case do
       local step = case[i]
-      if type(step) == "string" then
-        servers[step](servers)
-      elseif step.gives then
+      if type(step) == "table" and step.gives ~= nil then
         call(step, i - 1, wrong)
       else
-        install(step.client, step.member)
+        act(step)
       end
     end
     return wrong
@@ -111,6 +124,25 @@ describe("each client #once", function ()
         wrong = run(case)
       end
       assert(not next(wrong), Cluster.source(wrong))
+    end)
+  end
+
+  -- The two servers have states of their own, so an answer names its server.
+  for _, read in ipairs { "follower", "stale" } do
+    it(("picks a random member for %s reads"):format(read), function ()
+      for _, server in ipairs { "single", "leader" } do
+        begin { to = { server } }
+        drivers:ask({ propose = { "set", "server", server } }, round)
+      end
+      local seen = { single = {}, leader = {} }
+      for _ = 1, 30 do
+        begin { to = { "single", "leader" } }
+        local order = { query = { "get", "server" }, read = read }
+        for name, answer in pairs(drivers:ask(order, round)) do
+          seen[answer[1]][name] = true
+        end
+      end
+      assert.same(seen.single, seen.leader)
     end)
   end
 

@@ -36,9 +36,11 @@ local CASES = {
   { "late_task", "gives back a lock that a cancelled task has not seen" },
   { "cancelled_block", "ends an asynchronous block like any other" },
   { "cancelled_watch", "loses no event if a watching task is cancelled" },
+  { "cancelled_follow", "loses no change if a following task is cancelled" },
 }
 
 local TLS_CASES = {
+  { "pickled", "is pickled as its settings" },
   { "handshake", "does not fork while OpenSSL works on a handshake" },
   { "patched_ssl", "connects after gevent has replaced the class for TLS" },
   { "forged_list", "refuses a revocation list with a wrong signature" },
