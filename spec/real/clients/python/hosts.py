@@ -453,7 +453,7 @@ async def cancelled_block(other):
 async def cancelled_follow(other):
     luaraft_client._POLL, responses = 0.02, []
     followed = other.follow(["get", NAME])
-    assert await followed.__anext__() is None
+    assert await followed.__anext__() == client.query(["get", NAME])
     after_responses(responses.append)
     task = asyncio.create_task(followed.__anext__())
     while len(responses) < 3 and not task.done():  # these waits end unchanged
