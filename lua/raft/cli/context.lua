@@ -50,7 +50,7 @@ end
 --- Prints each value that a call delivers, until the call fails or stdout
 --- closes. Outages are reported on stderr.
 ---@param name string of the command
----@param start fun(client: raft.Client, on_contact: function, fn: function): any
+---@param start function gets the client, on_contact and the receiver of values
 ---@return integer exit_code
 function Context:print_each(name, start)
   local function on_contact(has_contact, message)

@@ -65,14 +65,16 @@ def check_path(path, method, operation):
 
     parameters = [resolve(one) for one in operation["parameters"]]
     query, headers = ({one["name"]: one["example"] for one in parameters
-                       if one["in"] == place} for place in ("query", "header"))
+                       if one["in"] == place and "example" in one}
+                      for place in ("query", "header"))
     body = (operation["requestBody"]["content"]["application/json"]["example"]
             if method == "post" else None)
     check(leader, "?" + urllib.parse.urlencode(query), body, headers)
     check(follower, "", body)
     message = check(leader, "?unknown", body)["message"]
     known = re.search(r"parameters (\S+), got", message)[1].split(",")
-    assert set(known) == set(query), message
+    assert set(known) == {one["name"] for one in parameters
+                          if one["in"] == "query"}, message
     if body:
         check(leader, "", ["unknown"])
     if body and headers:
