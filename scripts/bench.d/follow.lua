@@ -20,8 +20,8 @@ local now = raft.core.now
 
 local cluster = load.cluster { dir = arg[1],
   machine = "scripts/bench.d/lib/boards.lua" }
-local client = assert(raft.client { cluster.addresses[cluster:wait_leader()],
-  timeout = "60s" })
+local leader = cluster.addresses[cluster:wait_leader()]
+local client = assert(raft.client { leader, timeout = "60s" })
 local unseen = {} -- by board: when its oldest undelivered change was sent
 
 -- Returns the commands per second. Nobody follows board 0.
@@ -86,10 +86,14 @@ for _, boards in ipairs { 10, BOARDS } do
     local calls = follow(boards, delays)
     rates[round] = run(boards)
     shares[round] = rates[round] / alone
-    local settled = reruns_after("1500ms")
-    idle = idle + reruns_after("500ms") - settled
-    for board, call in ipairs(calls) do
-      assert(not unseen[board], "a change has not arrived")
+    unseen[0] = nil
+    cluster:wait("the last changes", function() return not next(unseen) end,
+      function() client:step("10ms") end)
+    if round == ROUNDS then
+      local settled = reruns_after("2s")
+      idle = reruns_after("1s") - settled
+    end
+    for _, call in ipairs(calls) do
       call:cancel()
     end
     client:run()

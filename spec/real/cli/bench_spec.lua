@@ -26,6 +26,14 @@ describe("scripts/bench snapshots #once #full", function ()
   end)
 end)
 
+describe("scripts/bench follow #once #full", function ()
+  it("prints throughput and delays for 1,000 followed queries", function ()
+    local code, out = Cluster.sh "scripts/bench follow 500"
+    assert.equal(0, code, out)
+    assert.matches("\n +1000" .. (" +[%d.]+"):rep(6) .. "\n", out)
+  end)
+end)
+
 describe("scripts/bench sim #once #full", function ()
   it("prints the events per second of a dense scenario", function ()
     local code, out = Cluster.sh "scripts/bench sim"
