@@ -85,7 +85,7 @@ local function check_call(self, all, noun, call)
       elseif not ok and is_refusal(result) then
         refusal = refusal or result:match "^refused%(denied%): (.*)"
       elseif not ok then -- its text might quote a secret
-        running.note_caught("access", name, result)
+        running.note_caught("access", name --[[@as string]], result)
       end
     end
   end

@@ -110,8 +110,10 @@ function lines.owner(self, ticket)
   if name == nil then
     name = lines.command(self, ticket).caller
   end
-  if name == false or type(name) == "string" then
-    return name or ""
+  if name == false then
+    return ""
+  elseif type(name) == "string" then
+    return name
   end
 end
 
