@@ -228,7 +228,7 @@ local function equip(handle, asked, given, own)
   if read.nemesis then
     own.plan = { faults = handle:keep_journal(), duration_us = read.duration,
       members = flat.members, concurrency = read.concurrency, seed = flat.seed,
-      bug = asked.bug }
+      bug = asked.bug, awaits_strikes = read.strikes ~= nil }
   end
 end
 

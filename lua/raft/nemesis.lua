@@ -150,7 +150,7 @@ function nemesis.mix(given)
     weights = { "table" }, every = { "any", default = "1s" } }, 1)
   check_weights("nemesis.mix", o.weights, #list, 1)
   return new { pause = o.every, lack = lack_of_all(list),
-               act = function (cluster)
+               act = function (cluster, ends)
     local weights, total = weights_in(cluster, list, o.weights)
     if total == 0 then
       cluster:not_applicable(list[1].lack(cluster, true))
@@ -159,7 +159,7 @@ function nemesis.mix(given)
     for i, one in ipairs(list) do
       at = at - weights[i]
       if at <= 0 then
-        one:once(cluster)
+        one:once(cluster, ends)
         return
       end
     end
@@ -174,9 +174,9 @@ function nemesis.sequence(given)
   local list, o = split("nemesis.sequence", given, {
     every = { "any", default = "0s" } }, 1)
   return new { pause = o.every, lack = lack_of(list),
-               act = function (cluster)
+               act = function (cluster, ends)
     for _, one in ipairs(list) do
-      one:rounds(cluster, nil, 1)
+      one:rounds(cluster, one.has_trigger and ends or nil, 1)
     end
   end }
 end
@@ -198,8 +198,8 @@ function nemesis.all(given)
   local list, o = split("nemesis.all", given, {
     every = { "any", default = "1s" } }, 1)
   local made = new { pause = o.every, lack = lack_of(list),
-                     act = function (cluster)
-    in_parallel(list, cluster, "once")
+                     act = function (cluster, ends)
+    in_parallel(list, cluster, "once", ends)
   end }
   function made.rounds(_, cluster, ends, count)
     in_parallel(list, cluster, "rounds", ends, count)
@@ -257,7 +257,7 @@ function nemesis.during(from, to, one)
                      act = function (cluster)
     local now = cluster:now() - active_faults.of(cluster).began
     if now >= first and now < last then
-      one:once(cluster)
+      one:once(cluster, cluster:now() + last - now)
     end
   end }
   function made.rounds(_, cluster, ends, count)
@@ -279,9 +279,10 @@ function nemesis.limit(count, one)
   end
   check_nemesis("nemesis.limit", one, 1)
   local made
-  made = new { pause = one.pause, lack = one.lack, act = function (cluster)
+  made = new { pause = one.pause, lack = one.lack, has_trigger = one.has_trigger,
+               act = function (cluster, ends)
     if active_faults.of(cluster):take(made, count) then
-      one:once(cluster)
+      one:once(cluster, ends)
     end
   end }
   return made

@@ -102,7 +102,8 @@ end
 -- option 'of'). If the recording omits one of them, the original's value
 -- applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
-              "concurrency", "bug", "nemesis", "expect", "unchecked" }
+              "concurrency", "bug", "nemesis", "expect", "unchecked",
+              "strikes" }
 
 -- Returns the scenario's options, including those inherited from the original
 -- scenario of a recording (the option 'of'). Also returns the scenario whose

@@ -102,6 +102,7 @@ local random = require "raft.support.random"
 ---@field trace fun(self, at: integer): string?, integer, integer, integer
 ---@field fault_records fun(self): table[]? a list with the records of all
 --- faults; nil: the first ones are lost
+---@field process_logs fun(self): ProcessLog[] the files that processes print to
 ---@field logs fun(self, most: integer): table[]? see trace.logs
 ---@field view fun(self, id: integer): string? the encoded snapshot() of a
 --- simulated member
@@ -159,6 +160,7 @@ local DEFAULTS = {
   count_blind_waits = constant(nil),
   undo_set_back = constant(false),
   logs = constant(nil),
+  process_logs = constant {},
   view = constant(nil),
   keep_steps = nothing,
   take_steps = constant(nil),

@@ -165,6 +165,15 @@ function RealCluster:state(id, wait)
   return state.read(self.members[id], wait)
 end
 
+---@return ProcessLog[]
+function RealCluster:process_logs()
+  local logs = {}
+  for id, member in ipairs(self.members) do
+    logs[id] = { id = id, path = member.log, skips = records.LINE }
+  end
+  return logs
+end
+
 --- Returns what the watched machine has noted so far.
 ---@return table[]
 function RealCluster:notes()

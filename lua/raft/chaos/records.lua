@@ -32,7 +32,7 @@ Records.__index = Records
 
 local LINE = "^(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t(.*)$"
 
-local chaos_records = {}
+local chaos_records = { LINE = LINE }
 
 --- Creates an empty list of trace records.
 ---@param given RecordsOptions

@@ -20,6 +20,8 @@ local messages = require "raft.support.messages"
 ---@field has_changed boolean whether a fault has changed the membership
 ---@field taken table<any, integer> counts of faults that are limited per run,
 --- see ActiveFaults:take
+---@field triggers Trigger[] see nemesis/trigger.lua
+---@field strikes_wanted integer? the scenario's option 'strikes'
 ---@field bands table[] the time spans of faults
 ---@field acted_at integer when a ready-made fault last acted on the cluster,
 --- even if that changed nothing and so has no time span
@@ -50,7 +52,7 @@ function active_faults.of(cluster)
   if not active then
     active = setmetatable({ began = cluster:now(), held = {}, lost = {},
                             lost_count = 0, has_changed = false, plan = false,
-                            bands = {}, taken = {},
+                            bands = {}, taken = {}, triggers = {},
                             acted_at = 0 }, ActiveFaults)
     registers[cluster] = active
   end
@@ -122,6 +124,20 @@ function ActiveFaults:pick(cluster, target, what)
     end
   end
   return free[1] and free[cluster:random(#free)]
+end
+
+--- Returns whether the option 'target' of a fault includes a process now.
+---@param cluster Cluster
+---@param target any as for ActiveFaults:pick
+---@param id integer
+---@return boolean
+function ActiveFaults.matches(_, cluster, target, id)
+  if target == "leader" then
+    return id == cluster.handle:leader()
+  elseif target == "follower" then
+    return id ~= cluster.handle:leader()
+  end
+  return target == "any" or target == "random" or target == id
 end
 
 -- ---- members that have lost data -------------------------------------------

@@ -7,9 +7,10 @@ local active_faults = require "raft.nemesis.active"
 local quantity = require "raft.support.quantity"
 
 ---@class NemesisParts
----@field act fun(cluster: Cluster) causes the fault and ends it
+---@field act fun(cluster: Cluster, ends: integer?) causes and ends the fault
 ---@field pause integer[] the minimum and maximum time between the starts of two
 --- actions, in microseconds
+---@field has_trigger boolean? its action waits for a line
 ---@field lack fun(cluster: Cluster, is_mixed: boolean?): string? returns why
 --- the nemesis can never act in this cluster, or nil if it can
 
@@ -79,8 +80,9 @@ end
 
 --- Injects the fault once, and ends it.
 ---@param cluster Cluster
-function Nemesis:once(cluster)
-  self.act(cluster)
+---@param ends integer? a fault that waits for a line gives up at this time
+function Nemesis:once(cluster, ends)
+  self.act(cluster, ends)
 end
 
 --- Injects the fault repeatedly. The time from the start of one fault to the
@@ -99,7 +101,7 @@ function Nemesis:rounds(cluster, ends, count)
       return
     end
     -- What a fault draws depends on the state of the members.
-    cluster.generator:apart(self.once, self, cluster)
+    cluster.generator:apart(self.once, self, cluster, ends)
     count = count and count - 1
   end
 end

@@ -15,6 +15,7 @@ local kinds = require "raft.nemesis.kinds"
 local messages = require "raft.support.messages"
 local needs = require "raft.nemesis.needs"
 local options = require "raft.support.options"
+local trigger = require "raft.nemesis.trigger"
 
 ---@class raft.nemesis
 local nemesis = {}
@@ -25,6 +26,8 @@ local nemesis = {}
 ---@field every string|string[]|nil the time between the starts of two faults;
 --- default: "1s"
 ---@field lasts string|string[]|nil how long the fault lasts; default: "500ms"
+---@field on string? a Lua pattern. The fault waits until a target [prints such a
+--- line](docs/nemeses.md#faults-at-a-log-line), and strikes that process
 
 local TARGETS = { "any", "leader", "follower", "random" }
 
@@ -53,6 +56,9 @@ local function inflict(cluster, kind, o, record)
   record.name = not fault.is_void and (fault.name or kind.name) or nil
   record.targets = fault.targets[1] and fault.targets
   record.leader = record.targets and record.leader
+  if o.trigger and record.name then
+    trigger.begin(cluster, o.trigger)
+  end
   local band = fault.is_void and {}
     or active:open(cluster, fault.name or kind.name, fault.targets)
   band.from = fault.from or band.from
@@ -81,8 +87,9 @@ local function inflict(cluster, kind, o, record)
 end
 
 -- Real processes keep a journal of the faults (nemesis/journal.lua).
-local function inflict_recorded(cluster, kind, o)
-  local handle, record = cluster.handle, { open = true }
+local function inflict_recorded(cluster, kind, o, record)
+  local handle = cluster.handle
+  record.open = true
   if handle.journal:follows() and type(o.target) == "string"
      and handle:knows_leader() then
     record.leader = cluster:leader() or 0
@@ -93,20 +100,54 @@ local function inflict_recorded(cluster, kind, o)
   record.open = not cluster:is_running() or nil
 end
 
+-- Waits for the line 'o.on', and injects the fault into the process that has
+-- printed it. If another fault holds that process, waits for the next line.
+local function strike(cluster, kind, o, ends)
+  if trigger.lack(cluster) then
+    cluster:not_applicable(trigger.lack(cluster) --[[@as string]])
+  end
+  local one = trigger.of(cluster, o, o.on)
+  if one.struck_at then
+    cycle.sleep(cluster,
+      one.struck_at + cycle.draw(cluster, o.every) - cluster:now())
+  end
+  repeat
+    local since = cluster:now()
+    local id = trigger.await(cluster, one, o.target, ends)
+    if not id then
+      return
+    end
+    local record = { on = o.on, target = o.target, printer = id,
+      waited = ("%.0fms"):format((cluster:now() - since) / 1000) }
+    inflict_recorded(cluster, kind,
+      setmetatable({ target = id, trigger = one }, { __index = o }), record)
+  until record.name
+  trigger.finish(one)
+end
+
 local function single(kind, given, level)
   local where = "nemesis." .. kind.name
   local o = options.check(where, given, kind.schema, level + 1)
   check_target(where, o.target, level + 1)
   o.lasts = cycle.read_time(where, "option lasts", o.lasts, level + 1)
+  o.every = cycle.read_time(where, "option every", o.every, level + 1)
   return cycle.new {
-    pause = cycle.read_time(where, "option every", o.every, level + 1),
-    act = function (cluster)
-      if not needs.lack_now(kind.name, o, cluster) then
-        inflict_recorded(cluster, kind, o)
+    pause = o.on and { 0, 0 } or o.every, -- the first line may come at once
+    has_trigger = o.on ~= nil,
+    act = function (cluster, ends)
+      if needs.lack_now(kind.name, o, cluster) then
+        return
+      elseif o.on then
+        strike(cluster, kind, o, ends)
+      else
+        inflict_recorded(cluster, kind, o, {})
       end
     end,
     lack = function (cluster, is_mixed)
       local lack = needs.lack(kind.name, o, cluster, is_mixed)
+      if o.on and not lack then
+        return trigger.lack(cluster)
+      end
       return lack and lack.text
     end,
   }
@@ -115,8 +156,16 @@ end
 for _, kind in pairs(kinds) do
   if type(kind) == "table" then
     kind.schema.every = { "any", default = "1s" }
+    kind.schema.on = { "string" }
     kind.schema.lasts = { "any", default = "500ms" }
   end
+end
+
+--- Counts the faults with the option 'on' that have struck in a run.
+---@param cluster Cluster
+---@return integer
+function nemesis.strikes(cluster)
+  return (trigger.count(cluster))
 end
 
 -- The parentheses around the returned calls below prevent tail calls, which

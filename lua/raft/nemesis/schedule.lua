@@ -15,6 +15,7 @@ local needs = require "raft.nemesis.needs"
 local options = require "raft.support.options"
 local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
+local trigger = require "raft.nemesis.trigger"
 local user_line = require "raft.support.user_line"
 local warnings = require "raft.support.warnings"
 
@@ -26,6 +27,13 @@ local warnings = require "raft.support.warnings"
 ---@field leader integer? the member that led when the fault began, or 0. If
 --- another member leads in the replay, the two swap their ids.
 ---@field open boolean? true: the fault lasts until the workload ends
+---@field on string? a Lua pattern. The first call waits for such a line, and
+--- the other calls keep their distance from the first.
+---@field target any with 'on': whose lines count; default: "any"
+---@field printer integer? with 'on': the id that stands for the process that
+--- prints the line
+---@field waited string? with 'on': how long before the first call's time the
+--- wait begins; default: "0s"
 
 local schedule = {}
 
@@ -41,7 +49,9 @@ end
 -- ---- reading ---------------------------------------------------------------
 
 local FIELDS = { name = { "string" }, targets = { "table" },
-  leader = { "whole", min = 0 }, open = { "boolean" } }
+  leader = { "whole", min = 0 }, open = { "boolean" }, on = { "string" },
+  target = { "any", default = "any" }, printer = { "whole", min = 1 },
+  waited = { "duration", default = "0s" } }
 
 local function is_upgrade(call)
   return call[1] == "upgrade" and type(call[2]) == "string"
@@ -190,15 +200,28 @@ local function victims(cluster, steps, first, ids)
   return list
 end
 
+local function perform_step(cluster, steps, at, ids)
+  local together = victims(cluster, steps, at, ids)
+  if together[2] then
+    cluster.handle:freeze(together)
+  end
+  perform(cluster, steps[at].call, ids)
+end
+
+-- Sleeps until a time, and returns whether the workload still runs.
+local function runs_at(cluster, time)
+  if time > cluster:now() then
+    cycle.sleep(cluster, time - cluster:now())
+  end
+  return cluster:is_running()
+end
+
 local function play(cluster, steps)
   local began, ids = cluster:now(), cluster:members()
   local begun, active_count = {}, 0
   for at, step in ipairs(steps) do
-    local about, call = step.about, step.call
-    if began + step.us > cluster:now() then
-      cycle.sleep(cluster, began + step.us - cluster:now())
-    end
-    if not cluster:is_running() then
+    local about = step.about
+    if not runs_at(cluster, began + step.us) then
       return
     end
     local names = about.leader and ids or {}
@@ -211,11 +234,7 @@ local function play(cluster, steps)
     end
     local fault = begun[about]
     cluster.handle.journal:enter(fault.record) -- a replay is recorded too
-    local together = victims(cluster, steps, at, names)
-    if together[2] then
-      cluster.handle:freeze(together)
-    end
-    perform(cluster, call, names)
+    perform_step(cluster, steps, at, names)
     fault.left = fault.left - 1
     if fault.left == 0 and not about.open then
       active_count = active_count - (about.leader and 1 or 0)
@@ -223,6 +242,86 @@ local function play(cluster, steps)
     end
   end
 end
+
+-- ---- faults that wait for a line -------------------------------------------
+
+local ROUNDING_US = 10 * 1000 -- recorded times may be off by this much
+
+-- Returns the steps with fixed times, and a list of steps for each fault that
+-- waits for a line. These lists are in the order in which their waits begin.
+local function separate(steps)
+  local timed, strikes, of = {}, {}, {}
+  for _, step in ipairs(steps) do
+    local about = step.about
+    if about.on and not of[about] then
+      of[about] = { since = step.us - about.waited }
+      strikes[#strikes + 1] = of[about]
+    end
+    table.insert(of[about] or timed, step)
+  end
+  table.sort(strikes, function(a, b)
+    return a.since < b.since or a.since == b.since and a[1].number < b[1].number
+  end)
+  return timed, strikes
+end
+
+local function play_strike(cluster, steps)
+  local about, verb, since = steps[1].about, steps[1].call[1], cluster:now()
+  local active = active_faults.of(cluster)
+  local one = trigger.of(cluster, about.on, about.on)
+  local what = (ENDS_PROCESS[verb] or verb == "pause") and "process" or verb
+  local id
+  repeat
+    id = trigger.await(cluster, one, about.target)
+  until not (id and active:is_held(what, id))
+  if not id then
+    return
+  end
+  local began, printer = cluster:now(), about.printer or id
+  local ids = { [printer] = id, [id] = printer }
+  local fault = begin(cluster, about, ids)
+  local record = fault.record or {}
+  record.on, record.target = about.on, about.target
+  record.printer = about.printer and id
+  record.waited = ("%.0fms"):format((began - since) / 1000)
+  cluster.handle.journal:enter(record)
+  trigger.begin(cluster, one)
+  active:hold(what, id)
+  for at, step in ipairs(steps) do
+    if not runs_at(cluster, began + step.us - steps[1].us) then
+      return
+    end
+    perform_step(cluster, steps, at, ids)
+  end
+  if not about.open then
+    active:release(what, id)
+    fault.band.to = cluster:now()
+  end
+  trigger.finish(one)
+end
+
+-- Lines come at other times in each run. A strike that followed another in the
+-- schedule still waits for the end of that strike.
+local function play_with_strikes(cluster, timed, strikes)
+  local began = cluster:now()
+  local playing = { [cluster:spawn(play, cluster, timed)] = math.huge }
+  for _, steps in ipairs(strikes) do
+    for process, last_us in pairs(playing) do
+      if last_us <= steps.since + ROUNDING_US then
+        process:wait()
+        playing[process] = nil
+      end
+    end
+    if runs_at(cluster, began + steps.since) then
+      playing[cluster:spawn(play_strike, cluster, steps)] = steps[#steps].us
+    end
+  end
+  for process in pairs(playing) do
+    process:wait()
+  end
+end
+
+-- ---- the nemesis -----------------------------------------------------------
 
 -- Asks an external service whether it can have the faults, as other nemeses do.
 local function lack(cluster, steps)
@@ -251,9 +350,18 @@ function schedule.new(faults, level)
       .. select(2, messages.expected("a list of faults", faults)), level + 2)
   end
   local steps = steps_of(faults, level + 1)
+  local timed, strikes = separate(steps)
   local made = cycle.new { pause = { 0, 0 },
-    act = function(cluster) play(cluster, steps) end,
-    lack = function(cluster) return lack(cluster, steps) end }
+    act = function(cluster)
+      if strikes[1] then
+        play_with_strikes(cluster, timed, strikes)
+      else
+        play(cluster, timed)
+      end
+    end,
+    lack = function(cluster)
+      return strikes[1] and trigger.lack(cluster) or lack(cluster, steps)
+    end }
   function made.rounds(self, cluster)
     self:once(cluster)
   end

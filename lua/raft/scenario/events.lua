@@ -7,6 +7,7 @@
 local reasons = require "raft.compat.reasons"
 local arguments = require "raft.scenario.arguments"
 local messages = require "raft.support.messages"
+local tail = require "raft.backend.tail"
 local trace = require "raft.trace"
 local user_line = require "raft.support.user_line"
 
@@ -58,7 +59,8 @@ local function next_event(self, at, pattern, wanted)
 end
 
 --- Waits for the next event that matches a pattern. Past events do not count.
---- Raises an error if there is none in time.
+--- A line that a real process prints counts as an event. Raises an error if
+--- there is none in time.
 ---@param pattern string a Lua pattern for the text of an event
 ---@param member integer|string|nil only this member's events count. A string
 --- here is the timeout; default: any member
@@ -76,8 +78,15 @@ function Cluster:await(pattern, member, timeout)
   arguments.read_duration(where, "timeout", timeout)
   local _, last = self.handle:trace_span()
   local at = last + 1
+  local printed = tail.follow(self.handle:process_logs(), function(text, id)
+    return (not wanted or id == wanted) and text:find(pattern)
+  end)
   self:wait_until(function()
     at, line, member = next_event(self, at, pattern, wanted)
+    if not line then
+      local text, id = printed()
+      line, member = text and event_line(text, self:now(), id, 0), id
+    end
     return line ~= nil
   end, timeout)
   if not line then

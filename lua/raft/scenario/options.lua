@@ -39,6 +39,9 @@ scenario_options.NO_PLACE = 1000000
 ---@field nemesis Nemesis|ScenarioNemesis? which faults occur during the
 --- workload
 ---@field duration string? how long the workload runs; default: "10s"
+---@field strikes integer? ends the workload after this number of [faults at a
+--- log line](docs/nemeses.md#faults-at-a-log-line). 'duration' is then a limit,
+--- of one minute by default.
 ---@field concurrency integer? the number of the workload's clients, at most 60;
 --- default: 5
 ---@field expect Expectations? [how well clients must be
@@ -83,6 +86,8 @@ scenario_options.NO_PLACE = 1000000
 --- states at the end; default: true
 ---@field bug string? a [known bug](docs/bugs.md) to switch on
 
+local STRIKES_US = 60 * 1000 * 1000 -- the default duration with 'strikes'
+
 local SCHEMA = {
   name = { "string" },
   members = { "whole", min = 1, max = 15, default = 3 },
@@ -96,6 +101,7 @@ local SCHEMA = {
   workload = { "table" },
   nemesis = { "table" },
   duration = { "duration", default = "10s" },
+  strikes = { "whole", min = 0 },
   concurrency = { "whole", min = 1, max = 60, default = 5 },
   expect = { "table" },
   schedule = { "table" },
@@ -285,6 +291,9 @@ function scenario_options.read(given)
     SCHEMA, scenario_options.NO_PLACE))
   check_program(read)
   check_kinds(read)
+  if (read.strikes or 0) > 0 and given.duration == nil then
+    read.duration = STRIKES_US
+  end
   if read.workload and given.timeout == nil then
     read.timeout = read.timeout + read.duration
   end

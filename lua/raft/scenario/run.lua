@@ -14,6 +14,7 @@ local scenario_options = require "raft.scenario.options"
 local schedule = require "raft.schedule"
 local settings = require "raft.sim.settings"
 local sim = require "raft.sim"
+local trigger = require "raft.nemesis.trigger"
 local verdict = require "raft.scenario.verdict"
 
 local run = {}
@@ -206,7 +207,11 @@ local function run_workload(cluster, read)
     faults = cluster:spawn(nemesis.run, nemesis, cluster)
     cluster.handle.journal:follow(faults.thread)
   end
-  run.await_end(cluster, read.duration, faults)
+  if (read.strikes or 0) > 0 then
+    trigger.await_strikes(cluster, read.strikes, read.duration)
+  else
+    run.await_end(cluster, read.duration, faults)
+  end
   cluster.is_stopping = true
   if faults then
     faults:stop()

@@ -17,6 +17,7 @@ local recorder = require "raft.scenario.recorder"
 local result_calls = require "raft.scenario.result.calls"
 local run_limits = require "raft.support.limits"
 local messages = require "raft.support.messages"
+local trigger = require "raft.nemesis.trigger"
 
 local verdict = {}
 
@@ -143,6 +144,9 @@ function verdict.of_cluster(cluster, read)
         or result.unknown
         or untested_kind(result.history, read.workload, cluster.errors)
     end
+  end
+  if not (result.violation or result.not_applicable) then
+    result.unknown = trigger.doubt(cluster, read.strikes) or result.unknown
   end
   result_calls.conclude(result, cluster, read)
   return finished(result)

@@ -10,6 +10,7 @@ local source = require "raft.schedule.source"
 ---@class FaultSchedule
 ---@field faults ScheduledFault[]
 ---@field duration_us integer of the workload
+---@field awaits_strikes boolean? the original has the option 'strikes'
 ---@field members integer
 ---@field concurrency integer
 ---@field seed integer
@@ -17,9 +18,20 @@ local source = require "raft.schedule.source"
 
 local file = {}
 
+local function count_strikes(plan)
+  local count = 0
+  for _, fault in ipairs(plan.faults) do
+    if fault.on then
+      count = count + 1
+    end
+  end
+  return count
+end
+
 local function fields_of(plan, of)
   return { of = of, members = plan.members, seed = plan.seed, bug = plan.bug,
     duration = source.time_text(plan.duration_us),
+    strikes = plan.awaits_strikes and count_strikes(plan) or nil,
     concurrency = plan.concurrency }
 end
 
@@ -49,7 +61,7 @@ local function text_of(fault)
     return source.value(fault)
   end
   local lines = { table.concat(add_fields({ "{" }, fault,
-    "name targets leader open"), " ") }
+    "name targets leader open on target printer waited"), " ") }
   for _, call in ipairs(fault) do
     lines[#lines + 1] = "  " .. source.value(call) .. ","
   end
@@ -63,7 +75,7 @@ end
 ---@return string
 function file.text(plan, of, comment)
   local lines = add_fields({ "return raft.scenario {" }, fields_of(plan, of),
-    "of members seed duration concurrency bug")
+    "of members seed duration strikes concurrency bug")
   lines[#lines + 1] = "nemesis = raft.nemesis.schedule {"
   for _, fault in ipairs(plan.faults) do
     lines[#lines + 1] = "  " .. text_of(fault) .. ","

@@ -313,6 +313,10 @@ function ServiceCluster:count_blind_waits()
   return self.blind_waits
 end
 
+function ServiceCluster:process_logs()
+  return self.parts.output:sources()
+end
+
 function ServiceCluster:with_output(records, span)
   return self.parts.output:merge(records, span)
 end

@@ -147,6 +147,16 @@ local function drain(self, now)
   self.file:flush()
 end
 
+--- Lists the files that the processes print to.
+---@return ProcessLog[]
+function Output:sources()
+  local list = {}
+  for i, log in ipairs(self.logs) do
+    list[i] = { id = log.member, path = log.path }
+  end
+  return list
+end
+
 --- Completes all.log.
 ---@param now integer
 function Output:close(now)
