@@ -104,7 +104,8 @@ local function add_records(lines, run)
   for _, record in ipairs(run.records) do
     if not HIDDEN[record.kind] then
       local describe = DESCRIBE[record.kind]
-      add(lines, record.time, record.member > 0 and record.member or "",
+      local actor = record.member > 0 and record.member or ""
+      add(lines, record.time, run.names and run.names[actor] or actor,
         record.term, describe and describe(record.fields) or generic(record),
         record.number)
     end

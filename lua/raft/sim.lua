@@ -25,6 +25,7 @@ local user_line = require "raft.support.user_line"
 --- [invariant](docs/reference/simulator.md#invariants)
 ---@field text string what went wrong
 ---@field time integer the clock of the run at that moment, in microseconds
+---@field operation integer? the number of the guilty operation in the history
 ---@field stderr string? the end of what a failed program has written there
 ---@field is_endless boolean? whether the user's code did not return
 ---@field is_misuse boolean? true: no check failed, but a schedule names a wrong

@@ -53,6 +53,8 @@ local trace_fault = require "raft.trace.fault"
 ---@field down integer[]? the members that are down before the first record;
 --- nil: the records show it
 ---@field steps string[]? for report/film.lua, if the simulation has kept them
+---@field names table<integer, string>? of the application's processes, by id
+---@field focus table? the times 'from' and 'to' at which the page opens
 ---@field is_program boolean?
 ---@field service { leaders: LeaderChange[] }?
 ---@field window { from: integer, to: integer }? the time range covered, if only

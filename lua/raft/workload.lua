@@ -8,6 +8,7 @@
 --                                  raft.workload.queue {} }
 
 local All = require "raft.workload.combined"
+local Once = require "raft.workload.once"
 local Workload = require "raft.workload.clients"
 local kinds = require "raft.workload.kinds"
 local messages = require "raft.support.messages"
@@ -202,6 +203,16 @@ function workload.watch(given)
   return (services.new("watch", given))
 end
 
+--- Clients send operations with unique ids. Each acknowledged operation must
+--- have [exactly one effect](docs/exactly-once.md), and an operation with an
+--- unknown outcome at most one.
+---@param given OnceOptions
+---@return Workload
+function workload.exactly_once(given)
+  local o = options.check("workload.exactly_once", given, Once.SCHEMA)
+  return setmetatable({ options = o }, Once)
+end
+
 -- ---- histories -------------------------------------------------------------
 
 --- Splits the history of a combined workload (workload.all) into one history
@@ -232,7 +243,8 @@ end
 --- history, each operation name is prefixed with the name of its workload:
 --- "bank.transfer".
 ---@param given (BuiltInWorkload|ServiceWorkload)[] the workloads.
---- 'list_append', 'lock', 'jobs' and 'watch' cannot be among them.
+--- 'list_append', 'lock', 'jobs', 'watch' and 'exactly_once' cannot be among
+--- them.
 ---@return CombinedWorkload
 function workload.all(given)
   local parts, concurrency, independent = {}, 0, true
@@ -243,7 +255,7 @@ function workload.all(given)
   end
   for i = 1, count do
     local one = given[i]
-    if getmetatable(one) == services.Workload
+    if getmetatable(one) == services.Workload or getmetatable(one) == Once
        or getmetatable(one) == Workload and not one.kind.sub_machine then
       error(("workload.all: the workload %s cannot share a cluster")
         :format(one.name), 2)

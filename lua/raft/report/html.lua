@@ -113,6 +113,10 @@ local function data_json(run)
   local encode, kinds = encoder(), { count = 0 }
   local first, last = trace.span(run)
   local records = records_json(run, encode, kinds)
+  local names = {}
+  for id = 1, run.names and run.nodes or 0 do
+    names[id] = run.names[id] or false
+  end
   local text = "{" .. table.concat({
     '"title":' .. encode(run.title or "run"),
     '"nodes":' .. (run.nodes or 0),
@@ -124,6 +128,8 @@ local function data_json(run)
     '"faults":' .. json.encode(run.faults or {}),
     '"notes":' .. json.encode(run.notes or {}),
     '"violation":' .. encode(run.violation),
+    '"names":' .. json.encode(names),
+    '"focus":' .. encode(run.focus and { run.focus.from, run.focus.to }),
     '"down":' .. encode(run.down),
     '"service":' .. encode(run.service),
   }, ",\n") .. "}"
@@ -151,8 +157,8 @@ $anomalies
 <div id="playhead" hidden></div>
 <div id="tip" hidden></div>
 </div>
-$calls
 $output
+$calls
 $source
 <p id="about" class="away">Members are lanes, time goes to the right; messages
 are arrows between lanes. The table below shows the same events as text.</p>
@@ -181,7 +187,10 @@ $script</script>
 ---@return string
 function report_html.page(run)
   local violation, title = run.violation, run.title or "run"
-  local frames = film.of(run) or report_logs.film(run)
+  local frames -- the stage would show an application's processes as members
+  if not run.names then
+    frames = film.of(run) or report_logs.film(run)
+  end
   local values = {
     stage = frames and stage.ELEMENT or "",
     heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",

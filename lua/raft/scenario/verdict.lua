@@ -49,6 +49,16 @@ local function missing_message(judge, answer)
     .. (answer == nil and "" or " and no message")
 end
 
+-- Returns the number of the operation that a judge has named. The detail is the
+-- user's own table, so its field may also mean something else.
+local function named_operation(history, detail)
+  local named = type(detail) == "table" and detail.operation
+  if type(named) == "table" then
+    named = named.number
+  end
+  return history.operations[named] and named
+end
+
 local function by_judge(history, workload, result)
   local ok, message, detail = workload:judge(history)
   result.detail = detail
@@ -58,6 +68,7 @@ local function by_judge(history, workload, result)
   elseif not ok then
     result.violation = violation("workload", message == nil
       and missing_message(workload.judge, ok) or tostring(message), result.now)
+    result.violation.operation = named_operation(history, detail)
   end
 end
 

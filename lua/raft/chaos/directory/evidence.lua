@@ -3,6 +3,7 @@
 -- evidence.lua - collects what the reports of a run on real processes show: the
 -- records, operations and faults around its failure.
 
+local guilty = require "raft.scenario.result.guilty"
 local nemesis = require "raft.nemesis"
 local picture = require "raft.scenario.result.picture"
 local sim = require "raft.sim"
@@ -18,12 +19,16 @@ local LONGEST_US = 30 * 1000 * 1000
 
 --- Returns the start and end time of the failure, or nil if the run did not
 --- fail. If the history is not linearizable, these times span the operations
---- that prove it (the counterexample). Otherwise both are the time at which the
---- violation was found.
+--- that prove it (the counterexample). If a check has named an operation, they
+--- span that one. Otherwise both are the time at which the violation was found.
 ---@param result SimResult
 ---@return number? first
 ---@return number? last
 function evidence.moment_of(result)
+  local named = guilty.of(result)
+  if named then
+    return named.call_time, named.end_time or named.call_time
+  end
   local first, last
   local found = picture.counterexample(result)
   for _, operation in ipairs(found and found.operations or {}) do
@@ -37,6 +42,10 @@ function evidence.moment_of(result)
   return last and math.min(first or last, last), last
 end
 
+local function after_us(result)
+  return AFTER_US + (guilty.of(result) and guilty.FOLLOWED_US or 0)
+end
+
 -- Decides whether the report needs older trace records than those in memory,
 -- which go back to the time 'since'. If so, returns the time window around the
 -- failure ('from' and 'to'), for which the caller reads the log files.
@@ -46,7 +55,7 @@ local function window_of(result, since)
   local from = last and math.max(first or last, last - LONGEST_US)
     - evidence.BEFORE_US
   if from and from < since then
-    return { from = from, to = last + AFTER_US }
+    return { from = from, to = last + after_us(result) }
   end
 end
 
@@ -65,14 +74,14 @@ local DOWN = { ["sim.crash"] = true, ["sim.kill"] = true, ["sim.stop"] = true,
                ["sim.start"] = false }
 
 -- Lists the members that were down just before a time.
-local function down_before(handle, time)
+local function down_before(handle, nodes, time)
   local is_up, list = {}, {}
   for _, note in ipairs(handle:fault_records()) do
     if note.time < time and DOWN[note.kind] ~= nil then
       is_up[note.member] = not DOWN[note.kind]
     end
   end
-  for id = 1, handle.nodes do
+  for id = 1, nodes do
     list[#list + 1] = not is_up[id] and id or nil
   end
   return list
@@ -86,7 +95,7 @@ local function records_of(handle, result)
   local _, failed = evidence.moment_of(result)
   records = handle:with_output(records, { now = handle:now(),
     from = window and window.from or since,
-    to = failed and failed + AFTER_US or math.huge })
+    to = failed and failed + after_us(result) or math.huge })
   return records, window
 end
 
@@ -96,6 +105,7 @@ local function completed(run, result, cluster)
   if found then
     picture.mark(run, found)
   end
+  guilty.show(run, result)
   return run
 end
 
@@ -131,7 +141,11 @@ function evidence.collect(handle, result, cluster, given)
   run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
   run.service = handle:service_report()
-  run.down = down_before(handle, records[1] and records[1].time
+  run.names = rawget(handle, "names")
+  for id in pairs(run.names or {}) do
+    run.nodes = math.max(run.nodes, id)
+  end
+  run.down = down_before(handle, run.nodes, records[1] and records[1].time
     or window and window.from or 0)
   return completed(run, result, cluster)
 end

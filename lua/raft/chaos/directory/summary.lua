@@ -5,18 +5,29 @@
 
 local check_report = require "raft.check.report"
 local evidence = require "raft.chaos.directory.evidence"
+local guilty = require "raft.scenario.result.guilty"
 local picture = require "raft.scenario.result.picture"
 local trace_fault = require "raft.trace.fault"
 
 local summary = {}
 
+local OUTPUT_LINES = 20 -- the most in one list
+
 local function seconds(us)
   return ("%.3f s"):format(us / 1e6)
 end
 
-local function fault_line(fault)
+local function name_of(run, id)
+  return run.names and run.names[id]
+end
+
+local function fault_line(run, fault)
+  local targets = {}
+  for i, id in ipairs(fault.targets) do
+    targets[i] = name_of(run, id) or id
+  end
   local line = ("    %s %s, %s to %s"):format(fault.name,
-    table.concat(fault.targets, " "), seconds(fault.from), seconds(fault.to))
+    table.concat(targets, " "), seconds(fault.from), seconds(fault.to))
   if fault.text and fault.from == fault.to then
     return line .. ": " .. fault.text
   end
@@ -50,7 +61,7 @@ local function near_faults(run, first, moment)
   local lines = {}
   for _, fault in ipairs(all_faults(run)) do
     if fault.from <= moment and fault.to >= first - evidence.BEFORE_US then
-      lines[#lines + 1] = fault_line(fault)
+      lines[#lines + 1] = fault_line(run, fault)
     end
   end
   return lines[1] and lines or { "    none" }
@@ -68,7 +79,7 @@ local function faults_of_write(run, which, write)
   end
   for _, fault in ipairs(faults) do
     if fault.from <= next_time and fault.to >= write.call_time then
-      lines[#lines + 1] = fault_line(fault)
+      lines[#lines + 1] = fault_line(run, fault)
     end
   end
   lines[2] = lines[2] or "    none"
@@ -79,6 +90,13 @@ end
 -- failure. A record is important if it is a role change or has one of these log
 -- levels.
 local IMPORTANT = { error = true, warn = true }
+
+local function record_line(run, record)
+  local who = name_of(run, record.member)
+    or ("member %d, term %.0f"):format(record.member, record.term)
+  return ("    %s, at %s: %s"):format(who, seconds(record.time),
+    record.kind == "service.log" and record.fields.text or record.kind)
+end
 
 local function important_records(run, moment)
   local last, lines = {}, {}
@@ -91,12 +109,42 @@ local function important_records(run, moment)
   for id = 1, run.nodes do
     local record = last[id]
     if record then
-      lines[#lines + 1] = ("    member %d, term %.0f, at %s: %s"):format(id,
-        record.term, seconds(record.time),
-        record.kind == "service.log" and record.fields.text or record.kind)
+      lines[#lines + 1] = record_line(run, record)
     end
   end
   return lines
+end
+
+local function add_output(add, run, title, records)
+  if records[1] then
+    add(title)
+  end
+  for i = 1, math.min(#records, OUTPUT_LINES) do
+    add(record_line(run, records[i]))
+  end
+  if #records > OUTPUT_LINES then
+    add(("    and %d more lines"):format(#records - OUTPUT_LINES))
+  end
+end
+
+local function add_guilty(add, run, operation)
+  local focus, began = run.focus, operation.call_time
+  add(("Look first at %s: page.html#t=%.3fs&w=%.3fs"):format(seconds(began),
+    (focus.from + focus.to) / 2e6, (focus.to - focus.from) / 1e6))
+  add(("  the guilty operation begins then: %s of process %s"):format(
+    operation.f, operation.process))
+  add "  faults around that time:"
+  add(table.concat(near_faults(run, began, focus.to), "\n"))
+  add_output(add, run, ("  output that contains %s:"):format(
+    tostring(operation.input)), focus.mentions)
+  local printed = {}
+  for _, record in ipairs(run.records) do
+    if record.kind == "service.log" and record.time >= began
+       and record.time <= focus.to then
+      table.insert(printed, record)
+    end
+  end
+  add_output(add, run, "  all output from then on:", printed)
 end
 
 local FILES = [[
@@ -118,6 +166,8 @@ function summary.text(run, result, head)
   end
   if not run.violation then
     add("No failure was found.")
+  elseif run.focus then
+    add_guilty(add, run, guilty.of(result))
   else
     local first, moment = evidence.moment_of(result)
     add(("Look first at %s: page.html#t=%.3fs&w=1s"):format(seconds(moment),

@@ -8,7 +8,8 @@
 
 /* exported byId, D, FAMILIES, R, DELAY, A, hidden, passes, shows, lower,
    arrowsIn, recordsIn, MEMBERS, STATES, CLIENTS, MARKED, FAULTROWS, word,
-   requestOf, answerOf, outcomeOf, ms, describeArrow, describe */
+   requestOf, answerOf, outcomeOf, ms, describeArrow, describe, appOf, laneOf,
+   clientOf, targetsOf */
 
 const byId = id => document.getElementById(id);
 window.addEventListener("error", e => {
@@ -16,6 +17,12 @@ window.addEventListener("error", e => {
 const D = JSON.parse(byId("data").textContent);
 const FAMILIES = { pre_vote: "pre-vote", vote: "vote", append: "append",
   heartbeat: "heartbeat", ack: "ack", other: "other" };
+
+/* ---- names ---- */
+const appOf = id => D.names[id - 1];
+const laneOf = id => appOf(id) || "member " + id;
+const clientOf = id => D.focus && id === 0 ? "guilty" : "client " + id;
+const targetsOf = f => f.text || f.targets.map(id => appOf(id) || id).join(" ");
 
 /* ---- records ---- */
 const R = D.records.map((line, at) => {
@@ -123,6 +130,7 @@ const DOWN = new Set(["sim.crash", "sim.kill", "sim.stop",
 ** trace.lua. */
 const LEADERS = D.service ? D.service.leaders : [];
 function roleAt(member, t) {
+  if (appOf(member)) return "running";
   if (!D.service) return "follower";
   const led = LEADERS.filter(l => l.time <= t
     && (l.member === member || l.leads === undefined)).pop();
@@ -218,7 +226,7 @@ function requestOf(o) {
 function answerOf(o) {
   const nothing = o.is_read ? "nil" : "ok";
   if (o.outcome === "ok") return (o.result === undefined ? nothing
-    : word(o.result)) + (o.member ? " (member " + o.member + ")" : "");
+    : word(o.result)) + (o.member ? " (" + laneOf(o.member) + ")" : "");
   return (o.outcome === "unknown" ? "unknown: " : "failed: ")
     + (o.code || "no answer");
 }

@@ -4,7 +4,8 @@
 // the timelines of members and the operations of clients on the canvas. Only
 // what is visible is drawn.
 
-/* global D, byId, NOTEROWS, FAULTROWS, MEMBERS, CLIENTS, lower, STATES, hidden,
+/* global laneOf, clientOf, targetsOf,
+   D, byId, NOTEROWS, FAULTROWS, MEMBERS, CLIENTS, lower, STATES, hidden,
    recordsIn, requestOf, answerOf, MARKED, arrowsIn, drawDensity, drawArrow,
    labelArrows, drawNotes */
 /* exported GUTTER, AXIS, RIGHT, view, canvas, ctx, colours, haloed, W, H,
@@ -138,8 +139,7 @@ function drawFaults() {
     const end = f.to === undefined ? D.to : f.to;
     if (end < view.from || f.from > view.to) continue;
     const [x0, x1] = span(f), y = AXIS + 6 + (NOTEROWS + f.row) * 20;
-    const label = f.name + (f.text ? " " + f.text
-      : " " + f.targets.join(" "));
+    const label = f.name + " " + targetsOf(f);
     if (end > f.from) {
       ctx.fillStyle = colours.fault;
       for (const id of f.targets) {
@@ -222,7 +222,9 @@ function labelLane(id) {
   drawCommits(id, y);
   drawCuts(id, y);
   haloed = false;
-  text("member " + id, 14, y - 2, colours.ink, 13, "left", true);
+  ctx.font = "600 13px system-ui, " + FONT;
+  text(fitted(laneOf(id), GUTTER - 16), 14, y - 2, colours.ink, 13, "left",
+    true);
   /* The moment before a member starts says nothing about it. */
   const shown = states.parts.find((p, i) => i >= first && p.t0 <= view.to
     && (p.role !== "down" || i > 0 && X(p.t1) > GUTTER + 40))
@@ -298,7 +300,7 @@ function drawOperation(c, o) {
 }
 function drawClients() {
   for (const c of CLIENTS) {
-    text("client " + c.id, 14, c.y + 12, colours.ink, 12, "left", true);
+    text(clientOf(c.id), 14, c.y + 12, colours.ink, 12, "left", true);
     for (let i = lower(c.list.length, i => c.latest[i], view.from);
          i < c.list.length && c.list[i].from <= view.to; i++) {
       if (!c.list[i].marked) drawOperation(c, c.list[i]);

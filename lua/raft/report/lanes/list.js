@@ -6,7 +6,8 @@
 
 /* global ticks, drawn, describeArrow, requestOf, answerOf, describe, ms,
    outcomeOf, word, byId, picked:writable, refresh, playhead, show, view, lower,
-   R, shows, passes, recordsIn, D, listOutput, canvas */
+   R, shows, passes, recordsIn, D, listOutput, canvas, appOf, laneOf, clientOf,
+   targetsOf */
 /* exported ROWS, at, timeOf, headOf, pick, element, step, fillList */
 
 const ROWS = 200;
@@ -36,9 +37,9 @@ const timeOf = item => item.t !== undefined ? item.t
   : item.t0 !== undefined ? item.t0 : item.from;
 function headOf(item) {
   if (item.t0 !== undefined) return describeArrow(item);
-  if (item.client !== undefined) return "client " + item.client + ": "
+  if (item.client !== undefined) return clientOf(item.client) + ": "
     + requestOf(item) + " \u2192 " + answerOf(item);
-  return "member " + item.member + ": " + describe(item);
+  return laneOf(item.member) + ": " + describe(item);
 }
 function pairsOf(item) {
   const list = [["time", ms(timeOf(item)) + " ms"]];
@@ -50,12 +51,12 @@ function pairsOf(item) {
   } else if (item.client !== undefined) {
     list.push(["client", item.client], ["request", requestOf(item)],
       ["answer", answerOf(item)], ["outcome", item.outcome],
-      ["answered by", item.member && "member " + item.member]);
+      ["answered by", item.member && laneOf(item.member)]);
     if (item.to !== undefined) {
       list.push(["after", ms(item.to - item.from) + " ms"]);
     }
   } else {
-    list.push(["member", item.member], ["term", item.term],
+    list.push(["member", appOf(item.member) || item.member], ["term", item.term],
       ["kind", item.kind], ["level", item.level]);
     for (const k of Object.keys(item.fields)) {
       list.push([k, word(item.fields[k])]);
@@ -107,19 +108,18 @@ function step(by) {
 /* ---- the table ---- */
 function itemsInView() {
   const items = recordsIn(view).map(r => [r.t,
-    r.member > 0 ? r.member : "", r.term || "", describe(r),
+    appOf(r.member) || r.member || "", r.term || "", describe(r),
     r.arrow && r.arrow.record === r.at ? r.arrow : r]);
   for (const o of D.operations) {
     if (o.from >= view.from && o.from <= view.to) {
-      items.push([o.from, "client " + o.client, "",
+      items.push([o.from, clientOf(o.client), "",
         requestOf(o) + " \u2192 " + answerOf(o)
           + (o.marked ? " (part of the counterexample)" : ""), o]);
     }
   }
   for (const f of D.faults) {
     if (f.from >= view.from && f.from <= view.to) {
-      items.push([f.from, "fault", "", f.name + " "
-        + (f.text || f.targets.join(" ")), null]);
+      items.push([f.from, "fault", "", f.name + " " + targetsOf(f), null]);
     }
   }
   D.notes.forEach((n, i) => {

@@ -3,7 +3,7 @@
 // output.js - fills the section of report/output.lua with the log lines of the
 // visible time.
 
-/* global R, byId, view, hidden, ROWS, element, ms, picked, pick */
+/* global R, byId, view, hidden, ROWS, element, ms, picked, pick, laneOf */
 /* exported listOutput */
 
 const OUTPUT = R.filter(r => r.kind === "service.log");
@@ -17,7 +17,7 @@ function listOutput() {
   byId("outputrows").replaceChildren(...lines.slice(0, ROWS).map(r => {
     const tr = document.createElement("tr");
     tr.append(element("td", ms(r.t) + " ms"),
-      element("td", r.member ? "member " + r.member : ""),
+      element("td", r.member ? laneOf(r.member) : ""),
       element("td", r.fields.text));
     tr.tabIndex = 0;
     if (r === picked) tr.className = "picked";

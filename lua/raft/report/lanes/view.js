@@ -10,7 +10,7 @@
 /* global byId, D, view, fillList, draw, markCharts, X, W, R, fitCanvas,
    colours, MEMBERS, STATES, MARKED, hidden, THICK, LINES, element, readColours,
    A, FAMILIES, DELAY, step, pick, canvas, GUTTER, RIGHT, T, at,
-   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut */
+   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, appOf */
 /* exported setView, refresh, show, playhead, movePlayhead, button,
    linkedTime */
 
@@ -185,10 +185,12 @@ function makeTools() {
   lost.id = "lost";
   lost.style.textDecoration = "none";
   group("", [lost]);
-  group("members", MEMBERS.map(id => chip("member", id, String(id))));
+  group("members", MEMBERS.map(id =>
+    chip("member", id, appOf(id) || String(id))));
 }
 /* Shows all operations of the counterexample. */
 function markedView() {
+  if (D.focus) { setView(...D.focus); return; }
   const from = Math.min(...MARKED.map(o => o.from));
   const to = Math.max(...MARKED.map(o => o.to === undefined ? o.from : o.to));
   const pad = Math.max((to - from) * .2, 20 * DELAY);
@@ -322,7 +324,8 @@ function firstView() {
 }
 function begin() {
   const lost = D.messages.filter(m => m[8] !== null).length;
-  byId("sum").textContent = D.nodes + " members, " + ms(D.to - D.from)
+  byId("sum").textContent = D.nodes
+    + (D.names.length ? " processes, " : " members, ") + ms(D.to - D.from)
     + " ms, " + R.length + " events, " + D.messages.length + " messages ("
     + lost + " not delivered), " + D.operations.length + " operations, "
     + D.faults.length + " faults";

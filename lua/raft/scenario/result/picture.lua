@@ -2,6 +2,7 @@
 --
 -- picture.lua - collects what the page and the trace of a scenario's run show.
 
+local guilty = require "raft.scenario.result.guilty"
 local nemesis = require "raft.nemesis"
 local sim = require "raft.sim"
 local trace = require "raft.trace"
@@ -81,6 +82,7 @@ function picture.again(title, repeat_run)
   if counterexample then
     picture.mark(run, counterexample)
   end
+  guilty.show(run, result)
   return run, result
 end
 

@@ -1,0 +1,140 @@
+-- SPDX-License-Identifier: MIT
+--
+-- once.lua - the clients of workload.exactly_once.
+--
+-- A worker may repeat an effect long after the acknowledgement. So a run passes
+-- only when the application has no unfinished jobs, and its effects have
+-- stopped changing. All state is in the history, since seeds share a workload.
+
+local check_once = require "raft.check.once"
+local messages = require "raft.support.messages"
+local refusal = require "raft.support.refusal"
+local user_line = require "raft.support.user_line"
+
+---@class OnceOptions
+---@field call fun(client: Client, id: integer, cluster: Cluster): any, any, any
+--- sends one operation, and returns as client:try does
+---@field effects fun(client: Client, cluster: Cluster): table?, any returns a
+--- list with an id for each effect, and the number of unfinished jobs
+---@field pause string? average pause between two operations; default: "200ms"
+---@field timeout string? timeout of each call; default: "3s"
+---@field quiet string? for how long the effects must stay the same, with no
+--- unfinished job; default: "2s"
+---@field converge string? how long the application may take to finish its jobs;
+--- default: "30s"
+
+---@class OnceWorkload: Workload
+---@field options table
+local Once = { name = "exactly_once" }
+Once.__index = Once
+
+Once.SCHEMA = {
+  call = { "function", required = true },
+  converge = { "duration", min = 1, default = "30s" },
+  effects = { "function", required = true },
+  pause = { "duration", min = 1, default = "200ms" },
+  quiet = { "duration", min = 1, default = "2s" },
+  timeout = { "duration", min = 1, default = "3s" },
+}
+
+-- Ids stand out among the small numbers of a log, and row numbers do not pass
+-- for ids.
+local FIRST_ID = 1001
+local GENERATION = 100 -- see workload/clients.lua
+
+local function text_of(us)
+  return ("%.0fus"):format(us)
+end
+
+local function reject(self, name, expected, got)
+  error(user_line.function_place(self.options[name]) .. name .. ": "
+    .. select(2, messages.expected(expected, got)), 0)
+end
+
+---@param cluster Cluster
+---@param process integer
+function Once:client(cluster, process)
+  local o, history = self.options, cluster:history()
+  local client = cluster:client { timeout = text_of(o.timeout) }
+  while cluster:is_running() do
+    local id = FIRST_ID + history:count()
+    local number = history:invoke(process, "call", nil, id, cluster:now())
+    local ok, _, code = o.call(client, id, cluster)
+    code = type(code) == "string" and code or nil
+    if ok == true then
+      history:ok(number, nil, cluster:now())
+    elseif ok then -- such as the status 503
+      reject(self, "call", "true, false or nil as the first result", ok)
+    elseif code == "failed" or refusal.is_certain(code) then
+      history:fail(number, cluster:now(), code)
+    else
+      history:info(number, cluster:now(), code)
+      process = process + GENERATION
+    end
+    cluster:sleep { "1us", text_of(2 * o.pause) }
+  end
+end
+
+---@return EffectsRead
+local function read_effects(self, client, cluster)
+  local list, pending = self.options.effects(client, cluster)
+  local read = { ids = {} }
+  if not list then
+    read.unsettled = "they cannot be read: " .. tostring(pending or "no answer")
+    return read
+  elseif type(list) ~= "table" then
+    reject(self, "effects", "a list of ids", list)
+  elseif type(pending) ~= "number" then
+    reject(self, "effects",
+      "the number of unfinished jobs as the second result", pending)
+  end
+  for _ in pairs(list) do -- a table with other keys leads to a nil
+    local id = list[#read.ids + 1]
+    if type(id) ~= "number" and type(id) ~= "string" then
+      reject(self, "effects", "a list of ids, each a number or a string", id)
+    end
+    table.insert(read.ids, check_once.id_text(id))
+  end
+  table.sort(read.ids)
+  if pending ~= 0 then
+    read.unsettled = ("the number of unfinished jobs is %.0f"):format(pending)
+  end
+  return read
+end
+
+-- Reads until the effects are final, one is too many, or the time is over.
+local function await_effects(self, cluster)
+  local o = self.options
+  local client = cluster:client { timeout = text_of(o.timeout) }
+  local ends, previous, since = cluster:now() + o.converge, nil, 0
+  while true do
+    local began = cluster:now()
+    local read = read_effects(self, client, cluster)
+    local state = not read.unsettled and table.concat(read.ids, " ")
+    if not state or state ~= previous then
+      previous, since = state, cluster:now()
+    elseif began - since >= o.quiet then
+      return read
+    end
+    read.unsettled = ("the effects are not final after %g s (option converge):"
+      .. " %s"):format(o.converge / 1e6, read.unsettled or "they still change")
+    if since > ends or check_once.first_wrong(cluster:history(), read) then
+      return read
+    end
+    cluster:sleep "200ms"
+  end
+end
+
+---@param cluster Cluster
+function Once:finish(cluster)
+  local read, history = await_effects(self, cluster), cluster:history()
+  local now = cluster:now()
+  history:ok(history:invoke("final", "read", nil, nil, now), read, now)
+end
+
+---@param history History
+function Once.judge(_, history)
+  return check_once.judge(history)
+end
+
+return Once
