@@ -7,6 +7,8 @@
 -- If a scenario needs something that real processes cannot do, the run ends
 -- with the result "not applicable" instead of skipping that step.
 
+local app_cluster = require "raft.chaos.apps.cluster"
+local app_plan = require "raft.chaos.apps.plan"
 local chaos_hosts = require "raft.chaos.hosts"
 local chaos_cluster = require "raft.chaos.cluster"
 local core = require "raft.core"
@@ -165,25 +167,25 @@ local function draw_host()
   return ("127.%d.%d.%d"):format(a % 250 + 2, b, c % 250 + 2)
 end
 
-local function addresses_of(count, port, hosts)
-  local host, list = port and "127.0.0.1" or draw_host(), {}
+local function addresses_of(count, at, hosts)
+  local list = {}
   for id = 1, count do
-    list[id] = ("%s:%d"):format(hosts and hosts:address(id) or host,
-      (port or FIRST_PORT) + id)
+    list[id] = ("%s:%d"):format(hosts and hosts:address(id) or at.host,
+      at.port + id)
   end
   return list
 end
 
 -- ---- running --------------------------------------------------------------
 
-local function new_service(asked, given, warn)
+local function new_service(asked, given, own, warn)
   local spares = given.flat.spares or 0
   local nodes = given.flat.members + spares
-  local host = addresses_of(nodes, asked.port)[1]:match("^(.*):")
   return service_cluster.new {
     driver = driver.load(given.read.driver, given.folder), dir = asked.dir,
-    nodes = nodes, spares = spares, seed = given.flat.seed, host = host,
-    port = asked.port or FIRST_PORT, keep_traces = asked.keep_traces,
+    nodes = nodes, spares = spares, seed = given.flat.seed, host = own.at.host,
+    port = own.at.port, keep_traces = asked.keep_traces,
+    last_id = own.apps and own.apps.last_id,
     namespaces = asked.namespaces, owns_process = asked.owns_process,
     warn = warn, workload = given.read.workload and given.read.workload.name,
   }
@@ -224,11 +226,24 @@ end
 -- a nemesis, own.plan becomes the schedule of its faults.
 local function equip(handle, asked, given, own)
   local flat, read = given.flat, given.read
+  if own.apps then
+    app_cluster.attach(handle, own.apps, own.at)
+  end
   handle:report_progress(asked.progress)
   if read.nemesis then
     own.plan = { faults = handle:keep_journal(), duration_us = read.duration,
       members = flat.members, concurrency = read.concurrency, seed = flat.seed,
       bug = asked.bug, awaits_strikes = read.strikes ~= nil }
+  end
+end
+
+-- Decides where the processes run: own.at, and own.apps for an application.
+local function lay_out(asked, given, own)
+  own.at = { dir = asked.dir, port = asked.port or FIRST_PORT,
+    host = asked.port and "127.0.0.1" or draw_host() }
+  own.apps = given.read.apps and app_plan.new(given, asked)
+  if own.apps and own.apps.wants_namespaces then
+    asked.namespaces = true
   end
 end
 
@@ -241,6 +256,7 @@ local function maker(asked, own)
     if given.read.program then
       return new_program(asked, given)
     end
+    lay_out(asked, given, own)
     local flat, machine = given.flat, given.machine
     local nodes = flat.members + (flat.spares or 0)
     if given.read.driver and asked.tls then
@@ -249,7 +265,7 @@ local function maker(asked, own)
       not_applicable("raft.plain cannot talk to other services")
     elseif given.read.driver then
       local warn = not own.is_repeated and asked.warn or function(_) end
-      local service = new_service(asked, given, warn)
+      local service = new_service(asked, given, own, warn)
       own.service, own.has_workload = service, given.read.workload ~= nil
       own.read = given.read
       service:open(given.read.nemesis, own.missed)
@@ -261,11 +277,12 @@ local function maker(asked, own)
     end
     check_options(flat)
     if asked.namespaces then
-      own.hosts = chaos_hosts.new { nodes = nodes, dir = asked.dir }
+      own.hosts = chaos_hosts.new { dir = asked.dir, seed = flat.seed,
+        nodes = own.apps and own.apps.last_id or nodes }
     end
     local handle = chaos_cluster.new {
       dir = asked.dir, nodes = nodes, seed = flat.seed,
-      addresses = addresses_of(nodes, asked.port, own.hosts),
+      addresses = addresses_of(nodes, own.at, own.hosts),
       hosts = own.hosts, tls = asked.tls, is_plain = asked.plain,
       member = member_of(flat, machine, asked), modules = asked.modules,
       keeps_copies = (flat.set_back or 0) > 0,

@@ -156,7 +156,11 @@ local function run_once(self, given)
   local asked = options.check("scenario:run", copy, RUN, 2)
   asked.nodes = asked.members
   local read = run.lasting(resolved, asked.duration)
-  if read.driver and not new_runtime then
+  if read.apps and not new_runtime then
+    return { ok = false, now = START_US, events = 0, seed = asked.seed or 1,
+      not_applicable = "the simulator cannot run the processes of an"
+        .. " application: use luaraft chaos for a scenario with apps" }
+  elseif read.driver and not new_runtime then
     return { ok = false, now = START_US, events = 0, seed = asked.seed or 1,
       not_applicable = "the simulator runs only members of luaraft: use"
         .. " luaraft chaos for a scenario with a driver" }

@@ -57,6 +57,8 @@ local random = require "raft.support.random"
 ---@field invoke fun(self, client: integer, ...): integer?, string?, string?
 ---@field cancel fun(self, client: integer, call: integer) makes it end soon
 ---@field take fun(self, client: integer): table? its oldest finished call
+---@field request fun(self, request: table, on_end: function) starts an
+--- AppRequest; on_end receives the results of cluster:http
 ---@field operations fun(self): table[]
 ---@field servers fun(self): integer[] the members that can each be asked for
 --- final reads. None for luaraft's, whose results 'settle' compares
@@ -156,6 +158,7 @@ local DEFAULTS = {
   startup_timeout = "0s",
   servers = constant {},
   pin = nothing,
+  request = nothing,
   isolation = constant("strict-serializable"),
   count_blind_waits = constant(nil),
   undo_set_back = constant(false),

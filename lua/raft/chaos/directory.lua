@@ -139,8 +139,8 @@ function directory.write(given)
   if ok and given.run.service then -- see service/output.lua
     ok, text = shell.finish("mv -- %s/members/all.log %s/", dir, dir)
   elseif ok then
-    ok, text = shell.finish("cd -- %s/members; cat [0-9]*.log 2> /dev/null"
-      .. " | grep -E '^[0-9]{14}' | sort -n -s > ../all.log", dir)
+    ok, text = shell.finish("cd -- %s/members; cat [0-9]*.log all.log"
+      .. " 2> /dev/null | grep -E '^[0-9]{14}' | sort -n -s > ../all.log", dir)
   end
   if not ok then
     return nil, ("cannot write to %s: %s"):format(dir, reason_of(text))

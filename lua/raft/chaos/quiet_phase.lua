@@ -34,15 +34,15 @@ end
 
 -- Returns why a member has not converged yet, or nil if it has. 'first' is the
 -- status of a member that was checked earlier, with which this one must agree.
--- Ticks may never end, so while the machine wants one it is enough to have
--- applied index 'goal', which was the leader's last at an earlier look.
+-- Ticks and the commands of an application may never end. Then it is enough to
+-- have applied index 'goal', which was the leader's last at an earlier look.
 local function disagreement_of(member, status, first, goal)
   if not status then
     return ("member %d does not answer: it is %s%s"):format(member.id,
       member.state, member.detail and ", " .. member.detail or "")
   elseif status.leader == 0 then
     return ("member %d has no leader"):format(member.id)
-  elseif status.next_tick_us and status.applied >= goal and (not first
+  elseif status.applied >= goal and (not first
          or first.leader == status.leader and first.term == status.term) then
     return nil
   elseif status.applied ~= status.last or status.commit ~= status.last then
@@ -57,9 +57,10 @@ local function disagreement_of(member, status, first, goal)
 end
 
 -- Returns the last index that the leader had when a member with this status
--- first wanted a tick. 'goals' keeps these indexes by term.
+-- first expected more entries. 'goals' keeps these indexes by term.
 local function goal_of(self, status, goals)
-  local leader = status and status.next_tick_us and self.members[status.leader]
+  local leader = status and (status.next_tick_us or self.names)
+    and self.members[status.leader]
   if leader and not goals[status.term] then
     goals[status.term] = (leader:status() or {}).last
   end

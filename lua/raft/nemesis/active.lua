@@ -10,6 +10,7 @@
 
 local user_line = require "raft.support.user_line"
 local messages = require "raft.support.messages"
+local nemesis_targets = require "raft.nemesis.targets"
 
 ---@class ActiveFaults the fault registry of one cluster
 ---@field began integer when fault injection began, in microseconds
@@ -26,7 +27,7 @@ local messages = require "raft.support.messages"
 ---@field acted_at integer when a ready-made fault last acted on the cluster,
 --- even if that changed nothing and so has no time span
 ---@field has_unnamed boolean? a schedule has had a fault without a time span
----@field is_misused boolean? a schedule has named a member that does not exist
+---@field is_misused boolean? a fault has named a process that does not exist
 ---@field healed integer? when the end of the workload ended all faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults
@@ -91,9 +92,23 @@ end
 
 -- ---- targets ---------------------------------------------------------------
 
+--- Raises an error if a fault has an unknown name. That is a mistake in the
+--- scenario, and says nothing about the cluster.
+---@param cluster Cluster
+---@param o table the options of the fault
+function ActiveFaults:check_names(cluster, o)
+  self.is_misused = true -- remains if cluster:ids raises
+  for _, option in ipairs { "target", "from", "to" } do
+    if nemesis_targets.is_named(o[option]) then
+      cluster:ids(o[option])
+    end
+  end
+  self.is_misused = nil
+end
+
 --- Chooses a member for a fault.
 ---@param cluster Cluster
----@param target integer|string "leader", "follower", "random", a member's id,
+---@param target Targets "leader", "follower", "random", ids or names,
 ---  or "any": the leader half of the time, and otherwise a random member
 ---@param what string the part that will be broken: "process", "disk", "clock"
 ---@return integer? id nil if no member matches 'target', or if every match
@@ -107,7 +122,7 @@ function ActiveFaults:pick(cluster, target, what)
   local leader = cluster.handle:knows_leader() and cluster.handle:leader()
   local count = #cluster:members()
   if type(target) == "number" then
-    if target > count then
+    if target > count and not cluster.names[target] then
       refuse("nemesis: option target", ("a member, 1 to %d"):format(count),
         target)
     end
@@ -117,8 +132,11 @@ function ActiveFaults:pick(cluster, target, what)
       return leader and is_free(leader) and leader or nil
     end
   end
-  local free = {}
-  for _, id in ipairs(cluster:members()) do
+  local candidates, free = cluster:members(), {}
+  if nemesis_targets.is_named(target) then
+    candidates = cluster:ids(target)
+  end
+  for _, id in ipairs(candidates) do
     if is_free(id) and not (target == "follower" and id == leader) then
       free[#free + 1] = id
     end
@@ -135,7 +153,13 @@ function ActiveFaults.matches(_, cluster, target, id)
   if target == "leader" then
     return id == cluster.handle:leader()
   elseif target == "follower" then
-    return id ~= cluster.handle:leader()
+    return id <= cluster.nodes and id ~= cluster.handle:leader()
+  elseif nemesis_targets.is_named(target) then
+    for _, named in ipairs(cluster:ids(target)) do
+      if named == id then
+        return true
+      end
+    end
   end
   return target == "any" or target == "random" or target == id
 end

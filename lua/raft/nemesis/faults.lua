@@ -12,37 +12,39 @@
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
 local kinds = require "raft.nemesis.kinds"
-local messages = require "raft.support.messages"
 local needs = require "raft.nemesis.needs"
 local options = require "raft.support.options"
+local targets = require "raft.nemesis.targets"
 local trigger = require "raft.nemesis.trigger"
 
 ---@class raft.nemesis
 local nemesis = {}
 
 ---@class FaultOptions
----@field target string|integer|nil "leader", "follower", "random" or a member's
---- id. "any" picks the leader half of the time; default: "any"
+---@field target Targets? "leader", "follower", "random", a member's id, or
+--- [names](docs/applications.md#targets).
+--- "any" picks the leader half of the time; default: "any"
 ---@field every string|string[]|nil the time between the starts of two faults;
 --- default: "1s"
 ---@field lasts string|string[]|nil how long the fault lasts; default: "500ms"
 ---@field on string? a Lua pattern. The fault waits until a target [prints such a
 --- line](docs/nemeses.md#faults-at-a-log-line), and strikes that process
 
-local TARGETS = { "any", "leader", "follower", "random" }
+-- The faults that can hit an application.
+local TAKES_NAMES = { kill = true, pause = true, partition = true,
+                      reset = true, slow_link = true }
 
-local function check_target(where, target, level)
-  local is_id = type(target) == "number" and target >= 1 and target % 1 == 0
-  for _, word in ipairs(TARGETS) do
-    if is_id or word == target then
-      return
-    end
+local function check_targets(where, kind, o, level)
+  local name, message = "target", targets.check(o.target, TAKES_NAMES[kind])
+  if o.from ~= nil and not message then
+    name, message = "from", targets.check_names(o.from)
   end
-  local near = type(target) == "string" and messages.nearest(target, TARGETS)
-  local _, message = messages.expected("a member's id or one of "
-    .. table.concat(TARGETS, ", "), target)
-  error(("%s: option target: %s%s"):format(where, message,
-    near and (', did you mean "%s"?'):format(near) or ""), level + 2)
+  if o.to ~= nil and not message then
+    name, message = "to", targets.check_names(o.to)
+  end
+  if message then
+    error(("%s: option %s: %s"):format(where, name, message), level + 2)
+  end
 end
 
 -- Injects a fault and ends it. Describes it in 'record', for a schedule.
@@ -128,13 +130,14 @@ end
 local function single(kind, given, level)
   local where = "nemesis." .. kind.name
   local o = options.check(where, given, kind.schema, level + 1)
-  check_target(where, o.target, level + 1)
+  check_targets(where, kind.name, o, level + 1)
   o.lasts = cycle.read_time(where, "option lasts", o.lasts, level + 1)
   o.every = cycle.read_time(where, "option every", o.every, level + 1)
   return cycle.new {
     pause = o.on and { 0, 0 } or o.every, -- the first line may come at once
     has_trigger = o.on ~= nil,
     act = function (cluster, ends)
+      active_faults.of(cluster):check_names(cluster, o)
       if needs.lack_now(kind.name, o, cluster) then
         return
       elseif o.on then
@@ -175,6 +178,8 @@ end
 ---@field kind string? [the shape](docs/nemeses.md#faults): "halves",
 --- "majority", "isolate", "one_way", "bridge", "ring", "deaf" or "random";
 --- default: "halves"
+---@field from Targets? cuts only [the links](docs/applications.md#targets)
+--- between the target and these processes
 
 --- Splits the network.
 ---@param given PartitionOptions?
@@ -187,6 +192,7 @@ end
 ---@field kind string? "member" resets the connection between the target and
 --- another member. "clients" resets all client connections of the target;
 --- default: "member"
+---@field to Targets? resets the connections to all these processes
 
 --- Closes a connection. It is opened again at once.
 ---@param given ResetOptions?
@@ -219,6 +225,7 @@ end
 
 ---@class SlowLinkOptions: FaultOptions
 ---@field by string? how much longer each message takes; default: "100ms"
+---@field to Targets? delays the messages to all these processes
 
 --- Delays all messages from the target to one other member.
 ---@param given SlowLinkOptions?

@@ -14,6 +14,7 @@ local members = require "raft.nemesis.members"
 local partition = require "raft.nemesis.partition"
 local processes = require "raft.nemesis.processes"
 local cycle = require "raft.nemesis.cycle"
+local targets = require "raft.nemesis.targets"
 
 local kinds = {}
 
@@ -61,6 +62,7 @@ end
 
 add("partition", {
   kind = { "one_of", words = partition.KINDS, default = "halves" },
+  from = { "any" },
 }, function (cluster, active, o)
   local member = active:pick(cluster, o.target, "nothing")
   if not member then
@@ -72,12 +74,19 @@ add("partition", {
       table.insert(present, id)
     end
   end
-  local cuts = partition.cuts(o.kind, present, draw_from(cluster), member)
+  local kind = o.kind
+  local cuts
+  if o.from or member > #cluster:members() then
+    cuts, kind = partition.between(kind, member,
+      targets.peers(cluster, member, o.from))
+  else
+    cuts = partition.cuts(kind, present, draw_from(cluster), member)
+  end
   for _, pair in ipairs(cuts) do
     cluster:cut(pair[1], pair[2])
   end
   return {
-    targets = { member }, name = "partition " .. o.kind, is_void = not cuts[1],
+    targets = { member }, name = "partition " .. kind, is_void = not cuts[1],
     finish = function ()
       for _, pair in ipairs(cuts) do
         cluster:mend(pair[1], pair[2])
@@ -88,20 +97,22 @@ end)
 
 add("reset", {
   kind = { "one_of", words = { "member", "clients" }, default = "member" },
+  to = { "any" },
 }, function (cluster, active, o)
   local from = active:pick(cluster, o.target, "nothing")
-  local others = from and cluster:others(from) or {}
-  if from and o.kind == "clients" then
+  if not from then
+    return nil
+  elseif o.kind == "clients" then
     cluster:reset("clients", from)
     return { targets = { from }, is_momentary = true,
              name = "reset clients" }
   end
-  if not others[1] then
+  local to, concerned = targets.far_end(cluster, from, o.to)
+  if not to then
     return nil
   end
-  local to = others[cluster:random(#others)]
   cluster:reset(from, to)
-  return { targets = { from, to }, is_momentary = true }
+  return { targets = concerned, is_momentary = true }
 end)
 
 -- For each kind of network fault, names the option of cluster:network that
@@ -139,17 +150,19 @@ add("network", {
 end)
 
 add("slow_link", {
-  by = { "duration", default = "100ms", min = 1 },
+  by = { "duration", default = "100ms", min = 1 }, to = { "any" },
 }, function (cluster, active, o)
   local from = active:pick(cluster, o.target, "link")
-  local others = from and cluster:others(from) or {}
-  if not others[1] then
+  if not from then
     return nil
   end
-  local to = others[cluster:random(#others)]
+  local to, concerned = targets.far_end(cluster, from, o.to)
+  if not to then
+    return nil
+  end
   cluster:slow_link(from, to, text_of(o.by))
   return {
-    targets = { from, to }, held = { from }, what = "link",
+    targets = concerned, held = { from }, what = "link",
     finish = function ()
       cluster:slow_link(from, to, false)
     end,

@@ -7,6 +7,7 @@
 -- temporarily finds no target is simply skipped (nemesis/kinds.lua).
 
 local faults = require "raft.backend.faults"
+local targets = require "raft.nemesis.targets"
 
 local nemesis_needs = {}
 
@@ -14,7 +15,9 @@ local nemesis_needs = {}
 local function size_need(fault, o, cluster)
   local all, spares = #cluster:members(), #cluster:spares()
   local least, got, what = fault.members, all, "members"
-  if fault.voters then
+  if o.from or o.to or targets.is_named(o.target) then
+    return nil -- an application's links need only one member
+  elseif fault.voters then
     least, got = fault.voters, all - spares
   elseif fault.spares then
     least, got = fault.spares, spares

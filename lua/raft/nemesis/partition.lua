@@ -127,4 +127,27 @@ function partition.cuts(kind, members, draw, member)
   return kinds[kind](members, draw, member)
 end
 
+--- Returns the blocked links between one process and its peers. Only "deaf" and
+--- "one_way" leave a direction open.
+---@param kind string one of partition.KINDS
+---@param id integer
+---@param peers integer[]
+---@return integer[][] cuts
+---@return string kind what has been made of it
+function partition.between(kind, id, peers)
+  if kind ~= "deaf" and kind ~= "one_way" then
+    kind = "isolate"
+  end
+  local cuts = {}
+  for _, peer in ipairs(peers) do
+    if kind ~= "deaf" then
+      table.insert(cuts, { id, peer })
+    end
+    if kind ~= "one_way" then
+      table.insert(cuts, { peer, id })
+    end
+  end
+  return cuts, kind
+end
+
 return partition

@@ -159,7 +159,8 @@ local function check_members(cluster, verb, value, takes_sides)
   for _, id in ipairs(list) do
     local is_member = type(id) == "number" and id % 1 == 0 and id >= 1
       and id <= cluster.nodes
-    if id and not is_member and not (takes_sides and id == "clients") then
+    if id and not is_member and not (takes_sides and id == "clients")
+       and not pcall(cluster.ids, cluster, id) then
       active_faults.of(cluster).is_misused = true
       user_line.raise(("nemesis.schedule: %s: %s"):format(verb, select(2,
         messages.expected(("a member, 1 to %d"):format(cluster.nodes), id))))
@@ -195,7 +196,9 @@ local function victims(cluster, steps, first, ids)
     end
     local id = renamed(step.call[2], ids)
     check_members(cluster, step.call[1], id, false)
-    list[#list + 1] = id or nil
+    for _, victim in ipairs(id and cluster:ids(id) or {}) do
+      list[#list + 1] = victim
+    end
   end
   return list
 end

@@ -8,6 +8,7 @@
 local faults = require "raft.backend.faults"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
+local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
 local user_line = require "raft.support.user_line"
 
@@ -19,6 +20,7 @@ arguments.CLIENTS = 0 -- as an endpoint of a link, 0 means all clients
 -- members have no maximum. Methods that take a text have none either, because
 -- an argument such as text:gsub(…) expands to two values.
 arguments.MOST = { await = 3, await_leader = 1, client = 2, history = 0,
+  http = 5, ids = 1,
   is_running = 0, leader = 0, members = 0, now = 0, random = 1, settle = 0,
   sleep = 1, spares = 0, state = 1, status = 1, wait_until = 2 }
 
@@ -41,7 +43,68 @@ function arguments.check_id(cluster, where, id)
   return id
 end
 
---- Checks one end of a link: a member, "clients", or a list of these.
+-- Returns the processes that an id or a name stands for, if any.
+local function find(cluster, target)
+  local ids = {}
+  for id = 1, cluster.nodes do
+    if target == id or target == "store" then
+      table.insert(ids, id)
+    end
+  end
+  for id, name in ordered.pairs(cluster.names) do
+    if target == id or target == name or target == name:match "^[^-]*" then
+      table.insert(ids, id)
+    end
+  end
+  return ids
+end
+
+local function add_processes(ids, cluster, where, target)
+  local found = find(cluster, target)
+  if not found[1] then
+    local known = { ("a member, 1 to %d"):format(cluster.nodes) }
+    for _, name in ordered.pairs(cluster.names) do
+      table.insert(known, name)
+    end
+    user_line.raise(where .. ": " .. select(2,
+      messages.expected(table.concat(known, ", or "), target)))
+  end
+  for _, id in ipairs(found) do
+    table.insert(ids, id)
+  end
+end
+
+--- Checks an id, a name such as "worker", or a list of these.
+---@param cluster Cluster
+---@param where string
+---@param targets any
+---@return integer[] ids
+function arguments.check_processes(cluster, where, targets)
+  local ids = {}
+  if type(targets) ~= "table" or targets[1] == nil then
+    add_processes(ids, cluster, where, targets)
+    return ids
+  end
+  for i = 1, messages.length(targets) do
+    add_processes(ids, cluster, where, targets[i])
+  end
+  return ids
+end
+
+--- Checks the id of a member, or the id or name of one application process.
+---@param cluster Cluster
+---@param where string
+---@param target any
+---@return integer
+function arguments.check_process(cluster, where, target)
+  local ids = arguments.check_processes(cluster, where, target)
+  if ids[2] then
+    user_line.raise(("%s: expected one process, got %d"):format(where, #ids))
+  end
+  return ids[1]
+end
+
+--- Checks one end of a link: an id, a name, "clients", or a list of these.
 ---@param cluster Cluster
 ---@param where string
 ---@param side any
@@ -55,8 +118,11 @@ function arguments.check_side(cluster, where, side)
       "a member or a list of members", side)))
   end
   for i = 1, length do
-    ids[i] = list[i] == "clients" and arguments.CLIENTS
-      or arguments.check_id(cluster, where, list[i])
+    if list[i] == "clients" then
+      table.insert(ids, arguments.CLIENTS)
+    else
+      add_processes(ids, cluster, where, list[i])
+    end
   end
   return ids
 end

@@ -10,6 +10,7 @@
 --
 -- An invalid argument raises a one-line error that points to the user's code.
 
+local apps = require "raft.scenario.apps"
 local arguments = require "raft.scenario.arguments"
 local cycle = require "raft.nemesis.cycle"
 local devices = require "raft.scenario.devices"
@@ -27,6 +28,7 @@ local user_line = require "raft.support.user_line"
 ---@class Cluster
 ---@field handle Backend
 ---@field nodes integer how many members there are, spares included
+---@field names table<integer, string> of the application's processes, by id
 ---@field spare_count integer
 ---@field place string "file.lua:1: ", where the scenario is defined
 ---@field generator Streams
@@ -136,10 +138,11 @@ local SHOWN = { "id", "state", "paused", "role", "term", "leader", "last",
 --- Returns the status of a member. It has 'id', and a 'state' such as "up" or
 --- "down". A running member also has 'role', 'term', 'leader', 'last',
 --- 'commit', 'applied', 'snapshot_index', 'log_base' and more.
----@param id integer
+---@param id integer|string a member, or a process of the application
 ---@return table
 function Cluster:status(id)
-  local all = self.handle:status(check_id(self, "cluster:status", id))
+  local all = self.handle:status(
+    arguments.check_process(self, "cluster:status", id))
   local shown = {}
   for _, name in ipairs(SHOWN) do
     shown[name] = all[name]
@@ -304,7 +307,7 @@ end
 
 -- ---- the class ------------------------------------------------------------
 
-for _, part in ipairs { events, healing } do
+for _, part in ipairs { apps.methods, events, healing } do
   for name, method in pairs(part) do
     Cluster[name] = method
   end
@@ -361,7 +364,7 @@ local scenario_cluster = {}
 function scenario_cluster.new(given)
   local cluster = {
     handle = given.handle, nodes = given.nodes, place = given.place,
-    spare_count = given.spares or 0,
+    spare_count = given.spares or 0, names = given.handle.names or {},
     generator = given.handle:new_streams(given.seed),
     clients = {},
     recorded = given.history, counts = {}, initial = given.options,

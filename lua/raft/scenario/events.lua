@@ -73,7 +73,7 @@ function Cluster:await(pattern, member, timeout)
     member, timeout = nil, member -- await(pattern, timeout)
   end
   arguments.check_pattern(where, pattern)
-  local wanted = member and arguments.check_id(self, where, member)
+  local wanted = member and arguments.check_process(self, where, member)
   timeout = timeout or "30s"
   arguments.read_duration(where, "timeout", timeout)
   local _, last = self.handle:trace_span()

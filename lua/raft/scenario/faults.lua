@@ -12,7 +12,8 @@ local needs = require "raft.nemesis.needs"
 local quantity = require "raft.support.quantity"
 local user_line = require "raft.support.user_line"
 
----@alias Ends integer|"clients"|(integer|"clients")[] ends of links
+---@alias Ends integer|string|(integer|string)[] ids, names or "clients"
+---@alias Targets integer|string|(integer|string)[] ids or names of processes
 
 ---@class Cluster
 local Cluster = {}
@@ -199,6 +200,12 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
+local function each_process(self, where, targets, action)
+  for _, id in ipairs(arguments.check_processes(self, where, targets)) do
+    self.handle[action](self.handle, id)
+  end
+end
+
 --- Cuts the power of a member: its process ends, and its disk may lose data
 --- that was not synced.
 ---@param id integer
@@ -215,33 +222,33 @@ end
 
 --- Ends the process of a member. In the simulator, its disk loses nothing. A
 --- real member loses the writes that it has not synced.
----@param id integer
+---@param id Targets
 function Cluster:kill(id)
-  self.handle:kill(check_id(self, "cluster:kill", id))
+  each_process(self, "cluster:kill", id, "kill")
 end
 
 --- Starts the process of a member again. A running member is left alone.
----@param id integer
+---@param id Targets
 function Cluster:restart(id)
-  self.handle:start(check_id(self, "cluster:restart", id))
+  each_process(self, "cluster:restart", id, "start")
 end
 
 --- The same as cluster:restart.
----@param id integer
+---@param id Targets
 function Cluster:start(id)
-  self.handle:start(check_id(self, "cluster:start", id))
+  each_process(self, "cluster:start", id, "start")
 end
 
 --- Suspends the process of a member, as SIGSTOP does.
----@param id integer
+---@param id Targets
 function Cluster:pause(id)
-  self.handle:pause(check_id(self, "cluster:pause", id))
+  each_process(self, "cluster:pause", id, "pause")
 end
 
 --- Resumes the process of a paused member.
----@param id integer
+---@param id Targets
 function Cluster:resume(id)
-  self.handle:resume(check_id(self, "cluster:resume", id))
+  each_process(self, "cluster:resume", id, "resume")
 end
 
 -- ---- admin requests -------------------------------------------------------

@@ -3,6 +3,7 @@
 -- healing.lua - the methods of a scenario's cluster that end faults.
 
 local faults = require "raft.scenario.faults"
+local ordered = require "raft.ordered"
 local scenario_client = require "raft.scenario.client"
 local switches = require "raft.scenario.switches"
 
@@ -46,6 +47,10 @@ function Cluster:heal_all()
     cancel_failure(self, id, "disk")
     cancel_failure(self, id, "machine")
     switches.end_all(self, id)
+    self.handle:start(id)
+  end
+  for id in ordered.pairs(self.names) do
+    self.handle:resume(id)
     self.handle:start(id)
   end
 end

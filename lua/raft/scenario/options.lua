@@ -5,6 +5,7 @@
 -- The errors that this module raises name no file and line. The caller adds the
 -- file and line of the user's scenario.
 
+local apps = require "raft.scenario.apps"
 local check = require "raft.check"
 local core = require "raft.core"
 local expect = require "raft.scenario.result.expect"
@@ -64,6 +65,8 @@ scenario_options.NO_PLACE = 1000000
 --- one; default: 1
 ---@field driver any? lets `luaraft chaos` test [another
 --- service](docs/chaos.md#other-services)
+---@field apps table<string, table>? the commands of [an
+--- application](docs/applications.md) that `luaraft chaos` runs, by name
 ---@field program string|function|string[]|nil [your own
 --- protocol](docs/programs.md), which the members run in place of luaraft. It
 --- is a file, a function that receives 'node', or the words of a command.
@@ -116,6 +119,7 @@ local SCHEMA = {
   unchecked = { "string" },
   seed = { "whole" },
   driver = { "any" },
+  apps = { "table" },
   program = { "any" },
   program_options = { "table" },
   exactly_once = { "boolean" },
@@ -291,6 +295,11 @@ function scenario_options.read(given)
     SCHEMA, scenario_options.NO_PLACE))
   check_program(read)
   check_kinds(read)
+  read.apps = read.apps and apps.read(read.apps, scenario_options.NO_PLACE)
+  if read.apps and read.program then
+    error("raft.scenario: expected a machine or a driver beside apps, got a"
+      .. " program", 0)
+  end
   if (read.strikes or 0) > 0 and given.duration == nil then
     read.duration = STRIKES_US
   end

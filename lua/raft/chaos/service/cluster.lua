@@ -22,6 +22,8 @@ local support = require "raft.chaos.service.support"
 ---@field driver table
 ---@field dir string
 ---@field nodes integer spares included
+---@field first_id integer? of the first process to run; default: 1
+---@field last_id integer? of an application's last process; default: 'nodes'
 ---@field spares integer?
 ---@field seed integer
 ---@field host string

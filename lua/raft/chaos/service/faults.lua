@@ -21,7 +21,8 @@ function ServiceCluster:mend(from, to)
 end
 
 function ServiceCluster:heal()
-  self.parts.links:heal(self.iteration_time)
+  self.parts.links:restore(self.iteration_time)
+  self.parts.ledger:note("sim.heal", nil, nil, self.iteration_time)
 end
 
 function ServiceCluster:slow_link(from, to, us)

@@ -30,6 +30,14 @@ function ledger.new(keep, first_leader)
     Ledger)
 end
 
+--- Makes a ledger that adds faults to the records and counts of a back end.
+---@param backend RealClock
+---@return ServiceLedger
+function ledger.of(backend)
+  return setmetatable({ began = backend.began, records = backend.records,
+    counts = backend.counts, crashes = {}, leaders = {} }, Ledger)
+end
+
 --- Returns the time since the run began, in microseconds.
 ---@return integer
 function Ledger:now()

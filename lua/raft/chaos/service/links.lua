@@ -51,12 +51,13 @@ local function link_key(from, to)
   return ("%d>%d"):format(from, to)
 end
 
---- Creates links that have neither namespaces nor a proxy yet.
+--- Creates the links. Links:open gives them namespaces or a proxy.
 ---@param given ServiceOptions
 ---@param parts ServiceParts
+---@param hosts Hosts? namespaces that exist already
 ---@return ServiceLinks
-function service_links.new(given, parts)
-  return setmetatable({ given = given, needs = parts.needs,
+function service_links.new(given, parts, hosts)
+  return setmetatable({ given = given, needs = parts.needs, hosts = hosts,
     ledger = parts.ledger, cuts = {}, slow = {}, made = {}, blocking = {} },
     Links)
 end
@@ -93,8 +94,8 @@ function Links:open(is_needed, pids)
   local given = self.given
   local is_wanted = given.driver.faults.network or is_needed
   if given.namespaces or is_wanted and not self.needs:network() then
-    self.hosts = chaos_hosts.new { nodes = given.nodes, dir = given.dir,
-      seed = given.seed }
+    self.hosts = chaos_hosts.new { nodes = given.last_id or given.nodes,
+      dir = given.dir, seed = given.seed }
     return
   elseif is_wanted then
     given.warn(("%s runs without faults of packets, which need %s"):format(
@@ -247,16 +248,16 @@ end
 
 --- Restores all links that were cut or slowed down.
 ---@param time integer of the trace records
-function Links:heal(time)
-  for from = CLIENTS, self.given.nodes do
-    for to = CLIENTS, self.given.nodes do
+function Links:restore(time)
+  local last = self.given.last_id or self.given.nodes
+  for from = CLIENTS, last do
+    for to = CLIENTS, last do
       change(self, from, to, -math.huge, time)
     end
   end
   for _, link in pairs(self.slow) do
     self:slow_link(link[1], link[2], 0, time)
   end
-  self.ledger:note("sim.heal", nil, nil, time)
 end
 
 --- Ends the run as not applicable if its partitions had no effect, because the

@@ -87,7 +87,7 @@ function members.new_parts(given, needs)
   parts.operator = operators.new(given, parts)
   parts.roles = elected.new(given, parts)
   parts.membership = membership.new(given, parts)
-  for id = 1, given.nodes do
+  for id = 1, given.last_id or given.nodes do
     logs[id] = { id = id, log = parts.places:log_of(id) }
   end
   parts.output = output.new(given.dir, logs, parts.ledger.records)

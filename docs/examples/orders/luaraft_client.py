@@ -1,0 +1,1 @@
+../../../bindings/python/luaraft_client/__init__.py

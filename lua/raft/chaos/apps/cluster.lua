@@ -1,0 +1,335 @@
+-- SPDX-License-Identifier: MIT
+--
+-- cluster.lua - adds the processes of an application to the back end of its
+-- store, which is chaos/cluster.lua or chaos/service/cluster.lua.
+--
+-- The methods here take over what concerns the application's ids, and pass the
+-- rest on to the store's class. So the store keeps its members, its leader and
+-- its checks. The work is done by the parts that run the members of a driver.
+
+local app_plan = require "raft.chaos.apps.plan"
+local core = require "raft.core"
+local devices = require "raft.chaos.service.devices"
+local ledger = require "raft.chaos.service.ledger"
+local links = require "raft.chaos.service.links"
+local not_applicable = require("raft.chaos.process").not_applicable
+local output = require "raft.chaos.service.output"
+local places = require "raft.chaos.service.places"
+local processes = require "raft.chaos.service.processes"
+local requests = require "raft.chaos.apps.requests"
+local shell = require "raft.support.shell"
+
+---@class AppCluster: RealClock
+---@field store table the class of the store's back end
+---@field plan AppPlan
+---@field names table<integer, string>
+---@field apps ServiceParts has no parts for leaders, membership or clients
+---@field requests AppRequests
+---@field has_started_apps boolean?
+local AppCluster = {}
+
+local app_cluster = {}
+
+-- The longest wait for the first leader, and for each process to be ready.
+app_cluster.limits = { ready_us = 60 * 1000 * 1000 }
+
+local POLL_US = 1000 -- while requests are in flight
+local PROBE_US = 3 * 1000 * 1000
+local RETRY_US = 50 * 1000
+
+-- Exit codes of a shell if a program does not exist or cannot be executed.
+local NO_PROGRAM = { [126] = true, [127] = true }
+
+-- A service shares its links and its output with the application.
+local function is_luaraft(self)
+  return self.kind == "processes"
+end
+
+local function violate(self, name, id, text)
+  self.violation = self.violation or { name = name, time = self:now(),
+    text = ("%s %s; its log ends with: %s"):format(self.names[id], text,
+      self.apps.places:last_words(id)) }
+end
+
+-- ---- starting --------------------------------------------------------------
+
+-- Runs the event loop until a condition holds. Returns false at the time limit.
+local function await(self, holds)
+  local ends = self:now() + app_cluster.limits.ready_us
+  while not (self.violation or core.sim_interrupted() or holds()) do
+    if self:now() >= ends then
+      return false
+    end
+    self:advance(self:now() + RETRY_US)
+  end
+  return true
+end
+
+local function await_ready(self, id, path)
+  local due, is_ready = 0, false ---@type number, boolean
+  local function on_end(status)
+    due, is_ready = self:now() + RETRY_US, status ~= nil and status < 300
+  end
+  local is_in_time = await(self, function()
+    if not is_ready and self:now() >= due then
+      due = math.huge
+      self.requests:add({ ids = { id }, at = 1, method = "GET", path = path,
+        timeout_us = PROBE_US }, on_end)
+    end
+    return is_ready
+  end)
+  if not is_in_time then
+    violate(self, "liveness", id, ("is not ready: GET %s at its HOST and PORT"
+      .. " does not succeed"):format(path))
+  end
+end
+
+local function run_all(self)
+  for id = self.plan.first_id, self.plan.last_id do
+    self:resume(id)
+    self:start(id)
+  end
+  for id = self.plan.first_id, self.plan.last_id do
+    if self.plan.apps[id].ready then
+      await_ready(self, id, self.plan.apps[id].ready)
+    end
+  end
+end
+
+--- The first start of the store's last member also starts the application.
+function AppCluster:start(id)
+  if not self.names[id] then
+    self.store.start(self, id)
+  elseif not self.apps.processes:is_up(id) then
+    self.apps.processes:start(id)
+  end
+  if id == self.nodes and not self.has_started_apps then
+    self.has_started_apps = true
+    if is_luaraft(self) then -- a service has waited by itself
+      await(self, function() return self:leader() end)
+    end
+    run_all(self)
+  end
+end
+
+function AppCluster:settle()
+  if self.store.settle(self) then
+    run_all(self)
+  end
+  return self.violation == nil
+end
+
+-- ---- the event loop --------------------------------------------------------
+
+function AppCluster:request(request, on_end)
+  local counts = self.calls.counts
+  self.requests:add(request, function(status, body, detail)
+    local code = detail
+    if status then
+      code = status < 500 and "ok" or "unknown"
+    end
+    counts[code] = (counts[code] or 0) + 1
+    on_end(status, body, detail)
+  end)
+end
+
+function AppCluster:listen(wait_us)
+  if self.requests.open[1] then
+    wait_us = math.min(wait_us, POLL_US)
+  end
+  local any = self.store.listen(self, wait_us)
+  return self.requests:run_once() or any
+end
+
+local function on_exit(self, id, how, code)
+  local parts = self.apps
+  parts.processes:kill(id, "stopped")
+  parts.ledger:note("sim.stop", id, { code = how })
+  if how == "exit" and NO_PROGRAM[code] then
+    error(("%s cannot be started: %s"):format(self.names[id],
+      parts.places:last_words(id)), 0)
+  elseif self.plan.apps[id].may_exit then
+    parts.ledger:count "exits"
+    parts.processes:start(id, true)
+  else
+    violate(self, "member", id, ("has ended with %s %d, which only may_exit ="
+      .. " true allows"):format(how, code))
+  end
+end
+
+function AppCluster:check_members()
+  self.store.check_members(self)
+  if is_luaraft(self) then
+    self.apps.output:read(self:now())
+  end
+  for id = self.plan.first_id, self.plan.last_id do
+    local how, code = self.apps.processes:ended(id)
+    if how then
+      on_exit(self, id, how, code)
+    end
+  end
+end
+
+-- ---- processes -------------------------------------------------------------
+
+for _, method in ipairs { "pause", "resume", "status" } do
+  AppCluster[method] = function(self, id)
+    if self.names[id] then
+      return self.apps.processes[method](self.apps.processes, id)
+    end
+    return self.store[method](self, id)
+  end
+end
+
+function AppCluster:process_logs()
+  local logs = self.store.process_logs(self)
+  if is_luaraft(self) then
+    for _, source in ipairs(self.apps.output:sources()) do
+      table.insert(logs, source)
+    end
+  end
+  return logs
+end
+
+function AppCluster:takes_part(id)
+  return self.names[id] ~= nil or self.store.takes_part(self, id)
+end
+
+function AppCluster:freeze(ids)
+  local own, members = {}, {}
+  for _, id in ipairs(ids) do
+    table.insert(self.names[id] and own or members, id)
+  end
+  self.store.freeze(self, members)
+  self.apps.processes:freeze(own)
+end
+
+function AppCluster:kill(id)
+  local parts = self.apps
+  if not self.names[id] then
+    self.store.kill(self, id)
+  elseif parts.processes:is_up(id) then
+    parts.processes:suspend(id, "kill")
+    parts.processes:kill(id, "down")
+    parts.ledger:count "kills"
+    parts.ledger:note("sim.kill", id)
+  end
+end
+
+-- ---- network ---------------------------------------------------------------
+
+-- Returns whether a link ends at the application. Ends the run as not
+-- applicable if such a link cannot have faults.
+local function owns_link(self, from, to)
+  local name = self.names[from] or self.names[to]
+  if name and not self.apps.links.hosts then
+    not_applicable(("a fault of a link of %s needs %s"):format(name,
+      self.plan.needs:network() or "--namespaces"))
+  end
+  return name ~= nil
+end
+
+for _, method in ipairs { "cut", "mend" } do
+  AppCluster[method] = function(self, from, to)
+    if owns_link(self, from, to) then
+      self.apps.links[method](self.apps.links, from, to, self.iteration_time)
+    else
+      self.store[method](self, from, to)
+    end
+  end
+end
+
+function AppCluster:slow_link(from, to, us)
+  if owns_link(self, from, to) then
+    self.apps.links:slow_link(from, to, us or 0, self.iteration_time)
+  else
+    self.store.slow_link(self, from, to, us)
+  end
+end
+
+function AppCluster:reset(from, to)
+  if owns_link(self, from, to) then
+    self.apps.links:reset(from, to)
+    self.apps.ledger:count "resets"
+    self.apps.ledger:note("sim.reset", 0, { from = from, to = to })
+  else
+    self.store.reset(self, from, to)
+  end
+end
+
+--- Members of luaraft disturb only their own messages, so the relay takes over.
+function AppCluster:set(name, value)
+  if self.apps.links.hosts and name ~= "forge_every" then
+    self.apps.links:set(name, value)
+  else
+    self.store.set(self, name, value)
+  end
+end
+
+function AppCluster:heal()
+  if is_luaraft(self) then
+    self.apps.links:restore(self.iteration_time)
+  end
+  self.store.heal(self)
+end
+
+-- ---- the end of a run ------------------------------------------------------
+
+function AppCluster:with_output(records, span)
+  return self.apps.output:merge(records, span)
+end
+
+function AppCluster:close()
+  self.requests:close()
+  for id in pairs(self.names) do
+    if self.apps.processes:is_up(id) then
+      self.apps.processes:kill(id, "down")
+    end
+  end
+  self.apps.processes:close()
+  self.store.close(self)
+  self.apps.output:close(self:now())
+end
+
+function AppCluster:remove_files()
+  self.store.remove_files(self)
+  for id in pairs(self.names) do
+    shell.run("rm -rf -- %s %s", self.apps.places:dir_of(id),
+      self.apps.places:log_of(id))
+  end
+end
+
+-- ---- creating the parts ----------------------------------------------------
+
+local function new_parts(store, plan, given)
+  local shared = store.parts or {}
+  local parts = { needs = plan.needs, ledger = ledger.of(store) }
+  parts.links = shared.links or links.new(given, parts, store.hosts)
+  parts.places = places.new(given, parts.links, shared.programs)
+  parts.devices = devices.new(given, parts)
+  parts.processes = processes.new(given, parts)
+  local logs = {}
+  for id = plan.first_id, plan.last_id do
+    table.insert(logs, { id = id, log = parts.places:log_of(id) })
+  end
+  parts.output = shared.output or output.new(given.dir, logs, store.records)
+  return parts
+end
+
+--- Adds an application to a back end that has not started a member yet.
+---@param store any a RealCluster or a ServiceCluster
+---@param plan AppPlan
+---@param at { dir: string, host: string, port: integer } as for the store
+function app_cluster.attach(store, plan, at)
+  store.apps = new_parts(store, plan, { driver = app_plan.driver(plan, store),
+    dir = at.dir, host = at.host, port = at.port, seed = store.seed,
+    first_id = plan.first_id, nodes = plan.last_id })
+  store.requests = requests.new(store.apps.places)
+  store.plan, store.names = plan, plan.names
+  store.store = getmetatable(store).__index
+  for name, method in pairs(AppCluster) do
+    store[name] = method
+  end
+end
+
+return app_cluster

@@ -1,0 +1,119 @@
+-- SPDX-License-Identifier: MIT
+--
+-- plan.lua - what is decided about an application before its run: the ids and
+-- names of its processes, their network, and the driver that starts them.
+
+local nemesis_needs = require "raft.nemesis.needs"
+local service_needs = require "raft.chaos.service.needs"
+
+---@class AppPlan
+---@field first_id integer follows the store's members and spares
+---@field last_id integer
+---@field names table<integer, string> such as "api" or "worker-2", by id
+---@field apps table<integer, App> by id
+---@field folder string the working directory of the processes
+---@field needs ServiceNeeds
+---@field wants_namespaces boolean
+
+local plan = {}
+
+local IDS_MAX = 20 -- higher ids would get the named ports of a driver
+
+local IS_NETWORK = { cuts = true, resets = true, network = true }
+
+-- Namespaces hide the rest of the host from an application, so a run goes
+-- without them if its nemesis is known to leave the network alone.
+local function may_break_network(read, nodes)
+  local nemesis, is_found = read.nemesis, false
+  if not nemesis then
+    return read.run ~= nil
+  elseif type(nemesis.lack) ~= "function" then
+    return true
+  end
+  local function lacks(_, fault)
+    if IS_NETWORK[fault.needs] or fault.name == "reset" then
+      is_found = true
+    end
+  end
+  nemesis.lack(nemesis_needs.stand_in({ kind = "service", lacks = lacks },
+    nodes, 0))
+  return is_found
+end
+
+---@param given { read: table, flat: table, folder: string? } the scenario
+---@param asked table the options of chaos.run
+---@return AppPlan
+function plan.new(given, asked)
+  local nodes = given.flat.members + (given.flat.spares or 0)
+  local names, apps, id = {}, {}, nodes
+  for _, app in ipairs(given.read.apps) do
+    for number = 1, app.count do
+      id = id + 1
+      names[id], apps[id] = app.name, app
+      if app.count > 1 then
+        names[id] = ("%s-%d"):format(app.name, number)
+      end
+    end
+  end
+  if id > IDS_MAX then
+    error(("option apps: expected at most %d processes with the store's, got"
+      .. " %d"):format(IDS_MAX, id), 0)
+  end
+  local needs = service_needs.new { driver = { faults = {} },
+    namespaces = asked.namespaces, owns_process = asked.owns_process }
+  return { first_id = nodes + 1, last_id = id, names = names, apps = apps,
+    folder = (given.folder or "") .. ".", needs = needs,
+    wants_namespaces = may_break_network(given.read, nodes)
+      and not needs:network() }
+end
+
+-- ---- the driver ------------------------------------------------------------
+
+-- The run's directory may be relative, so APP_DIR is resolved before the cd.
+local IN_FOLDER = 'unset CDPATH; APP_DIR=$(cd -- "$1" && pwd); export APP_DIR;'
+  .. ' cd -- "$2" && shift 2 && exec "$@"'
+
+local function addresses_of(self, place)
+  local variables = {}
+  for id = 1, self.last_id do
+    local app, other = self.apps[id], place.of(id)
+    local name = (app and app.name:upper() or "STORE") .. "_ADDRESSES"
+    local address = ("%s:%d"):format(other.host, other.port)
+    if variables[name] then
+      address = variables[name] .. "," .. address
+    end
+    variables[name] = address
+  end
+  return variables
+end
+
+--- Makes the driver with which chaos/service/processes.lua runs the processes.
+---@param self AppPlan
+---@param store RealCluster|ServiceCluster
+---@return table
+function plan.driver(self, store)
+  local driver = { name = "apps", faults = {} }
+  function driver.start(place)
+    local words = { "/bin/sh", "-c", IN_FOLDER, "sh", place.dir, self.folder }
+    for _, word in ipairs(self.apps[place.id].words) do
+      table.insert(words, word)
+    end
+    return words
+  end
+  function driver.environment(place)
+    local env = addresses_of(self, place)
+    env.HOST, env.PORT = place.host, place.port
+    env.APP_NAME, env.PYTHONUNBUFFERED = self.names[place.id], "1"
+    if store.kind == "processes" then
+      env.LUARAFT_TO = env.STORE_ADDRESSES
+      env.LUARAFT_TLS = store.certificates and store.certificates.dir or ""
+    end
+    for name, value in pairs(self.apps[place.id].env) do
+      env[name] = value
+    end
+    return env
+  end
+  return driver
+end
+
+return plan

@@ -1,0 +1,183 @@
+-- SPDX-License-Identifier: MIT
+--
+-- apps.lua - the option 'apps' of a scenario, and the methods of its cluster
+-- that find and call the processes of an application. chaos/apps/ runs them.
+
+local arguments = require "raft.scenario.arguments"
+local evidence = require "raft.scenario.evidence"
+local json = require "raft.support.json"
+local messages = require "raft.support.messages"
+local options = require "raft.support.options"
+local ordered = require "raft.ordered"
+local user_line = require "raft.support.user_line"
+
+---@class Cluster
+local Cluster = {}
+
+local apps = { methods = Cluster }
+
+local function expected(where, what, value)
+  return where .. ": " .. select(2, messages.expected(what, value))
+end
+
+-- ---- the option ------------------------------------------------------------
+
+---@class App
+---@field name string
+---@field words string[] the command
+---@field count integer
+---@field env table<string, string|number>
+---@field ready string? a path
+---@field may_exit boolean?
+
+local SCHEMA = { count = { "whole", min = 1, max = 19, default = 1 },
+  env = { "table", default = {} }, ready = { "string" },
+  may_exit = { "boolean" } }
+
+-- These mean something else as a target.
+local IS_RESERVED = { any = true, clients = true, follower = true,
+  leader = true, random = true, store = true }
+
+local COMMAND = 'a command, such as { "python3", "api.py" }'
+local PATH = 'a path without spaces, such as "/orders"'
+
+local function is_path(value)
+  return type(value) == "string" and value:find "^/[^%s%c]*$" ~= nil
+end
+
+local function is_word(value)
+  return type(value) == "string" or type(value) == "number"
+end
+
+local function read_app(where, given, level)
+  if type(given) ~= "table" or given[1] == nil then
+    error(expected(where, COMMAND, given), 0)
+  end
+  local words, named = {}, {}
+  for i = 1, messages.length(given) do
+    if not is_word(given[i]) then
+      error(expected(where, COMMAND, given[i]), 0)
+    end
+    words[i] = tostring(given[i])
+  end
+  for key, value in pairs(given) do
+    if not words[key] then
+      named[key] = value
+    end
+  end
+  local app = options.check(where, named, SCHEMA, level)
+  if app.ready and not is_path(app.ready) then
+    error(expected(where .. ": option ready", PATH, app.ready), 0)
+  end
+  app.words = words
+  return app
+end
+
+--- Checks the option 'apps'. Raises an error if it is invalid.
+---@param given table
+---@param level integer stack level at which to report an error
+---@return App[]? list sorted by name; nil: there is none
+function apps.read(given, level)
+  local where, list = "raft.scenario: option apps", {}
+  for name, command in ordered.pairs(given) do
+    if type(name) ~= "string" or not name:find "^%a[%w_]*$"
+       or IS_RESERVED[name] then
+      error(expected(where, "a name of letters, digits and _, other than "
+        .. table.concat(ordered.keys(IS_RESERVED), ", "), name), 0)
+    end
+    local app = read_app(where .. ": " .. name, command, level)
+    app.name = name
+    table.insert(list, app)
+  end
+  return list[1] and list
+end
+
+-- ---- the cluster -----------------------------------------------------------
+
+--- Returns the ids of the processes that [a
+--- name](docs/applications.md#targets) stands for.
+---@param target Targets such as "worker", "worker-2" or "store"
+---@return integer[]
+function Cluster:ids(target)
+  return (arguments.check_processes(self, "cluster:ids", target))
+end
+
+---@class HttpOptions
+---@field timeout string? longest time to wait; default: "3s"
+---@field headers table<string, string>? further headers, by name
+
+local HTTP = "cluster:http"
+
+local function read_headers(given, is_json)
+  if type(given) ~= "table" then
+    user_line.raise(expected(HTTP .. ": option headers", "a table", given))
+  end
+  local headers, has_type = {}, false
+  for name, value in pairs(given) do
+    if type(name) ~= "string" or not is_word(value)
+       or (name .. value):find "%c" then
+      user_line.raise(expected(HTTP .. ": option headers",
+        "strings of one line, by name", value))
+    end
+    headers[name] = value
+    has_type = has_type or name:lower() == "content-type"
+  end
+  if is_json and not has_type then
+    headers["Content-Type"] = "application/json"
+  end
+  return headers
+end
+
+local function read_request(method, path, body, given)
+  local o = arguments.check_keys(HTTP, given, { "timeout", "headers" })
+  local headers = read_headers(o.headers or {}, type(body) == "table")
+  if type(method) ~= "string" or not method:find "^%u+$" then
+    user_line.raise(expected(HTTP, 'a method, such as "GET"', method))
+  elseif not is_path(path) then
+    user_line.raise(expected(HTTP, PATH, path))
+  elseif type(body) == "table" then
+    body = json.encode(body)
+  elseif body ~= nil and type(body) ~= "string" then
+    user_line.raise(expected(HTTP, "a body, a string or a table", body))
+  end
+  return { method = method, path = path, body = body, headers = headers,
+    timeout_us = arguments.read_duration(HTTP, "timeout", o.timeout or "3s") }
+end
+
+--- Sends an HTTP request to [an application](docs/applications.md#calls), and
+--- waits for the response. The request is sent at most once.
+---@param name string such as "api"
+---@param method string such as "POST"
+---@param path string the path, with any query
+---@param body string|table|nil a table is sent as JSON
+---@param given HttpOptions?
+---@return integer? status such as 200, or nil without a response
+---@return any body decoded if its type is JSON. Without a response, a message
+---@return any headers with names in lower case. Without a response, a code:
+--- "unreachable" if nothing was sent, and otherwise "timeout" or "unknown"
+function Cluster:http(name, method, path, body, given)
+  local request = read_request(method, path, body, given)
+  request.ids = arguments.check_processes(self, HTTP, name)
+  for _, id in ipairs(request.ids) do
+    if not self.names[id] then
+      user_line.raise(expected(HTTP, "a name in the option apps", name))
+    end
+  end
+  self.processes:check_stop(HTTP)
+  request.at = self:random(#request.ids)
+  local process, outcome = self.processes:current(HTTP), {}
+  self.handle:request(request, function(...)
+    outcome = { ... }
+    self.processes:wake(process)
+  end)
+  self.processes:wait(HTTP)
+  local status, answer, detail = outcome[1], outcome[2], outcome[3]
+  if not status then
+    evidence.count_error(self.errors, answer, detail)
+  elseif status >= 400 then
+    evidence.count_error(self.errors, method .. " " .. path, "HTTP " .. status)
+  end
+  return status, answer, detail
+end
+
+return apps
