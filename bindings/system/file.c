@@ -14,7 +14,8 @@
 ** the same file. file_list (path) returns the names in a directory, or nil if
 ** the directory cannot be read. file_link (path) returns what a symbolic link
 ** points to, or nil if the path is not a link. file_stamp (path) returns a
-** string that changes when the file is saved, or nil. */
+** string that changes when the file is saved, or nil. file_resolve (path)
+** returns the absolute path without symbolic links, or nil, message, code. */
 
 #include "bindings/system/file.h"
 
@@ -23,6 +24,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -134,6 +136,18 @@ static int file_link (lua_State *L) {
   return 1;
 }
 
+static int file_resolve (lua_State *L) {
+  struct raft_detail detail = { "" };
+  const char *path = luaL_checkstring (L, 1);
+  char resolved[PATH_MAX];
+  if (realpath (path, resolved) == NULL) {
+    (void)raft_fail (&detail, RAFT_EIO, "%s: %s", path, strerror (errno));
+    return binding_push_failure (L, RAFT_EIO, &detail);
+  }
+  lua_pushstring (L, resolved);
+  return 1;
+}
+
 static int file_stamp (lua_State *L) {
   struct stat file;
   if (stat (luaL_checkstring (L, 1), &file) == 0) {
@@ -178,6 +192,8 @@ static int file_list (lua_State *L) {
 void binding_file_open (lua_State *L) {
   lua_pushcfunction (L, file_stamp);
   lua_setfield (L, -2, "file_stamp");
+  lua_pushcfunction (L, file_resolve);
+  lua_setfield (L, -2, "file_resolve");
   lua_pushcfunction (L, file_list);
   lua_setfield (L, -2, "file_list");
   lua_pushcfunction (L, file_create);

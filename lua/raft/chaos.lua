@@ -7,6 +7,7 @@
 -- If a scenario needs something that real processes cannot do, the run ends
 -- with the result "not applicable" instead of skipping that step.
 
+local active_faults = require "raft.nemesis.active"
 local chaos_hosts = require "raft.chaos.hosts"
 local chaos_cluster = require "raft.chaos.cluster"
 local core = require "raft.core"
@@ -229,6 +230,7 @@ local function equip(handle, asked, given, own)
     own.plan = { faults = handle:keep_journal(), duration_us = read.duration,
       members = flat.members, concurrency = read.concurrency, seed = flat.seed,
       bug = asked.bug, awaits_strikes = read.strikes ~= nil }
+    own.is_open_ended = rawget(read.nemesis, "must_finish")
   end
 end
 
@@ -315,6 +317,11 @@ local function attempt(scenario, asked, own)
       if own.service then
         gaps.conclude(so_far, own.service, own.has_workload, own.plan)
         gaps.check_writes(so_far, own.service, own.read, cluster)
+      end
+      if own.is_open_ended then -- a replay needs the time that the run took
+        own.plan.duration_us = math.max(own.plan.duration_us,
+          (active_faults.of(cluster).healed or so_far.now)
+          - (handle.journal.began or 0))
       end
       collect = evidence.collector(handle, so_far, cluster)
       if asked.watch and not must_repeat(own, so_far) then

@@ -279,8 +279,8 @@ function nemesis.limit(count, one)
   end
   check_nemesis("nemesis.limit", one, 1)
   local made
-  made = new { pause = one.pause, lack = one.lack, has_trigger = one.has_trigger,
-               act = function (cluster, ends)
+  made = new { pause = one.pause, lack = one.lack,
+               has_trigger = one.has_trigger, act = function (cluster, ends)
     if active_faults.of(cluster):take(made, count) then
       one:once(cluster, ends)
     end

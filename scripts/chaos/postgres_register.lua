@@ -6,7 +6,8 @@
 
 local raft = require "raft"
 
-local faults = {}
+-- On a busy host, the failover may come after the duration.
+local faults = { must_finish = true }
 
 function faults:run(cluster) -- luacheck: no self
   for _, id in ipairs { 1, 2 } do

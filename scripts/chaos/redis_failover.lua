@@ -7,7 +7,7 @@
 
 local raft = require "raft"
 
-local failover = {}
+local failover = { must_finish = true }
 
 function failover:run(cluster) -- luacheck: no self
   cluster:sleep "1s"

@@ -205,6 +205,20 @@ add("9.2 too_soon", "commit_before_change", "a new leader changes at once",
 add("9.2 too_soon", "one_change_at_a_time", "changes overlap",
   { "for index = state.commit + 1, last_index() do", "for index = 1, 0 do" },
   { "config_index > state.commit or ", "" })
+add("9.2 lost_change", "answer_clients", "an overwritten change stays pending",
+  { "local applied = 0", "local changing\nlocal applied = 0",
+    "  for index = state.commit + 1, last_index() do",
+    "  if changing then return false end\n"
+      .. "  for index = state.commit + 1, last_index() do",
+    "  waiting[last_index()] = request",
+    "  changing = changing or voters\n  waiting[last_index()] = request",
+    "    if waiting[applied] then",
+    "    if entry_at(applied).voters then changing = false end\n"
+      .. "    if waiting[applied] then" },
+  { "local durable,", "local pending\nlocal durable,",
+    "config_index > state.commit or ",
+    "config_index > state.commit or pending and config_index < pending or ",
+    "      e.voters = {}", "      e.voters, pending = {}, last() + 1" })
 add("9.1 too_soon", "change_one_voter", "a voter is added twice",
   { "if voter ~= id then", 'if voter ~= id or verb == "add_voter" then' },
   { "if v ~= r.command[2] then",

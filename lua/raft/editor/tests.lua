@@ -33,6 +33,8 @@
 ---@field run fun(self, cluster: Cluster) runs as a coroutine until the
 --- scenario's duration is over. luaraft then ends all faults with
 --- cluster:heal_all.
+---@field must_finish boolean? true: the workload goes on past its duration
+--- until 'run' has returned; default: false
 
 ---@class RunOptions
 ---@field seed integer? the seed of the run; default: the scenario's, or 1

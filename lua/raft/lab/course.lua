@@ -41,7 +41,7 @@ course.stages = {
     { "power_losses", 15 } },
   { title = "membership", { "too_soon", 1 }, { "who_counts", 1 },
     { "leader_leaves", 1 }, { "snapshot_voters", 1 }, { "replace_all", 5 },
-    { "changes", 25 } },
+    { "lost_change", 1 }, { "changes", 25 } },
   { title = "batching", { "deposed", 1 }, { "own_copy", 1 }, { "crowd", 2 },
     { "everything", 12 } },
 }

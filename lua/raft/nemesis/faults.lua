@@ -26,8 +26,8 @@ local nemesis = {}
 ---@field every string|string[]|nil the time between the starts of two faults;
 --- default: "1s"
 ---@field lasts string|string[]|nil how long the fault lasts; default: "500ms"
----@field on string? a Lua pattern. The fault waits until a target [prints such a
---- line](docs/nemeses.md#faults-at-a-log-line), and strikes that process
+---@field on string? a Lua pattern. The fault waits until a target [prints such
+--- a line](docs/nemeses.md#faults-at-a-log-line), and strikes that process
 
 local TARGETS = { "any", "leader", "follower", "random" }
 

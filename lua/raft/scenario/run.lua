@@ -212,6 +212,10 @@ local function run_workload(cluster, read)
   else
     run.await_end(cluster, read.duration, faults)
   end
+  if faults and rawget(nemesis, "must_finish") then
+    faults:wait()
+    cluster:sleep "1s" -- so that the clients meet the last fault
+  end
   cluster.is_stopping = true
   if faults then
     faults:stop()

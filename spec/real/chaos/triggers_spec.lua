@@ -91,6 +91,16 @@ describe("a fault at a log line #once", function ()
     assert.matches("too much output", runs:read "kept/all.log")
   end)
 
+  it("comes after the duration if the nemesis must finish", function ()
+    run(0, CHARGES, [[workload = idle, duration = "1ms",
+      nemesis = { must_finish = true, run = function(_, cluster)
+        cluster:sleep "50ms"
+        cluster:kill((select(2, cluster:await "charging")))
+      end }]])
+    expect(0, "kept/replay.lua --keep again")
+    assert.equal("kill2", calls_in "again")
+  end)
+
   it("strikes a member of luaraft, but no simulated one", function ()
     local path = runs:scenario("s", [[return raft.scenario {
       run = function(cluster)

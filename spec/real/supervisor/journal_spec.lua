@@ -33,6 +33,15 @@ describe("a strict disk #once", function()
       " "))
   end
 
+  it("resolves its directory without a command such as realpath", function()
+    sh "mkdir real; ln -s real link"
+    local popen = stub(io, "popen")
+    local _, linked = pcall(handle.new, { dir = dir .. "/link",
+      shared = dir .. "/shared", with_clock = false })
+    popen:revert()
+    assert.equal(disk.dir .. "/real", linked.dir)
+  end)
+
   local function supervised(line)
     local process = assert(core.process_start(disk:command { "sh", "-ec",
       ("cd %s; %s"):format(dir, line) }))

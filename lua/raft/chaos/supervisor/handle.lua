@@ -57,19 +57,21 @@ function handle.obstacle_of_root()
   end
 end
 
+local function must(result, message)
+  return result or error(message, 0)
+end
+
 --- Creates the handle of a program that has not started yet.
 ---@param given { dir: string, shared: string, with_clock: boolean,
 --- is_strict: boolean? } 'dir' has the program's files; the supervisor may use
 --- the new directory 'shared'
 ---@return SupervisorHandle
 function handle.new(given)
-  local ok, paths = shell.finish("mkdir -p -- %s %s && realpath -- %s %s",
-    given.shared .. "/copies", given.shared .. "/victims", given.dir,
-    given.shared)
-  if not ok then
-    error(paths, 0)
+  for _, below in ipairs { "", "/copies", "/victims" } do
+    must(core.file_directory(given.shared .. below))
   end
-  local dir, shared = paths:match "^(.-)\n(/.*)$"
+  local dir = must(core.file_resolve(given.dir))
+  local shared = must(core.file_resolve(given.shared))
   return setmetatable({ dir = dir, shared = shared, faults = {},
     with_clock = given.with_clock, is_strict = given.is_strict == true,
     image = image.open(dir, shared) }, Handle)

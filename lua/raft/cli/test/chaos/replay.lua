@@ -21,7 +21,7 @@ local function write(run, name, plan)
   local _, original = scenario.resolve(run.subject.scenario)
   local of, path = original.path, run.kept .. "/" .. name
   if of == WHOLE or of == SMALL then -- 'of' is first looked up beside the file
-    of = select(2, shell.finish("realpath -- %s", of))
+    of = core.file_resolve(of) or of
   end
   local ok, message = output.write(path, "own", { file.text(plan, of,
     ("The faults of %s, for luaraft chaos%s"):format(of, run.flags)) })
