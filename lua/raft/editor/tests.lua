@@ -17,8 +17,8 @@
 --- the cluster has settled
 ---@field judge (fun(self, history: History): true?, string?, table?)? returns
 --- true if the history is correct, or else nil and a message. A third result {
---- verdict = "unknown" } means that the check was inconclusive. { operation = op
---- } names the [guilty
+--- verdict = "unknown" } means that the check was inconclusive.
+--- { operation = op } names the [guilty
 --- operation](docs/exactly-once.md#name-the-guilty-operation).
 ---@field observe (fun(self, f: string, result: any, value: any): any)? converts
 --- the machine's result to the value in the history. Shrinking needs it to

@@ -187,10 +187,7 @@ $script</script>
 ---@return string
 function report_html.page(run)
   local violation, title = run.violation, run.title or "run"
-  local frames -- the stage would show an application's processes as members
-  if not run.names then
-    frames = film.of(run) or report_logs.film(run)
-  end
+  local frames = film.of(run) or report_logs.film(run)
   local values = {
     stage = frames and stage.ELEMENT or "",
     heading = frames and "" or "<h1>" .. escape(title) .. "</h1>",

@@ -2,7 +2,8 @@
 --
 -- promises.lua - judges the histories of the workloads lock, jobs and watch.
 --
--- Each judge returns a text about the first broken promise, or nil.
+-- Each judge returns a text about the first broken promise, and the guilty
+-- operation. It returns nil if all promises are kept.
 
 local judge = require "raft.workload.judge"
 
@@ -33,12 +34,13 @@ end
 -- Tokens that do not grow break the same rule.
 ---@param operations table[]
 ---@return string? message
+---@return table? operation
 function promises.lock(operations)
   local holds, by_token = {}, {}
   for _, got in ipairs(granted(operations, "acquire")) do
     local name = name_of(got.key, got.output.result)
     if by_token[name] then
-      return ("the token %s was given twice: %s"):format(name, at(got))
+      return ("the token %s was given twice: %s"):format(name, at(got)), got
     end
     by_token[name] = { got = got, token = got.output.result,
       ends = got.call_time + got.input * TRUSTED }
@@ -64,7 +66,7 @@ function promises.lock(operations)
       return ("%s: %s got the higher token at %.3f s, but %s holds the lock"
         .. " until %.3f s"):format(hold.got.end_time < before.got.call_time
         and "tokens do not grow" or "two holders", at(hold.got),
-        hold.got.end_time / 1e6, at(before.got), before.ends / 1e6)
+        hold.got.end_time / 1e6, at(before.got), before.ends / 1e6), hold.got
     elseif not before or hold.ends > before.ends then
       latest[hold.got.key] = hold
     end
@@ -97,6 +99,7 @@ end
 --- No job is lost, invented, back after 'done', or with two workers at once.
 ---@param operations table[]
 ---@return string? message
+---@return table? operation
 function promises.jobs(operations)
   local puts, done, takes = {}, {}, {}
   for _, one in ipairs(operations) do
@@ -110,20 +113,22 @@ function promises.jobs(operations)
     local job = take.output.result
     local put, before = puts[job.value or false], takes[job.id]
     if not put or put.key ~= take.key or (put.output or job.id) ~= job.id then
-      return "a job was never put: " .. at(take)
+      return "a job was never put: " .. at(take), take
     elseif done[job.id] and done[job.id].end_time < take.call_time then
       return ("a job is back after done: %s, then %s"):format(at(done[job.id]),
-        at(take))
+        at(take)), take
     elseif before
        and take.end_time < before.call_time + before.input * TRUSTED
        and before.end_time < take.call_time + take.input * TRUSTED then
       return ("two workers have one job: %s, and %s"):format(at(before),
-        at(take))
+        at(take)), take
     end
     takes[job.id] = take
   end
   local lost = has_finished(operations) and promises.unfinished(operations)
-  return lost and "a job is lost: it was acknowledged to " .. at(lost) or nil
+  if lost then
+    return "a job is lost: it was acknowledged to " .. at(lost), lost
+  end
 end
 
 local function number_of(position)
@@ -166,6 +171,7 @@ end
 ---@param operations table[]
 ---@param o { keep: integer }
 ---@return string? message
+---@return table? operation
 function promises.watch(operations, o)
   local writes, seen, tried, acknowledged, last = {}, {}, {}, 0, nil
   for _, one in ipairs(operations) do
@@ -178,20 +184,20 @@ function promises.watch(operations, o)
     if one.f == "read" and one.outcome == "ok" then
       local message = one.input and check_events(one, writes, seen)
       if message then
-        return message
+        return message, one
       end
       last = one.process == promises.FINAL and not one.output.more and one
         or last
     elseif one.reason == "position_lost" then
       local beyond = tried[number_of(one.input) + o.keep + 1]
       if not beyond or beyond.call_time > one.end_time then
-        return "a position is lost too early: " .. at(one)
+        return "a position is lost too early: " .. at(one), one
       end
     end
   end
   if last and number_of(last.output.position) < acknowledged then
     return ("expected %d events or more at the end, got %d"):format(
-      acknowledged, number_of(last.output.position))
+      acknowledged, number_of(last.output.position)), last
   end
 end
 

@@ -243,12 +243,13 @@ end
 ---@return string? message
 ---@return table? detail
 function Workload:judge(history)
-  local message = promises[self.name](history.operations, self.options)
+  local message, guilty = promises[self.name](history.operations, self.options)
   local lack = progress.lack(history)
   if lack and not message then
     return nil, self.name .. ": " .. lack, { verdict = "unknown" }
   end
-  return not message, message and self.name .. ": " .. message
+  return not message, message and self.name .. ": " .. message,
+    guilty and { operation = guilty.number }
 end
 
 ---@param name "lock"|"jobs"|"watch"

@@ -53,6 +53,7 @@ describe("workload.exactly_once", function()
       { { false }, { true, true, false } },
       { { nil, "timeout" }, { true, true, false } },
       { { nil, "failed" }, { true, false, false } },
+      { { nil, "unreachable" }, { true, false, false } },
       { { nil, "not_leader" }, { true, false, false } },
     } do
       for count = 0, 2 do
@@ -61,6 +62,19 @@ describe("workload.exactly_once", function()
         assert(result.ok or result.violation.operation == 3)
       end
     end
+  end)
+
+  it("passes the manual's example, but not a retry without a key", function()
+    local file = assert(io.open "docs/exactly-once.md")
+    local code = file:read "*a":match "```lua\n(.-)```"
+    file:close()
+    local function result_of(text)
+      return assert((rawget(_G, "loadstring") or load)(text))():run { seed = 5 }
+    end
+    assert.is_true(result_of(code).ok)
+    local retries = code:gsub("(client:try[^\n]*)%)",
+      '%1, { timeout = "200ms" }) or %1)')
+    assert.matches("has 2 effects", result_of(retries).violation.text)
   end)
 
   it("finds an effect that nobody asked for", function()
@@ -119,6 +133,14 @@ describe("a guilty operation", function()
     assert.equal(2, blame(function() return 2 end).violation.operation)
     local other = blame(function() return "pay" end).violation
     assert.same({ "wrong" }, { other.text, other.operation })
+  end)
+
+  it("is named by the workloads of the services", function()
+    local history = require("raft.history").new()
+    history:ok(history:invoke(1, "put", "q", "a", 1), 1, 2)
+    history:fail(history:invoke("final", "take", "q", 1, 3), 4)
+    local _, _, detail = raft.workload.jobs {}:judge(history)
+    assert.same({ operation = 1 }, detail)
   end)
 
   it("opens the reports, up to the last line about it", function()
