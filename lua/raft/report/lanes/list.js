@@ -56,7 +56,8 @@ function pairsOf(item) {
       list.push(["after", ms(item.to - item.from) + " ms"]);
     }
   } else {
-    list.push(["member", appOf(item.member) || item.member], ["term", item.term],
+    list.push(["member", appOf(item.member) || item.member],
+      ["term", item.term],
       ["kind", item.kind], ["level", item.level]);
     for (const k of Object.keys(item.fields)) {
       list.push([k, word(item.fields[k])]);
