@@ -48,6 +48,8 @@ local random = require "raft.support.random"
 ---@field leader fun(self): integer?
 ---@field takes_part fun(self, id: integer): boolean false: it is a spare or
 --- removed, and has no process
+---@field app_names fun(self): table<integer, string>? the processes of an
+--- application, whose ids follow those of the members (chaos/apps/)
 ---@field knows_leader fun(self): boolean false: 'leader' names any member
 ---@field is_electing fun(self): boolean whether a leader is worth waiting for
 ---@field startup_timeout string how long a workload waits for the first leader
@@ -153,6 +155,7 @@ local DEFAULTS = {
   add_findings = nothing,
   freeze = nothing, -- simulated time stands still between two faults
   takes_part = constant(true),
+  app_names = constant(nil),
   knows_leader = constant(true),
   is_electing = constant(false),
   startup_timeout = "0s",

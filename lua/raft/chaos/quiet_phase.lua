@@ -59,7 +59,7 @@ end
 -- Returns the last index that the leader had when a member with this status
 -- first expected more entries. 'goals' keeps these indexes by term.
 local function goal_of(self, status, goals)
-  local leader = status and (status.next_tick_us or self.names)
+  local leader = status and (status.next_tick_us or self:app_names())
     and self.members[status.leader]
   if leader and not goals[status.term] then
     goals[status.term] = (leader:status() or {}).last

@@ -9,6 +9,7 @@ local json = require "raft.support.json"
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local ordered = require "raft.ordered"
+local result_calls = require "raft.scenario.result.calls"
 local user_line = require "raft.support.user_line"
 
 ---@class Cluster
@@ -107,6 +108,7 @@ end
 ---@field headers table<string, string>? further headers, by name
 
 local HTTP = "cluster:http"
+local IS_READ = { GET = true, HEAD = true, OPTIONS = true }
 
 local function read_headers(given, is_json)
   if type(given) ~= "table" then
@@ -144,6 +146,21 @@ local function read_request(method, path, body, given)
     timeout_us = arguments.read_duration(HTTP, "timeout", o.timeout or "3s") }
 end
 
+-- Adds the outcome of a request to the statistics of the run.
+local function count(cluster, call, status, message, code)
+  local is_ok = status ~= nil and status < 400
+  if status then
+    message, code = ("HTTP status %d"):format(status), "http"
+  end
+  if not is_ok then
+    evidence.count_error(cluster.errors, message, code)
+  end
+  if call then
+    result_calls.finish(call, cluster:now(),
+      { is_ok, message, code, { refused = status and status < 500 } })
+  end
+end
+
 --- Sends an HTTP request to [an application](docs/applications.md#calls), and
 --- waits for the response. The request is sent at most once.
 ---@param name string such as "api"
@@ -163,21 +180,17 @@ function Cluster:http(name, method, path, body, given)
       user_line.raise(expected(HTTP, "a name in the option apps", name))
     end
   end
-  self.processes:check_stop(HTTP)
+  local process, outcome = self.processes:check_stop(HTTP), {}
+  local call = result_calls.begin(self,
+    IS_READ[method] and "query" or "propose", { method })
   request.at = self:random(#request.ids)
-  local process, outcome = self.processes:current(HTTP), {}
   self.handle:request(request, function(...)
     outcome = { ... }
     self.processes:wake(process)
   end)
   self.processes:wait(HTTP)
-  local status, answer, detail = outcome[1], outcome[2], outcome[3]
-  if not status then
-    evidence.count_error(self.errors, answer, detail)
-  elseif status >= 400 then
-    evidence.count_error(self.errors, method .. " " .. path, "HTTP " .. status)
-  end
-  return status, answer, detail
+  count(self, call, outcome[1], outcome[2], outcome[3])
+  return outcome[1], outcome[2], outcome[3]
 end
 
 return apps

@@ -364,7 +364,7 @@ local scenario_cluster = {}
 function scenario_cluster.new(given)
   local cluster = {
     handle = given.handle, nodes = given.nodes, place = given.place,
-    spare_count = given.spares or 0, names = given.handle.names or {},
+    spare_count = given.spares or 0, names = given.handle:app_names() or {},
     generator = given.handle:new_streams(given.seed),
     clients = {},
     recorded = given.history, counts = {}, initial = given.options,

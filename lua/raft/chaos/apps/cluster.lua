@@ -126,7 +126,7 @@ function AppCluster:request(request, on_end)
   self.requests:add(request, function(status, body, detail)
     local code = detail
     if status then
-      code = status < 500 and "ok" or "unknown"
+      code = status < 400 and "ok" or ("http_%d"):format(status)
     end
     counts[code] = (counts[code] or 0) + 1
     on_end(status, body, detail)
@@ -189,6 +189,10 @@ function AppCluster:process_logs()
     end
   end
   return logs
+end
+
+function AppCluster:app_names()
+  return self.names
 end
 
 function AppCluster:takes_part(id)

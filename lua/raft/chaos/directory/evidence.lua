@@ -141,7 +141,7 @@ function evidence.collect(handle, result, cluster, given)
   run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
   run.service = handle:service_report()
-  run.names = rawget(handle, "names")
+  run.names = handle:app_names()
   for id in pairs(run.names or {}) do
     run.nodes = math.max(run.nodes, id)
   end

@@ -40,6 +40,7 @@ The functions of [a scenario](docs/scenarios.md) receive a cluster. Members are
 numbers from 1. Durations are texts such as "150ms", and sizes are texts such as
 "64KiB". An end of a link is a member, a list of members, or "clients".]]),
   { "scenario/cluster", "Cluster:", as = "cluster:" },
+  { "scenario/apps", "Cluster:", as = "cluster:" },
   { "scenario/events", "Cluster:", as = "cluster:" },
   { "scenario/faults", "Cluster:", as = "cluster:" },
   { "scenario/devices", "Cluster:", as = "cluster:" },

@@ -1,1 +1,0 @@
-../../../bindings/python/luaraft_client/__init__.py

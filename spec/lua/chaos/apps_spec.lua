@@ -1,0 +1,56 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Checks the option 'apps' and named targets, without real processes.
+
+local partition = require "raft.nemesis.partition"
+local raft = require "raft"
+
+local function scenario(apps)
+  return raft.scenario { apps = apps, run = function() end }
+end
+
+describe("the option apps", function()
+  it("needs luaraft chaos", function()
+    assert.matches("use luaraft chaos for a scenario with apps",
+      scenario { api = { "true" } }:run().not_applicable)
+  end)
+
+  it("refuses mistakes", function()
+    for text, apps in pairs {
+      ["api: expected a command"] = { api = "python3 api.py" },
+      ["expected a name .*store"] = { store = { "x" } },
+      ["expected a name"] = { { "x" } },
+      ['did you mean "count"'] = { api = { "x", coun = 2 } },
+      ["ready: expected a path"] = { api = { "x", ready = "health" } },
+    } do
+      assert.error_matches(function() scenario(apps) end, text)
+    end
+  end)
+end)
+
+describe("a target", function()
+  it("may be a list", function()
+    local hit = {}
+    assert(raft.scenario { run = function(cluster)
+      local fault = raft.nemesis.pause { target = { 1, 3 }, lasts = "1ms" }
+      for _ = 1, 20 do
+        fault:once(cluster)
+      end
+      for _, band in ipairs(raft.nemesis.bands(cluster)) do
+        hit[band.targets[1]] = true
+      end
+    end }:run().ok)
+    assert.same({ [1] = true, [3] = true }, hit)
+  end)
+
+  it("is no name for a fault that cannot hit an application", function()
+    assert.error_matches(function() raft.nemesis.disk { target = "api" } end,
+      "option target: expected a member's id")
+  end)
+
+  it("loses the directions of its links that the kind says", function()
+    assert.same({ { 1, 4 } }, (partition.between("deaf", 4, { 1 })))
+    assert.same({ { 4, 1 } }, (partition.between("one_way", 4, { 1 })))
+    assert.same({ { 4, 1 }, { 1, 4 } }, (partition.between("halves", 4, { 1 })))
+  end)
+end)
