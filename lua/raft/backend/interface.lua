@@ -48,6 +48,8 @@ local random = require "raft.support.random"
 ---@field leader fun(self): integer?
 ---@field takes_part fun(self, id: integer): boolean false: it is a spare or
 --- removed, and has no process
+---@field app_names fun(self): table<integer, string>? the processes of an
+--- application, whose ids follow those of the members (chaos/apps/)
 ---@field knows_leader fun(self): boolean false: 'leader' names any member
 ---@field is_electing fun(self): boolean whether a leader is worth waiting for
 ---@field startup_timeout string how long a workload waits for the first leader
@@ -57,6 +59,8 @@ local random = require "raft.support.random"
 ---@field invoke fun(self, client: integer, ...): integer?, string?, string?
 ---@field cancel fun(self, client: integer, call: integer) makes it end soon
 ---@field take fun(self, client: integer): table? its oldest finished call
+---@field request fun(self, request: table, on_end: function) starts an
+--- AppRequest; on_end receives the results of cluster:http
 ---@field operations fun(self): table[]
 ---@field servers fun(self): integer[] the members that can each be asked for
 --- final reads. None for luaraft's, whose results 'settle' compares
@@ -102,6 +106,7 @@ local random = require "raft.support.random"
 ---@field trace fun(self, at: integer): string?, integer, integer, integer
 ---@field fault_records fun(self): table[]? a list with the records of all
 --- faults; nil: the first ones are lost
+---@field process_logs fun(self): ProcessLog[] the files that processes print to
 ---@field logs fun(self, most: integer): table[]? see trace.logs
 ---@field view fun(self, id: integer): string? the encoded snapshot() of a
 --- simulated member
@@ -150,15 +155,18 @@ local DEFAULTS = {
   add_findings = nothing,
   freeze = nothing, -- simulated time stands still between two faults
   takes_part = constant(true),
+  app_names = constant(nil),
   knows_leader = constant(true),
   is_electing = constant(false),
   startup_timeout = "0s",
   servers = constant {},
   pin = nothing,
+  request = nothing,
   isolation = constant("strict-serializable"),
   count_blind_waits = constant(nil),
   undo_set_back = constant(false),
   logs = constant(nil),
+  process_logs = constant {},
   view = constant(nil),
   keep_steps = nothing,
   take_steps = constant(nil),

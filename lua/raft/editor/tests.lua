@@ -18,6 +18,8 @@
 ---@field judge (fun(self, history: History): true?, string?, table?)? returns
 --- true if the history is correct, or else nil and a message. A third result {
 --- verdict = "unknown" } means that the check was inconclusive.
+--- { operation = op } names the [guilty
+--- operation](docs/exactly-once.md#name-the-guilty-operation).
 ---@field observe (fun(self, f: string, result: any, value: any): any)? converts
 --- the machine's result to the value in the history. Shrinking needs it to
 --- rebuild the history from recorded calls.
@@ -33,6 +35,8 @@
 ---@field run fun(self, cluster: Cluster) runs as a coroutine until the
 --- scenario's duration is over. luaraft then ends all faults with
 --- cluster:heal_all.
+---@field must_finish boolean? true: the workload goes on past its duration
+--- until 'run' has returned; default: false
 
 ---@class RunOptions
 ---@field seed integer? the seed of the run; default: the scenario's, or 1

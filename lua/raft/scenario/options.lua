@@ -5,6 +5,7 @@
 -- The errors that this module raises name no file and line. The caller adds the
 -- file and line of the user's scenario.
 
+local apps = require "raft.scenario.apps"
 local check = require "raft.check"
 local core = require "raft.core"
 local expect = require "raft.scenario.result.expect"
@@ -39,6 +40,9 @@ scenario_options.NO_PLACE = 1000000
 ---@field nemesis Nemesis|ScenarioNemesis? which faults occur during the
 --- workload
 ---@field duration string? how long the workload runs; default: "10s"
+---@field strikes integer? ends the workload after this number of [faults at a
+--- log line](docs/nemeses.md#faults-at-a-log-line). 'duration' is then a limit,
+--- of one minute by default.
 ---@field concurrency integer? the number of the workload's clients, at most 60;
 --- default: 5
 ---@field expect Expectations? [how well clients must be
@@ -61,6 +65,8 @@ scenario_options.NO_PLACE = 1000000
 --- one; default: 1
 ---@field driver any? lets `luaraft chaos` test [another
 --- service](docs/chaos.md#other-services)
+---@field apps table<string, table>? the commands of [an
+--- application](docs/applications.md) that `luaraft chaos` runs, by name
 ---@field program string|function|string[]|nil [your own
 --- protocol](docs/programs.md), which the members run in place of luaraft. It
 --- is a file, a function that receives 'node', or the words of a command.
@@ -83,6 +89,8 @@ scenario_options.NO_PLACE = 1000000
 --- states at the end; default: true
 ---@field bug string? a [known bug](docs/bugs.md) to switch on
 
+local STRIKES_US = 60 * 1000 * 1000 -- the default duration with 'strikes'
+
 local SCHEMA = {
   name = { "string" },
   members = { "whole", min = 1, max = 15, default = 3 },
@@ -96,6 +104,7 @@ local SCHEMA = {
   workload = { "table" },
   nemesis = { "table" },
   duration = { "duration", default = "10s" },
+  strikes = { "whole", min = 0 },
   concurrency = { "whole", min = 1, max = 60, default = 5 },
   expect = { "table" },
   schedule = { "table" },
@@ -110,6 +119,7 @@ local SCHEMA = {
   unchecked = { "string" },
   seed = { "whole" },
   driver = { "any" },
+  apps = { "table" },
   program = { "any" },
   program_options = { "table" },
   exactly_once = { "boolean" },
@@ -285,6 +295,14 @@ function scenario_options.read(given)
     SCHEMA, scenario_options.NO_PLACE))
   check_program(read)
   check_kinds(read)
+  read.apps = read.apps and apps.read(read.apps, scenario_options.NO_PLACE)
+  if read.apps and read.program then
+    error("raft.scenario: expected a machine or a driver beside apps, got a"
+      .. " program", 0)
+  end
+  if (read.strikes or 0) > 0 and given.duration == nil then
+    read.duration = STRIKES_US
+  end
   if read.workload and given.timeout == nil then
     read.timeout = read.timeout + read.duration
   end
