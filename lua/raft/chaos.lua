@@ -183,7 +183,7 @@ local function new_service(asked, given, own, warn)
   local spares = given.flat.spares or 0
   local nodes = given.flat.members + spares
   return service_cluster.new {
-    driver = driver.load(given.read.driver, given.folder), dir = asked.dir,
+    driver = own.driver, dir = asked.dir,
     nodes = nodes, spares = spares, seed = given.flat.seed, host = own.at.host,
     port = own.at.port, keep_traces = asked.keep_traces,
     last_id = own.apps and own.apps.last_id,
@@ -243,7 +243,7 @@ end
 local function lay_out(asked, given, own)
   own.at = { dir = asked.dir, port = asked.port or FIRST_PORT,
     host = asked.port and "127.0.0.1" or draw_host() }
-  own.apps = given.read.apps and app_plan.new(given, asked)
+  own.apps = given.read.apps and app_plan.new(given, asked, own.driver)
   if own.apps and own.apps.wants_namespaces then
     asked.namespaces = true
   end
@@ -258,7 +258,6 @@ local function maker(asked, own)
     if given.read.program then
       return new_program(asked, given)
     end
-    lay_out(asked, given, own)
     local flat, machine = given.flat, given.machine
     local nodes = flat.members + (flat.spares or 0)
     if given.read.driver and asked.tls then
@@ -267,6 +266,8 @@ local function maker(asked, own)
       not_applicable("raft.plain cannot talk to other services")
     elseif given.read.driver then
       local warn = not own.is_repeated and asked.warn or function(_) end
+      own.driver = driver.load(given.read.driver, given.folder)
+      lay_out(asked, given, own)
       local service = new_service(asked, given, own, warn)
       own.service, own.has_workload = service, given.read.workload ~= nil
       own.read = given.read
@@ -278,6 +279,7 @@ local function maker(asked, own)
       not_applicable('the machine "register" is the simulator\'s own')
     end
     check_options(flat)
+    lay_out(asked, given, own)
     if asked.namespaces then
       own.hosts = chaos_hosts.new { dir = asked.dir, seed = flat.seed,
         nodes = own.apps and own.apps.last_id or nodes }

@@ -122,7 +122,7 @@ function ActiveFaults:pick(cluster, target, what)
   local leader = cluster.handle:knows_leader() and cluster.handle:leader()
   local count = #cluster:members()
   if type(target) == "number" then
-    if target > count and not cluster.names[target] then
+    if target > count and not (cluster.handle:app_names() or {})[target] then
       refuse("nemesis: option target", ("a member, 1 to %d"):format(count),
         target)
     end

@@ -94,8 +94,8 @@ describe("an application #once", function()
     run(0, TEXT:format "true")
   end)
 
-  it("reports a missing program and an unknown name as misuse", function()
-    assert.matches("api cannot be started", run(2, [[run = function() end,
+  it("reports a missing program and an unknown name", function()
+    assert.matches("api cannot be started", run(1, [[run = function() end,
       apps = { api = { "no-such-program", ready = "/" } }]]))
     assert.matches('or api, got .*"apo"', run(2, [[apps = { api = API },
       workload = raft.workload.register {},

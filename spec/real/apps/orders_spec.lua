@@ -50,7 +50,7 @@ describe("the example of an application #once", function()
 
   for _, store in ipairs { "luaraft", "postgres" } do
     local function case(is_in_ci, name, fn)
-      local tag = is_in_ci and store == "luaraft" and "#long" or "#full"
+      local tag = is_in_ci and store == "luaraft" and "#all" or "#full"
       it_with(store)(("%s on %s %s"):format(tag, store, name), fn)
     end
 

@@ -42,8 +42,9 @@ end
 
 ---@param given { read: table, flat: table, folder: string? } the scenario
 ---@param asked table the options of chaos.run
+---@param driver table? of the store, which may forbid namespaces
 ---@return AppPlan
-function plan.new(given, asked)
+function plan.new(given, asked, driver)
   local nodes = given.flat.members + (given.flat.spares or 0)
   local names, apps, id = {}, {}, nodes
   for _, app in ipairs(given.read.apps) do
@@ -59,7 +60,7 @@ function plan.new(given, asked)
     error(("option apps: expected at most %d processes with the store's, got"
       .. " %d"):format(IDS_MAX, id), 0)
   end
-  local needs = service_needs.new { driver = { faults = {} },
+  local needs = service_needs.new { driver = driver or { faults = {} },
     namespaces = asked.namespaces, owns_process = asked.owns_process }
   return { first_id = nodes + 1, last_id = id, names = names, apps = apps,
     folder = (given.folder or "") .. ".", needs = needs,
