@@ -3,6 +3,7 @@
 -- Checks the option 'apps' and named targets, without real processes.
 
 local partition = require "raft.nemesis.partition"
+local quiet_phase = require "raft.chaos.quiet_phase"
 local raft = require "raft"
 
 local function scenario(apps)
@@ -52,5 +53,28 @@ describe("a target", function()
     assert.same({ { 1, 4 } }, (partition.between("deaf", 4, { 1 })))
     assert.same({ { 4, 1 } }, (partition.between("one_way", 4, { 1 })))
     assert.same({ { 4, 1 }, { 1, 4 } }, (partition.between("halves", 4, { 1 })))
+  end)
+end)
+
+describe("a store whose log keeps growing", function()
+  local function settles(names)
+    local time, last, nothing = 0, 0, function() end
+    local member = { id = 1, status = function()
+      last = last + 1
+      return { id = 1, leader = 1, term = 1, last = last, commit = last - 1,
+        applied = last - 1, result_hash_index = 0 }
+    end }
+    return quiet_phase.settle { nodes = 0, members = { member },
+      heal = nothing, set = nothing, start = nothing, configured = nothing,
+      records = { note = nothing }, calls = { outstanding = 0 },
+      app_names = function() return names end,
+      now = function() return time end,
+      advance = function(_, to) time = to end,
+      violate = function(self, name) self.violation = name end }
+  end
+
+  it("settles only if it has an application", function()
+    assert.is_true(settles { [2] = "worker" })
+    assert.is_false(settles(nil))
   end)
 end)
