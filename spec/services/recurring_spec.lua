@@ -73,6 +73,14 @@ describe("a recurring timer", function()
     end
   end)
 
+  it("moves to another time with an upgrade", function()
+    local daily = 'service.every(S, "24h", "sweep", { at = "%s" })'
+    open(daily:format "02:00")
+    unit:advance "12h"
+    unit:upgrade(files.service(BODY .. daily:format "03:00"))
+    assert.equal("01 02:00:00, 02 03:00:00", runs_after "24h")
+  end)
+
   it("runs once after an outage", function()
     local rig = assert(Rig.new(BODY .. OFTEN))
     rig:run("set_broken", false)

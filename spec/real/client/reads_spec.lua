@@ -99,6 +99,9 @@ describe("luaraft query --read #once", function ()
         "expected one of linear, lease, follower, stale, got leased" },
       { "--max-age 1s", 2, "--max-age needs --read stale" },
       { "--index 1", 2, "--index needs --read stale" },
+      { "--follow --wait 1s", 2, "expected --follow or --wait, got both" },
+      { "--follow --read stale", 2,
+        "expected --follow or --read stale, got both" },
       { "--read stale --index 99999", 1, "expected index 99999 to be applied, "
         .. "this member has " },
     } do

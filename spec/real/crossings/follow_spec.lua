@@ -26,7 +26,7 @@ function S.question:view(key, kind)
   return view
 end
 function S.question:get(key)
-  if self.plain.banned then self:refuse("denied") end
+  self:wait "never woken"
   return self.plain[key]
 end
 function S.question:deep(levels)
@@ -34,6 +34,8 @@ function S.question:deep(levels)
   for _ = 1, levels do value = { value } end
   return value
 end
+require("raft.callers").allow(S, { record = true, plain = true, view = true,
+  deep = true, get = function (self) return not self.plain.banned end })
 return S]]
 
 describe("a followed query", function ()
@@ -167,6 +169,8 @@ describe("a followed query", function ()
     assert(client:propose { "plain", "banned", true })
     assert.equal("denied", (select(3, call:wait())))
     assert.same({ "null", "false" }, seen)
+    seen, call = follow { "get", "a" }
+    assert.same({ "denied", {} }, { (select(3, call:wait())), seen })
   end)
 
   it("frees its place when cancelled, and refuses 64 levels", function ()

@@ -2,6 +2,7 @@
 --
 -- Under callers.allow, each client can finish what it was allowed to begin.
 
+local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
 local plain = require "raft.plain"
 local raft = require "raft"
@@ -20,7 +21,8 @@ function S.question:left()
   return count(self.locks) + count(self.jobs)
 end
 require("raft.callers").allow(S, { order = true, acquire = own, take = own,
-  ["lease.grant"] = "ann", left = "ops" })
+  acquire_slot = own, claim_period = own, ["lease.grant"] = "ann",
+  left = "ops" })
 return S]]
 
 local PROGRAMS = { py = [[
@@ -78,6 +80,18 @@ describe("an allowed lock, wait and job are finished #slow", function()
       check_finished()
     end)
   end
+
+  it("by luaraft lock", function()
+    local function lock(words)
+      return Cluster.sh(("%s lock --to %s --tls %s --ttl 10min %s -- echo ran")
+        :format(Cluster.COMMAND, site.addresses[1], crt, words))
+    end
+    for _, words in ipairs { "ann", "ann --count 2", "ann --every 1h" } do
+      assert.same({ 0, "ran\n" }, { lock(words) })
+    end
+    assert.matches("ann may not call acquire", (select(2, lock "bob")))
+    check_finished()
+  end)
 
   for _, language in ipairs(rig.LANGUAGES) do
     it("by " .. language.name .. " #once", function()

@@ -110,6 +110,20 @@ describe("replica: a followed query", function ()
     assert.same({ "not_leader", "not_leader" }, ended())
   end)
 
+  it("leaves a member whose disk hangs, also before its turn", function ()
+    local outdated = first_cursor()
+    propose()
+    made:set_query_us(follower, 2 * SECOND)
+    send(follower, outdated) -- the next turn is in 8 s
+    local current = ended()[1].cursor
+    send(follower, current)
+    send(follower, outdated)
+    made:hold_disk(follower, true)
+    propose()
+    made:run(3 * SECOND)
+    assert.same({ "not_leader", "not_leader" }, ended())
+  end)
+
   it("is refused at the limit waits, and with a wrong cursor", function ()
     open { waits = 1 }
     local cursor = first_cursor()

@@ -25,6 +25,12 @@ function S.question.empty()
   return { list = raft.map {}, __proto__ = {}, deep = { {}, { a = {} } } }
 end
 
+args.command(S, "keep", { counts = COUNTS })
+function S.command:keep(counts) self.kept = next(counts) and counts or {} end
+
+args.question(S, "kept", args.answer(COUNTS))
+function S.question:kept() return self.kept or {} end
+
 args.question(S, "half", { int = INT }, args.answer(INT))
 function S.question.half(_, int) return int / 2 end
 

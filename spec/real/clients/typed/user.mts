@@ -53,11 +53,13 @@ same(await api.gap(null, 1, { wait: 5000 }), null);
 same(await api.words(1, 2, 3, 4, 5, 6, 7), "1234567");
 same(await Promise.all([api.a_b(), api.a_b_(), api.import(), api.then_(),
   api.constructor_()]), ["a_b", "a.b", "import", "then", "constructor"]);
-const answers = api.follow_empty(), seen = [];
+await api.keep({ a: 1 });
+const answers = api.follow_kept(), seen = [];
 for await (const answer of answers) {
   seen.push(answer);
-  answers.close();
+  if (seen.length === 1) await api.keep({});
+  else answers.close();
 }
-same(seen, [EMPTY]);
+same(seen, [{ a: 1 }, {}]);
 await client.close();
 console.log("done");

@@ -41,8 +41,10 @@ async def main() -> None:
         api = AsyncApi(client)
         same(await api.empty(), EMPTY)
         same(await api.propose_note(1, "x", wait=5), "1x")
-        answers = api.follow_empty()
-        same(await answers.__anext__(), EMPTY)
+        answers = api.follow_kept()
+        for counts in [{"a": 1}, {}]:
+            await api.keep(counts)
+            same(await answers.__anext__(), counts)
         answers.close()
         same([answer async for answer in answers], [])
 
@@ -52,8 +54,10 @@ with Client() as client:
     same(api.echo(ALL), dict(ALL, ttl=1000000))
     same(api.empty(), EMPTY)
     same(api.half(4), 2)
-    answers = api.follow_empty()
-    same(next(answers), EMPTY)
+    answers = api.follow_kept()
+    for counts in [{"a": 1}, {}]:
+        api.keep(counts)
+        same(next(answers), counts)
     answers.close()
     same(list(answers), [])
     same([api.propose_note(), api.propose_note(text=None)], ["7nil", "7null"])
