@@ -262,6 +262,15 @@ callers.allow(S, { flip = true, ring = true,
     assert.same({ {} }, { report.warnings, report.finding })
   end)
 
+  it("name a missing row, but accept the rule false #slow", function()
+    local report = report_of(machine [[
+function S.command:forgotten() end
+function S.command:inner() end
+callers.allow(S, { set = true, inner = false })]])
+    assert.equal(1, #report.warnings)
+    assert.matches("forgotten .* no row", report.warnings[1].text)
+  end)
+
   it("warn of a rule that raises an error #slow", function()
     local report = report_of(machine [[
 callers.allow(S, { set = true, put = function() error "oops" end })]])

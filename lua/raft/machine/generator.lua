@@ -28,7 +28,8 @@ local ANY = {} -- the key of the successes of all names
 ---@field question raft.machine.Handler[]
 ---@field callers string[]? the names of callers.test_as
 ---@field has_invariants boolean?
----@field has_access boolean? it uses callers.allow; closed handlers are omitted
+---@field closed table<string, string>? if it uses callers.allow: the noun of
+--- each handler that nobody may call, by name. The lists above omit those
 ---@field open string[]? else its built-in handlers that nothing checks
 ---@field has_checks boolean? it has overridden or declared other built-in ones
 ---@field mistake string? in the declarations, which are then incomplete
@@ -103,6 +104,7 @@ end
 
 local function add_access(made, rows)
   local numbers, count = {}, 0 -- by function
+  made.closed = {}
   for _, noun in ipairs { "command", "question" } do
     local allowed = {}
     for _, handler in ipairs(made[noun]) do
@@ -119,11 +121,12 @@ local function add_access(made, rows)
       end
       if grants[1] then
         insert(allowed, handler)
+      else
+        made.closed[handler.name] = noun
       end
     end
     made[noun] = allowed
   end
-  made.has_access = true
 end
 
 local function is_built_in(handler)

@@ -161,7 +161,10 @@ function methods.of(description, scope, keywords)
   end
   add(description.command, "propose")
   add(description.question, "query")
-  if not list[1] then
+  if not list[1] and description.closed then
+    error { message = "expected a handler with a declaration and a row in"
+      .. " callers.allow, got none" }
+  elseif not list[1] then
     error { message = "expected a service that declares handlers with"
       .. " args.command or args.question, got no declaration" }
   end

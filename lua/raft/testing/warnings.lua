@@ -164,6 +164,7 @@ local function handlers_of(notes)
       end
       handler.count = handler.count + note.count
       handler.is_ok = handler.is_ok or note.outcome == "ok"
+      handler.closed_by = handler.closed_by or note.closed_by
       if note.text and not handler.failure then
         handler.failure = note
       end
@@ -194,7 +195,10 @@ function warnings.timers_of(notes)
 end
 
 local function why_not(handler)
-  if handler.failure then
+  if handler.closed_by then
+    return "callers.allow has no row for it; add one, with the rule false if"
+      .. " no client shall call it"
+  elseif handler.failure then
     return handler.failure.text
   elseif handler.count > 0 then
     return "it always had to wait"
@@ -234,7 +238,8 @@ function warnings.of_all(notes, with_uncalled)
     add_unknown(list, notes, handlers)
   end
   for _, handler in ipairs(handlers) do
-    if not handler.is_ok and (handler.count > 0 or with_uncalled) then
+    if not handler.is_ok and handler.closed_by ~= "false"
+       and (handler.count > 0 or with_uncalled) then
       list[#list + 1] = { kind = "never_succeeded", count = handler.count,
         key = "never_succeeded " .. handler.name, file = handler.file,
         line = handler.line, call = handler.failure and handler.failure.call,

@@ -158,6 +158,13 @@ describe("callers have names #once #slow", function()
     assert.matches("you need a certificate", dev:type "open")
   end)
 
+  it("in luaraft dev, which sends a call that has no row", function()
+    Site.write(dir .. "/shop.lua", bank.SHOP)
+    local dev = Runner.start(dir, { "shop.lua" })
+    finally(function() dev.child:close() end)
+    assert.matches("may not call purge", dev:type "purge hooks")
+  end)
+
   it("in luaraft dev, where a plain machine keeps the word", function()
     local dev = Runner.start(dir, { Site.who { dir = dir } })
     finally(function() dev.child:close() end)

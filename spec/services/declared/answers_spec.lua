@@ -132,6 +132,8 @@ describe("declared answers", function()
     for source, text in pairs {
       [""] = "got no declaration", ["error 'oops'"] = "oops",
       ["args.command(S, 'a')"] = "has no handler",
+      [ECHO:format("INT", 1) .. " require('raft.callers').allow(S, {})"] =
+        "a row in callers.allow",
       [ECHO:format("args.enum { '\\255' }", 1)] = "expected UTF%-8",
     } do
       local code, out, err = command_line.run { "stubs", "python",

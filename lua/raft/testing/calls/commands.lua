@@ -94,7 +94,7 @@ function Commands.new(name, options)
   end
   self.handlers, self.problem = Handlers.new(description), problem
   self.callers = description and description.callers
-  if description and description.has_access then
+  if description and description.closed then
     self.names = Names.new(description)
   elseif description then
     self.open = description.open

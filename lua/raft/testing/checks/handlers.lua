@@ -12,6 +12,20 @@ local NOUNS = { "command", "question", "timer" }
 local SHOWN_BYTES = 200
 local TOPICS_MAX = 4 -- of one handler
 
+-- Returns why callers.allow lets no client call a handler, if that is so.
+---@return "no row"|"false"|nil
+local function closed_by(watcher, noun, name)
+  local read_rows = watcher.library and watcher.library.running.read_rows
+  local rows = read_rows and read_rows(watcher.class)
+  if not rows or noun == "timer" then
+    return nil
+  elseif not rows[noun][name] then
+    return "no row"
+  elseif not rows[noun][name][1] then
+    return "false"
+  end
+end
+
 local function count(watcher, noun, name, handler, outcome)
   local call = watcher.call
   local file, line = watcher.place_of(handler)
@@ -21,6 +35,8 @@ local function count(watcher, noun, name, handler, outcome)
   if outcome == "refused" or outcome == "raised" then
     record.text = string.sub(call.result, 1, SHOWN_BYTES)
     record.call = watcher.show(call.value)
+  elseif outcome == "defined" then
+    record.closed_by = closed_by(watcher, noun, name)
   end
   watcher.host.note(record.key, record, outcome == "defined" and 0 or 1)
 end

@@ -34,6 +34,7 @@ def same(got: object, wanted: object) -> None:
 
 
 EMPTY = {"list": [], "__proto__": {}, "deep": [{}, {"a": {}}]}
+CHANGES: list[dict[str, int]] = [{"a": 1}, {}]
 
 
 async def main() -> None:
@@ -42,7 +43,7 @@ async def main() -> None:
         same(await api.empty(), EMPTY)
         same(await api.propose_note(1, "x", wait=5), "1x")
         answers = api.follow_kept()
-        for counts in [{"a": 1}, {}]:
+        for counts in CHANGES:
             await api.keep(counts)
             same(await answers.__anext__(), counts)
         answers.close()
@@ -55,7 +56,7 @@ with Client() as client:
     same(api.empty(), EMPTY)
     same(api.half(4), 2)
     answers = api.follow_kept()
-    for counts in [{"a": 1}, {}]:
+    for counts in CHANGES:
         api.keep(counts)
         same(next(answers), counts)
     answers.close()

@@ -103,6 +103,9 @@ local function send(session, forced, text)
   session:ask_version() -- luaraft upgrade may have changed the handlers
   local name = type(value) == "table" and value[1]
   local noun, handler = find_handler(session, name, forced)
+  if not noun and session.handlers.closed then
+    noun = session.handlers.closed[name] -- so that the user sees the refusal
+  end
   if handler and handler.types then
     value = select(2, line.parse(text, handler.types))
   end
