@@ -10,6 +10,7 @@
 
 local user_line = require "raft.support.user_line"
 local messages = require "raft.support.messages"
+local nemesis_targets = require "raft.nemesis.targets"
 
 ---@class ActiveFaults the fault registry of one cluster
 ---@field began integer when fault injection began, in microseconds
@@ -20,11 +21,13 @@ local messages = require "raft.support.messages"
 ---@field has_changed boolean whether a fault has changed the membership
 ---@field taken table<any, integer> counts of faults that are limited per run,
 --- see ActiveFaults:take
+---@field triggers Trigger[] see nemesis/trigger.lua
+---@field strikes_wanted integer? the scenario's option 'strikes'
 ---@field bands table[] the time spans of faults
 ---@field acted_at integer when a ready-made fault last acted on the cluster,
 --- even if that changed nothing and so has no time span
 ---@field has_unnamed boolean? a schedule has had a fault without a time span
----@field is_misused boolean? a schedule has named a member that does not exist
+---@field is_misused boolean? a fault has named a process that does not exist
 ---@field healed integer? when the end of the workload ended all faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults
@@ -50,7 +53,7 @@ function active_faults.of(cluster)
   if not active then
     active = setmetatable({ began = cluster:now(), held = {}, lost = {},
                             lost_count = 0, has_changed = false, plan = false,
-                            bands = {}, taken = {},
+                            bands = {}, taken = {}, triggers = {},
                             acted_at = 0 }, ActiveFaults)
     registers[cluster] = active
   end
@@ -89,9 +92,23 @@ end
 
 -- ---- targets ---------------------------------------------------------------
 
+--- Raises an error if a fault has an unknown name. That is a mistake in the
+--- scenario, and says nothing about the cluster.
+---@param cluster Cluster
+---@param o table the options of the fault
+function ActiveFaults:check_names(cluster, o)
+  self.is_misused = true -- remains if cluster:ids raises
+  for _, option in ipairs { "target", "from", "to" } do
+    if nemesis_targets.is_named(o[option]) then
+      cluster:ids(o[option])
+    end
+  end
+  self.is_misused = nil
+end
+
 --- Chooses a member for a fault.
 ---@param cluster Cluster
----@param target integer|string "leader", "follower", "random", a member's id,
+---@param target Targets "leader", "follower", "random", ids or names,
 ---  or "any": the leader half of the time, and otherwise a random member
 ---@param what string the part that will be broken: "process", "disk", "clock"
 ---@return integer? id nil if no member matches 'target', or if every match
@@ -105,7 +122,7 @@ function ActiveFaults:pick(cluster, target, what)
   local leader = cluster.handle:knows_leader() and cluster.handle:leader()
   local count = #cluster:members()
   if type(target) == "number" then
-    if target > count then
+    if target > count and not cluster.names[target] then
       refuse("nemesis: option target", ("a member, 1 to %d"):format(count),
         target)
     end
@@ -115,13 +132,36 @@ function ActiveFaults:pick(cluster, target, what)
       return leader and is_free(leader) and leader or nil
     end
   end
-  local free = {}
-  for _, id in ipairs(cluster:members()) do
+  local candidates, free = cluster:members(), {}
+  if nemesis_targets.is_named(target) then
+    candidates = cluster:ids(target)
+  end
+  for _, id in ipairs(candidates) do
     if is_free(id) and not (target == "follower" and id == leader) then
       free[#free + 1] = id
     end
   end
   return free[1] and free[cluster:random(#free)]
+end
+
+--- Returns whether the option 'target' of a fault includes a process now.
+---@param cluster Cluster
+---@param target any as for ActiveFaults:pick
+---@param id integer
+---@return boolean
+function ActiveFaults.matches(_, cluster, target, id)
+  if target == "leader" then
+    return id == cluster.handle:leader()
+  elseif target == "follower" then
+    return id <= cluster.nodes and id ~= cluster.handle:leader()
+  elseif nemesis_targets.is_named(target) then
+    for _, named in ipairs(cluster:ids(target)) do
+      if named == id then
+        return true
+      end
+    end
+  end
+  return target == "any" or target == "random" or target == id
 end
 
 -- ---- members that have lost data -------------------------------------------

@@ -17,6 +17,7 @@ local recorder = require "raft.scenario.recorder"
 local result_calls = require "raft.scenario.result.calls"
 local run_limits = require "raft.support.limits"
 local messages = require "raft.support.messages"
+local trigger = require "raft.nemesis.trigger"
 
 local verdict = {}
 
@@ -49,6 +50,16 @@ local function missing_message(judge, answer)
     .. (answer == nil and "" or " and no message")
 end
 
+-- Returns the number of the operation that a judge has named. The detail is the
+-- user's own table, so its field may also mean something else.
+local function named_operation(history, detail)
+  local named = type(detail) == "table" and detail.operation
+  if type(named) == "table" then
+    named = named.number
+  end
+  return history.operations[named] and named
+end
+
 local function by_judge(history, workload, result)
   local ok, message, detail = workload:judge(history)
   result.detail = detail
@@ -58,6 +69,7 @@ local function by_judge(history, workload, result)
   elseif not ok then
     result.violation = violation("workload", message == nil
       and missing_message(workload.judge, ok) or tostring(message), result.now)
+    result.violation.operation = named_operation(history, detail)
   end
 end
 
@@ -143,6 +155,9 @@ function verdict.of_cluster(cluster, read)
         or result.unknown
         or untested_kind(result.history, read.workload, cluster.errors)
     end
+  end
+  if not (result.violation or result.not_applicable) then
+    result.unknown = trigger.doubt(cluster, read.strikes) or result.unknown
   end
   result_calls.conclude(result, cluster, read)
   return finished(result)
