@@ -149,7 +149,7 @@ function nemesis.mix(given)
   local list, o = split("nemesis.mix", given, {
     weights = { "table" }, every = { "any", default = "1s" } }, 1)
   check_weights("nemesis.mix", o.weights, #list, 1)
-  return new { pause = o.every, lack = lack_of_all(list),
+  return new { pause = o.every, lack = lack_of_all(list), inner = list,
                act = function (cluster, ends)
     local weights, total = weights_in(cluster, list, o.weights)
     if total == 0 then
@@ -173,7 +173,7 @@ end
 function nemesis.sequence(given)
   local list, o = split("nemesis.sequence", given, {
     every = { "any", default = "0s" } }, 1)
-  return new { pause = o.every, lack = lack_of(list),
+  return new { pause = o.every, lack = lack_of(list), inner = list,
                act = function (cluster, ends)
     for _, one in ipairs(list) do
       one:rounds(cluster, one.has_trigger and ends or nil, 1)
@@ -197,7 +197,7 @@ end
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {
     every = { "any", default = "1s" } }, 1)
-  local made = new { pause = o.every, lack = lack_of(list),
+  local made = new { pause = o.every, lack = lack_of(list), inner = list,
                      act = function (cluster, ends)
     in_parallel(list, cluster, "once", ends)
   end }
@@ -216,7 +216,7 @@ function nemesis.stagger(mean, one)
   local time = read_time("nemesis.stagger", "the mean pause", mean, 1)
   check_nemesis("nemesis.stagger", one, 1)
   return new { pause = { 0, time[1] + time[2] }, act = one.act,
-               lack = one.lack }
+               lack = one.lack, inner = { one } }
 end
 
 --- Divides the run into time spans of equal length, and runs a nemesis once in
@@ -227,7 +227,8 @@ end
 function nemesis.at_random(span, one)
   local length = read_time("nemesis.at_random", "the span", span, 1)[1]
   check_nemesis("nemesis.at_random", one, 1)
-  local made = new { pause = { 0, length }, act = one.act, lack = one.lack }
+  local made = new { pause = { 0, length }, act = one.act, lack = one.lack,
+                     inner = { one } }
   function made.rounds(self, cluster, ends, count)
     local began = cluster:now()
     while cluster:is_running() and (not count or count > 0)
@@ -253,7 +254,7 @@ function nemesis.during(from, to, one)
   local time = read_time("nemesis.during", "from and to", { from, to }, 1)
   local first, last = time[1], time[2]
   check_nemesis("nemesis.during", one, 1)
-  local made = new { pause = one.pause, lack = one.lack,
+  local made = new { pause = one.pause, lack = one.lack, inner = { one },
                      act = function (cluster)
     local now = cluster:now() - active_faults.of(cluster).began
     if now >= first and now < last then
@@ -279,8 +280,8 @@ function nemesis.limit(count, one)
   end
   check_nemesis("nemesis.limit", one, 1)
   local made
-  made = new { pause = one.pause, lack = one.lack,
-               has_trigger = one.has_trigger, act = function (cluster, ends)
+  made = new { pause = one.pause, lack = one.lack, inner = { one },
+               act = function (cluster, ends)
     if active_faults.of(cluster):take(made, count) then
       one:once(cluster, ends)
     end

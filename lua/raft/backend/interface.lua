@@ -50,6 +50,7 @@ local random = require "raft.support.random"
 --- removed, and has no process
 ---@field app_names fun(self): table<integer, string>? the processes of an
 --- application, whose ids follow those of the members (chaos/apps/)
+---@field app_operations fun(self): table[] the HTTP requests to them
 ---@field knows_leader fun(self): boolean false: 'leader' names any member
 ---@field is_electing fun(self): boolean whether a leader is worth waiting for
 ---@field startup_timeout string how long a workload waits for the first leader
@@ -156,6 +157,7 @@ local DEFAULTS = {
   freeze = nothing, -- simulated time stands still between two faults
   takes_part = constant(true),
   app_names = constant(nil),
+  app_operations = constant {},
   knows_leader = constant(true),
   is_electing = constant(false),
   startup_timeout = "0s",

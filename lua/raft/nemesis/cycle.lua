@@ -11,6 +11,9 @@ local quantity = require "raft.support.quantity"
 ---@field pause integer[] the minimum and maximum time between the starts of two
 --- actions, in microseconds
 ---@field has_trigger boolean? its action waits for a line
+---@field inner Nemesis[]? the nemeses that it combines
+---@field prepare fun(cluster: Cluster)? checks and registers a fault before the
+--- first round, since its turn may never come
 ---@field lack fun(cluster: Cluster, is_mixed: boolean?): string? returns why
 --- the nemesis can never act in this cluster, or nil if it can
 
@@ -75,6 +78,9 @@ local sleep = cycle.sleep
 ---@param parts NemesisParts
 ---@return Nemesis
 function cycle.new(parts)
+  for _, one in ipairs(parts.inner or {}) do
+    parts.has_trigger = parts.has_trigger or one.has_trigger
+  end
   return setmetatable(parts, Nemesis) --[[@as Nemesis]]
 end
 
@@ -106,6 +112,15 @@ function Nemesis:rounds(cluster, ends, count)
   end
 end
 
+local function prepare(nemesis, cluster)
+  if nemesis.prepare then
+    nemesis.prepare(cluster)
+  end
+  for _, one in ipairs(nemesis.inner or {}) do
+    prepare(one, cluster)
+  end
+end
+
 --- Runs this nemesis for a scenario; see Nemesis:rounds for the parameters. If
 --- the nemesis could never act in this cluster, the run ends as not applicable.
 ---@param cluster Cluster
@@ -117,6 +132,7 @@ function Nemesis:run(cluster, ends, count)
   if lack then
     cluster:not_applicable(lack)
   end
+  prepare(self, cluster)
   self:rounds(cluster, ends, count)
 end
 

@@ -105,9 +105,6 @@ end
 -- Waits for the line 'o.on', and injects the fault into the process that has
 -- printed it. If another fault holds that process, waits for the next line.
 local function strike(cluster, kind, o, ends)
-  if trigger.lack(cluster) then
-    cluster:not_applicable(trigger.lack(cluster) --[[@as string]])
-  end
   local one = trigger.of(cluster, o, o.on)
   if one.struck_at then
     cycle.sleep(cluster,
@@ -121,21 +118,35 @@ local function strike(cluster, kind, o, ends)
     end
     local record = { on = o.on, target = o.target, printer = id,
       waited = ("%.0fms"):format((cluster:now() - since) / 1000) }
-    inflict_recorded(cluster, kind,
-      setmetatable({ target = id, trigger = one }, { __index = o }), record)
+    local aimed = setmetatable({ target = id, trigger = one }, { __index = o })
+    if id > cluster.nodes and not TAKES_NAMES[kind.name] then
+      aimed.target, record.printer = nil, nil -- it hits the store instead
+    end
+    inflict_recorded(cluster, kind, aimed, record)
   until record.name
-  trigger.finish(one)
+  one.ended = one.ended + 1
 end
 
 local function single(kind, given, level)
   local where = "nemesis." .. kind.name
   local o = options.check(where, given, kind.schema, level + 1)
   check_targets(where, kind.name, o, level + 1)
+  -- Lua reports a malformed pattern only if a match gets as far as the mistake.
+  local is_pattern, message = pcall(string.match, o.on or "", o.on or "")
+  if not is_pattern then
+    error(("%s: option on: %s"):format(where, message), level + 2)
+  end
   o.lasts = cycle.read_time(where, "option lasts", o.lasts, level + 1)
   o.every = cycle.read_time(where, "option every", o.every, level + 1)
   return cycle.new {
     pause = o.on and { 0, 0 } or o.every, -- the first line may come at once
     has_trigger = o.on ~= nil,
+    prepare = function (cluster)
+      active_faults.of(cluster):check_names(cluster, o)
+      if o.on and not needs.lack(kind.name, o, cluster, true) then
+        trigger.of(cluster, o, o.on)
+      end
+    end,
     act = function (cluster, ends)
       active_faults.of(cluster):check_names(cluster, o)
       if needs.lack_now(kind.name, o, cluster) then
@@ -148,9 +159,6 @@ local function single(kind, given, level)
     end,
     lack = function (cluster, is_mixed)
       local lack = needs.lack(kind.name, o, cluster, is_mixed)
-      if o.on and not lack then
-        return trigger.lack(cluster)
-      end
       return lack and lack.text
     end,
   }

@@ -300,7 +300,7 @@ local function play_strike(cluster, steps)
     active:release(what, id)
     fault.band.to = cluster:now()
   end
-  trigger.finish(one)
+  one.ended = one.ended + 1
 end
 
 -- Lines come at other times in each run. A strike that followed another in the
@@ -362,9 +362,12 @@ function schedule.new(faults, level)
         play(cluster, timed)
       end
     end,
-    lack = function(cluster)
-      return strikes[1] and trigger.lack(cluster) or lack(cluster, steps)
-    end }
+    prepare = function(cluster)
+      for _, strike in ipairs(strikes) do
+        trigger.of(cluster, strike[1].about.on, strike[1].about.on)
+      end
+    end,
+    lack = function(cluster) return lack(cluster, steps) end }
   function made.rounds(self, cluster)
     self:once(cluster)
   end

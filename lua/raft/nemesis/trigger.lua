@@ -10,6 +10,7 @@ local tail = require "raft.backend.tail"
 ---@class Trigger the state of one option 'on' in one run
 ---@field key any
 ---@field on string a Lua pattern
+---@field has_waited boolean? its turn has come
 ---@field has_seen boolean? the line has come
 ---@field struck_at integer? when its latest strike began
 ---@field begun integer strikes
@@ -20,23 +21,18 @@ local trigger = {}
 -- Outside a scenario's nemesis, the end of the workload may never end a wait.
 local WAIT_US = 30 * 1000 * 1000
 
---- Says why a cluster cannot have triggers.
----@param cluster Cluster
----@return string?
-function trigger.lack(cluster)
-  local kind = cluster.handle.kind
-  if kind == "simulator" or kind == "program" then
-    return "a fault with the option 'on' needs luaraft chaos, with a machine"
-      .. " or a driver"
-  end
-end
-
---- Returns a trigger of a run, and creates it if necessary.
+--- Returns a trigger of a run, and creates it if necessary. Ends the run as not
+--- applicable if the cluster cannot have triggers.
 ---@param cluster Cluster
 ---@param key any identifies the trigger
 ---@param on string
 ---@return Trigger
 function trigger.of(cluster, key, on)
+  local kind = cluster.handle.kind
+  if kind == "simulator" or kind == "program" then
+    cluster:not_applicable("a fault with the option 'on' needs luaraft chaos,"
+      .. " with a machine or a driver")
+  end
   local list = active_faults.of(cluster).triggers
   for _, one in ipairs(list) do
     if one.key == key then
@@ -86,6 +82,7 @@ function trigger.await(cluster, one, target, ends)
   local function accepts(line, id)
     return line:find(one.on) and active:matches(cluster, target, id)
   end
+  one.has_waited = true
   local printed = tail.follow(handle:process_logs(), accepts)
   local traced = follow_trace(handle, accepts)
   if not (ends or handle.journal:follows()) then
@@ -112,12 +109,6 @@ function trigger.begin(cluster, one)
   one.begun, one.struck_at = one.begun + 1, cluster:now()
 end
 
---- Records that a strike has ended.
----@param one Trigger
-function trigger.finish(one)
-  one.ended = one.ended + 1
-end
-
 --- Waits until a number of strikes have ended and each trigger has struck. Then
 --- gives the last victim time to do harm, without further strikes.
 ---@param cluster Cluster
@@ -130,7 +121,7 @@ function trigger.await_strikes(cluster, count, limit_us)
   end
   active_faults.of(cluster).strikes_wanted = count
   local ends = cluster:now() + limit_us
-  repeat -- a sequence may reach a new trigger during the sleep
+  repeat -- a user's nemesis may reach a new trigger during the sleep
     local left = ("%.0fus"):format(math.max(ends - cluster:now(), 0))
     if not cluster:wait_until(is_enough, left) then
       return
@@ -144,8 +135,11 @@ end
 ---@param wanted integer? the scenario's option 'strikes'
 ---@return string?
 function trigger.doubt(cluster, wanted)
+  local unreached -- comes last, since another wait may be the cause
   for _, one in ipairs(active_faults.of(cluster).triggers) do
-    if not one.has_seen then
+    if not one.has_waited then
+      unreached = unreached or one
+    elseif not one.has_seen then
       return ('no target printed a line that matches the Lua pattern "%s"'
         .. " while the nemesis waited; if its output is buffered, flush it"
         .. " after each line"):format(one.on)
@@ -153,6 +147,10 @@ function trigger.doubt(cluster, wanted)
       return ('a line matched "%s", but the fault could never strike that'
         .. " process"):format(one.on)
     end
+  end
+  if unreached then
+    return ('the run ended before the turn of the fault with on = "%s"; raise'
+      .. " the duration"):format(unreached.on)
   end
   local begun = trigger.count(cluster)
   if begun < (wanted or 0) then

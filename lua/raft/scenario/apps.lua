@@ -181,8 +181,9 @@ function Cluster:http(name, method, path, body, given)
     end
   end
   local process, outcome = self.processes:check_stop(HTTP), {}
+  request.is_read = IS_READ[method]
   local call = result_calls.begin(self,
-    IS_READ[method] and "query" or "propose", { method })
+    request.is_read and "query" or "propose", { method })
   request.at = self:random(#request.ids)
   self.handle:request(request, function(...)
     outcome = { ... }

@@ -54,3 +54,27 @@ describe("a target", function()
     assert.same({ { 4, 1 }, { 1, 4 } }, (partition.between("halves", 4, { 1 })))
   end)
 end)
+
+describe("a fault whose turn never comes", function()
+  local nemesis = raft.nemesis
+
+  local function run(given)
+    local late = nemesis.during("1h", "2h", nemesis.at_random("1s",
+      nemesis.limit(1, nemesis.all { nemesis.kill(given) })))
+    return raft.scenario { workload = raft.workload.register {},
+      duration = "1s", nemesis = nemesis.mix { nemesis.pause {}, late } }:run()
+  end
+
+  it("has its target checked", function()
+    assert.matches('"primary"', run { target = "primary" }.violation.text)
+  end)
+
+  it("needs luaraft chaos for the option on", function()
+    assert.matches("needs luaraft chaos", run { on = "x" }.not_applicable)
+  end)
+
+  it("has its pattern checked", function()
+    assert.error_matches(function() run { on = "charging (" } end,
+      "nemesis.kill: option on: unfinished capture")
+  end)
+end)

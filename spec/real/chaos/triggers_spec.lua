@@ -17,6 +17,20 @@ return raft.scenario { driver = driver, members = 3, %s }]]
 
 local CHARGES = "while :; do echo charging; sleep 0.05; done"
 
+describe("the report of an application #once", function ()
+  it("shows its HTTP requests", function ()
+    local runs = Runs.new()
+    finally(function () runs:close() end)
+    local code, said = runs:run("--keep kept " .. runs:scenario("s", [[
+      return raft.scenario { members = 1, apps = { api = { "sleep", "999" } },
+        run = function(cluster)
+          cluster:http("api", "PUT", "/letters", "a", { timeout = "1ms" })
+        end }]]))
+    assert.equal(0, code, said)
+    assert.truthy(runs:read "kept/page.html":find "/letters")
+  end)
+end)
+
 describe("a fault at a log line #once", function ()
   local runs
 
@@ -66,6 +80,26 @@ describe("a fault at a log line #once", function ()
       nemesis = nemesis.kill { on = "charging", target = 1 }]]))
   end)
 
+  it("is inconclusive if its turn never comes", function ()
+    for _, late in ipairs {
+      'sequence { nemesis.kill { every = "1h" }, nemesis.kill { on = "c" } }',
+      'schedule { { on = "c", { at = "1h", "kill", 2 } } }',
+    } do
+      assert.matches("before the turn", expect(3, runs:scenario("s",
+        SCENARIO:format(CHARGES,
+          'workload = idle, duration = "50ms", nemesis = nemesis.' .. late))))
+    end
+  end)
+
+  it("strikes the store if it cannot hit the application", function ()
+    expect(0, runs:scenario("s", ([[local nemesis = raft.nemesis
+      return raft.scenario { apps = { app = { "sh", "-c", %q } },
+      run = function(cluster)
+        nemesis.crash { on = "charging", lasts = "1ms" }:once(cluster)
+        assert(nemesis.bands(cluster)[1].targets[1] <= 3)
+      end }]]):format(CHARGES)))
+  end)
+
   it("is inconclusive with too few strikes", function ()
     assert.matches("expected 2 strikes .* got 1", run(3, CHARGES, [[strikes = 2,
       run = function(cluster)
@@ -78,6 +112,13 @@ describe("a fault at a log line #once", function ()
     run(3, CHARGES, [[timeout = "20s", run = function(cluster)
       nemesis.during("0s", "500ms",
         nemesis.limit(1, nemesis.kill { on = "never" })):run(cluster)
+    end]])
+  end)
+
+  it("stops waiting there also in nested nemeses", function ()
+    run(3, CHARGES, [[timeout = "20s", run = function(cluster)
+      nemesis.during("0s", "500ms", nemesis.sequence {
+        nemesis.stagger("1ms", nemesis.kill { on = "never" }) }):run(cluster)
     end]])
   end)
 

@@ -25,6 +25,7 @@ local shell = require "raft.support.shell"
 ---@field names table<integer, string>
 ---@field apps ServiceParts has no parts for leaders, membership or clients
 ---@field requests AppRequests
+---@field kept_requests table[] for reports, in the format of chaos/calls.lua
 ---@field has_started_apps boolean?
 local AppCluster = {}
 
@@ -36,6 +37,7 @@ app_cluster.limits = { ready_us = 60 * 1000 * 1000 }
 local POLL_US = 1000 -- while requests are in flight
 local PROBE_US = 3 * 1000 * 1000
 local RETRY_US = 50 * 1000
+local KEPT_REQUESTS, KEPT_BODY_BYTES = 200000, 200 -- bound a report's memory
 
 -- Exit codes of a shell if a program does not exist or cannot be executed.
 local NO_PROGRAM = { [126] = true, [127] = true }
@@ -123,12 +125,19 @@ end
 
 function AppCluster:request(request, on_end)
   local counts = self.calls.counts
+  local kept = { kind = request.is_read and "read" or "write",
+    from = self:now(), value = { request.method, request.path,
+      request.body and request.body:sub(1, KEPT_BODY_BYTES) } }
+  if #self.kept_requests < KEPT_REQUESTS then
+    table.insert(self.kept_requests, kept)
+  end
   self.requests:add(request, function(status, body, detail)
     local code = detail
     if status then
       code = status < 400 and "ok" or ("http_%d"):format(status)
     end
     counts[code] = (counts[code] or 0) + 1
+    kept.to, kept.code, kept.result = self:now(), code, status
     on_end(status, body, detail)
   end)
 end
@@ -279,6 +288,14 @@ end
 
 -- ---- the end of a run ------------------------------------------------------
 
+--- The requests share one lane, after those of the store's clients.
+function AppCluster:app_operations()
+  for _, kept in ipairs(self.kept_requests) do
+    kept.client = #self.calls.clients + 1
+  end
+  return self.kept_requests
+end
+
 function AppCluster:with_output(records, span)
   return self.apps.output:merge(records, span)
 end
@@ -329,6 +346,7 @@ function app_cluster.attach(store, plan, at)
     dir = at.dir, host = at.host, port = at.port, seed = store.seed,
     first_id = plan.first_id, nodes = plan.last_id })
   store.requests = requests.new(store.apps.places)
+  store.kept_requests = {}
   store.plan, store.names = plan, plan.names
   store.store = getmetatable(store).__index
   for name, method in pairs(AppCluster) do

@@ -14,6 +14,7 @@ local json = require "raft.support.json"
 ---@field ids integer[] the processes that may receive it
 ---@field at integer the index in 'ids' of the next attempt
 ---@field method string
+---@field is_read boolean?
 ---@field path string
 ---@field body string?
 ---@field headers table<string, string>?

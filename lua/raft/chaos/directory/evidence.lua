@@ -59,12 +59,14 @@ local function window_of(result, since)
   end
 end
 
-local function within(window, operations)
+local function operations_within(window, handle)
   local list = {}
-  for _, operation in ipairs(operations) do
-    if not window or operation.from <= window.to
-       and (operation.to or math.huge) >= window.from then
-      list[#list + 1] = operation
+  for _, part in ipairs { handle:operations(), handle:app_operations() } do
+    for _, operation in ipairs(part) do
+      if not window or operation.from <= window.to
+         and (operation.to or math.huge) >= window.from then
+        list[#list + 1] = operation
+      end
     end
   end
   return list
@@ -133,7 +135,7 @@ function evidence.collect(handle, result, cluster, given)
       return records
     end,
     operations = function()
-      return within(window, handle:operations())
+      return operations_within(window, handle)
     end }
   local run = trace.of(recorded, { title = given.title, notes = result.notes,
     faults = bands[1] and bands or nil })
