@@ -327,7 +327,7 @@ Client.drop_timers = require("raft.client.timers").drop
 
 --- Closes the session and the connections, and ends all calls. Pending commands
 --- fail with "closed" if they were never sent, and else with "unknown". Calls
---- that wait in a line leave it, which blocks for at most a second. They also
+--- in a wait queue leave it, which blocks for at most a second. They also
 --- leave it when the garbage collector frees the client.
 function Client:close()
   methods.check_self(self, Client, "close", "client")

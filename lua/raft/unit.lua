@@ -178,7 +178,7 @@ function Call:wait()
   end))
 end
 
---- Ends the call with the code "cancelled". A command leaves its line.
+--- Ends the call with the code "cancelled". A command leaves its wait queue.
 ---@return boolean was_active
 function Call:cancel()
   return run(self.unit, "call:cancel", function()

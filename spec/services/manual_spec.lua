@@ -133,7 +133,7 @@ describe("the manual of services #once #slow", function()
       end
     end
     for noun, name in REFERENCE:gmatch '(%l+)%s`%["([%l.]+)"' do
-      common[name] = noun
+      common[name] = noun == "query" and "question" or noun
     end
     assert.same({ true, { own = own, common = common } },
       { unit:query { "handlers" } })

@@ -27,10 +27,10 @@ function shop.close()
 end
 ]]
 
-local function page_of(source, item, texts)
+local function page_of(source, item, texts, usage)
   local index = annotations.read({ "shop" }, function () return source end)
   return render.pages(index, { { name = "shop", title = "Shop", texts = texts,
-    item or { "shop", "shop." } } }).shop
+    usage = usage, item or { "shop", "shop." } } }).shop
 end
 
 describe("the generator of Lua pages #once", function ()
@@ -38,6 +38,15 @@ describe("the generator of Lua pages #once", function ()
     local page = page_of(SOURCE, nil, { ["shop.close"] = "Locks the door." })
     assert.matches("\nLocks the door.", page, 1, true)
     assert.not_matches("Closes it", page)
+  end)
+
+  it("shows an example below its function, which must exist", function ()
+    local usage = { introduction = "", examples = { ["shop.close"] = "x()\n" } }
+    assert.matches("Closes it.\n\n```lua\nx()\n```",
+      page_of(SOURCE, nil, nil, usage), 1, true)
+    usage.examples["shop.sell"] = "y()\n"
+    assert.error_matches(function () page_of(SOURCE, nil, nil, usage) end,
+      "no function shop.sell", 1, true)
   end)
 
   it("gives each public name a heading or a row", function ()

@@ -23,7 +23,7 @@ local methods = {}
 ---@field session boolean? commands are applied exactly once. With false, the
 --- client repeats a command with an unknown outcome only if that command has a
 --- 'key'; default true
----@field tls string? a folder of certificates, or one certificate in it. See
+---@field tls string? a directory of certificates, or one certificate in it. See
 --- docs/secure.md#the-folder.
 
 methods.CLIENT = {

@@ -18,7 +18,7 @@ local watch = {}
 
 --- Calls fn(event) for each event of a topic, once and in order, while the
 --- client's loop runs. The call ends only when it is cancelled, or with an
---- error that no retry cures, such as position_lost. See
+--- error that no retry fixes, such as position_lost. See
 --- docs/services.md#events.
 ---@param client raft.Client
 ---@param topic string a topic of the service

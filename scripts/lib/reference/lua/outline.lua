@@ -4,7 +4,8 @@
 --
 -- A page has a 'name', a 'title', a 'summary' for the index, an opening 'text',
 -- and perhaps 'common': meanings by name, for rows that have none. Its 'texts'
--- replace the comments of functions, by heading. Its items:
+-- replace the comments of functions, by heading, and its 'params' replace their
+-- parameters. Its 'usage' has examples, see usage.lua. Its items:
 --
 --   { "node", "node.start", as = "raft.node" }   one function of raft/node.lua
 --   { "node", "Node:", as = "node:", without = "a b" }   all with this prefix
@@ -163,6 +164,7 @@ local function add_function(plan, page, fn, item)
         { __index = param })
     end
   end
+  params = (page.params or {})[name] or params
   plan.functions[name] = add(plan, page,
     { heading = name, level = 2, fn = fn, params = params })
   local module = name:match "([%w_]+)%.[%w_]+$"

@@ -185,6 +185,10 @@ function Writer:fn(section)
   self:add(prose.paragraphs(text, self.link_of))
   self:table("parameter", section.params, true)
   self:results(results)
+  local example = self.page.usage and self.page.usage.examples[name]
+  if example then
+    self:add("```lua\n" .. example .. "```")
+  end
 end
 
 local function page_text(plan, page, problems)
@@ -197,6 +201,13 @@ local function page_text(plan, page, problems)
     end
   end
   writer:add(prose.paragraphs(page.text or "", writer.link_of))
+  if page.usage then
+    writer:add(page.usage.introduction)
+    for name in pairs(page.usage.examples) do
+      assert(writer:near(plan.functions[name] or ""):find "^#",
+        ("%s.md has an example, but no function %s"):format(page.name, name))
+    end
+  end
   for _, section in ipairs(plan.sections[page]) do
     writer.section = section
     writer:add(("#"):rep(section.level) .. " " .. section.heading)

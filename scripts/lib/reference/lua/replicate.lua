@@ -3,6 +3,8 @@
 -- replicate.lua - the pages of the Lua functions for members, clients and
 -- machines. outline.lua describes the form.
 
+local usage = require "scripts.lib.reference.lua.usage"
+
 local function fields(class, heading)
   return { heading = heading or "Fields of " .. class, class = class,
     level = 3 }
@@ -22,13 +24,13 @@ local raft = {
   fields "raft.ErrorCode",
   { "init", "raft.is_empty" },
   { heading = "Modules that a machine may require", text = [[
-- [`raft.service`](service.md) makes a machine of named handlers.
+- [`raft.service`](service.md) makes a state machine of named handlers.
 - `raft.services` has all
-  [ready-made services](docs/services.md#ready-made-services).
+  [built-in services](docs/services.md#ready-made-services).
 - [`raft.arguments`](arguments.md) declares what handlers take.
-- [`raft.callers`](callers.md) decides who may read events.
+- [`raft.callers`](callers.md) controls access to calls and events.
 - [`raft.records`](records.md) keeps records with indexes.
-- [`raft.atomic`](atomic.md) undoes a command that fails.
+- [`raft.atomic`](atomic.md) rolls back a command that fails.
 - [`raft.ordered`](ordered.md) has compact maps, and iterates in a fixed order.
 - `raft.kv` is a [key-value store](docs/reference/machines.md#ready-machines).
 
@@ -47,7 +49,7 @@ These names are for the option 'machine', and not for 'require'.
   raft.machines.lists and raft.machines.rooms are
   [machines for tests](docs/nemeses.md#workloads).
 - raft.machine.kv_1 and raft.machine.kv_2 are
-  [earlier texts](docs/older.md#earlier-texts-of-raftkv) of raft.kv.]],
+  [earlier sources](docs/older.md#earlier-texts-of-raftkv) of raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
 raft.cli and raft.machine are not fields of 'raft'. Load them by name, as in
@@ -82,6 +84,7 @@ local CALLS = {
 local client = {
   name = "client", title = "The Lua client", common = CALLS,
   summary = "`raft.client`: commands, queries, locks, leases and watches.",
+  usage = usage.read "client",
   text = [[
 A client finds the leader, and retries until a call's timeout. It has no thread:
 its loop runs only inside client:step, client:run and calls that wait.
@@ -202,13 +205,32 @@ local SERVICE_TEXTS = {
 Like self:after, but at a time of the leader's wall clock. Do not use it for
 leases. The timer may notice a jump of that clock only after a minute.
 
-A question may be answered when the time has come, but the timer has not run
-yet. So let questions compare the time with self:time.]],
+A query may be answered when the time has come, but the timer has not run
+yet. So let queries compare the time with self:time.]],
   ["self:token"] = [[
 Returns a [fencing token](docs/services/lock.md#fencing-tokens): a number above
 all that this counter has returned. It is at least the time in milliseconds, so
 it normally still grows
 [after a restore](docs/services/lock.md#locks-and-tokens-after-a-restore).]],
+  ["self:time"] = [[
+Returns the time of the entry, or in a query that of the last entry. In
+'migrate', it returns the time of the upgrade.]],
+  ["self:wake"] = "Reruns the queries and guards that wait for a topic.",
+  ["self:wait"] = [[
+In a query: asks to run it again when the topic is woken. The query must still
+return an answer, which is sent when the client's wait has ended.]],
+  ["service.whole"] = [[
+Returns an integer from 0 to 2^52 - 1. Refuses any other value as 'invalid',
+also a negative number.]],
+  ["service.option"] = [[
+Returns a copy of one machine option of the active version, or of all.]],
+  ["service.map"] = [[
+Returns a compact map that is part of the state, but is no field of 'self'. The
+first call with a name makes the map. Make it in 'init', since a query or a
+guard cannot.]],
+  ["service.check_room"] = [[
+Refuses the command with 'full' unless an account may grow by 'bytes'. For an
+example, see service.account.]],
   ["service.account"] = [[
 Gives a part an [account](docs/reference/services.md#count-your-own-data), in
 which its handlers count the bytes that they store.]],
@@ -219,6 +241,7 @@ Returns a [compact map](docs/machines.md#compact-maps), for very many keys.]],
 local service = {
   name = "service", title = "Functions of raft.service", common = SERVICES,
   summary = "Handlers, timers, events and refusals of a service.",
+  usage = usage.read "service",
   texts = SERVICE_TEXTS,
   text = [[
 Below, 'service' is `require "raft.service"`, and 'S' is your service. For an
@@ -228,9 +251,9 @@ introduction, see docs/services.md. See also docs/reference/services.md.]],
 A service defines some of these functions:
 
 - S:init(options) makes the first state. It gets only the first machine options,
-  or nil. service.option returns those in force.
+  or nil. service.option returns the active options.
 - S.command:NAME(…) changes the state, and returns the answer.
-- S.question:NAME(…) only reads, and returns the answer.
+- S.question:NAME(…) defines a query. It only reads, and returns the answer.
 - S.ready:NAME(…) is the [guard](docs/services.md#commands-that-wait) of a
   command. It returns whether the command can run, and a topic to wait for.
 - S.timer:KIND(key) runs when a timer is due.
@@ -270,6 +293,16 @@ is the error apply_failed with the text `refused(CODE): MESSAGE`.]] },
 local arguments = {
   name = "arguments", title = "Functions of raft.arguments",
   summary = "Types for the arguments of handlers.",
+  usage = usage.read "arguments",
+  texts = {
+    ["args.question"] = "Declares the arguments of a query.",
+    ["args.string"] = "Accepts a string, by default of up to 1000 bytes.",
+    ["args.integer"] = "Accepts an integer, by default from 0 to 2^53 - 1.",
+    ["args.enum"] = "Accepts one of the given strings or numbers.",
+    ["args.text"] = "The same as args.string.",
+    ["args.whole"] = "The same as args.integer.",
+    ["args.choice"] = "The same as args.enum.",
+  },
   common = { part = SERVICES.part, value = SERVICES.value,
     name = "the handler's name" },
   text = [[
@@ -288,18 +321,31 @@ have its declared type is refused as 'invalid'.]]),
 
 local callers = {
   name = "callers", title = "Functions of raft.callers",
-  summary = "Rules for who may read events.",
+  summary = "Access control for commands, queries and events.",
+  usage = usage.read "callers",
   common = { part = SERVICES.part,
-    rule = "only reads, like a question. self:caller names the reader" },
+    rule = "only reads, like a query. self:caller names the reader" },
   text = [[
 Below, 'callers' is `require "raft.callers"`. Call its functions at the top of a
 file. For an introduction, see docs/callers.md.]],
   { "callers", "callers.", without = "test_names" },
 }
 
+local KEY = { name = "key...", types = { "string", "number", "boolean" },
+  text = "one value for each field of the key" }
+
+local RECORD_PARAMS = {
+  ["collection:get"] = { KEY },
+  ["collection:update"] = { KEY, { name = "changes", types = { "table" },
+    text = "the fields to set. raft.null removes a field" } },
+  ["collection:delete"] = { KEY },
+}
+
 local records = {
   name = "records", title = "Functions of raft.records", common = SERVICES,
   summary = "Collections of records with indexes.",
+  usage = usage.read "records",
+  params = RECORD_PARAMS,
   text = [[
 Below, 'records' is `require "raft.records"`, and 'collection' is a field that
 records.define has made, such as self.offers. A key of two fields is two
@@ -317,7 +363,7 @@ local atomic = {
   name = "atomic", title = "Functions of raft.atomic",
   summary = "The limit of steps for a call.",
   text = [[
-If a machine has `require "raft.atomic"`, a command that fails changes nothing.
+If a state machine has `require "raft.atomic"`, a failed command is rolled back.
 Below, 'atomic' is the result of that line. For an introduction, see
 docs/atomic.md.]],
   { "editor/atomic", "atomic." },
@@ -335,9 +381,10 @@ first numbers, then strings byte by byte, then 'false' and 'true'.]],
 
 local unit = {
   name = "unit", title = "Functions of raft.unit", common = CALLS,
-  summary = "Unit tests of a machine.",
+  summary = "Unit tests of a state machine.",
+  usage = usage.read "unit",
   text = [[
-A mistake of the machine raises an error at the test's line. For an
+A bug in the state machine raises an error at the test's line. For an
 introduction, see docs/debugging.md#unit-tests.]],
   { "unit", "unit.open", as = "raft.unit" },
   object("Methods of a unit", "raft.Unit",

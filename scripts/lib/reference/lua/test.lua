@@ -37,7 +37,7 @@ local cluster = {
   summary = "A scenario causes faults, waits, and makes calls.",
   object("Cluster", "Methods of a cluster", [[
 The functions of [a scenario](docs/scenarios.md) receive a cluster. Members are
-numbers from 1. Durations are texts such as "150ms", and sizes are texts such as
+numbers from 1. Durations are strings such as "150ms", and so are sizes, as in
 "64KiB". An end of a link is a member, a list of members, or "clients".]]),
   { "scenario/cluster", "Cluster:", as = "cluster:" },
   { "scenario/apps", "Cluster:", as = "cluster:" },
@@ -72,7 +72,7 @@ scenario the machine that the workload needs.]],
   { heading = "Options of ready-made workloads", class = "WorkloadOptions",
     is_options = true },
   object("ServiceWorkload", "Workloads for services", [[
-These test a ready-made service, or your own with
+These test a built-in service, or your own with
 [the same handlers](docs/nemeses.md#workloads-for-services).]]),
   { "workload", "workload.", as = "raft.workload.", only = "lock jobs watch" },
   { heading = "Options of workloads for services",

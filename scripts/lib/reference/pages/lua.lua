@@ -14,7 +14,7 @@ local lua = {}
 local CONTENTS = { "replicate", "test" }
 
 local OPENING = [[
-# Lua functions
+# Lua API
 
 These pages list all public modules, functions and options. Other names, such as
 `raft.core`, may change in any version. Earlier names of options still work,
@@ -33,7 +33,20 @@ Most functions return `true, result`, or
 [`nil, message, code, detail`](../errors.md). Some return an object in place of
 `true`, such as `raft.node` and `client:lock`. Wrong arguments raise an error.
 
-A name with a colon, such as `node:run`, is a method of an object.]]
+A name with a colon, such as `node:run`, is a method of an object.
+
+## Examples
+
+An example for a service continues the file `shop.lua` at the top of its page.
+End that file with `return S`. The examples use these comments:
+
+| comment | meaning |
+|---|---|
+| `-- In a command:` | The next lines run in the handler of a command. |
+| `-- In a test:` | The next lines run with `unit = raft.unit "shop.lua"`. |
+| `--> true, 3` | The expression's first results. `"…"` is any string. |
+| `--> refused: CODE` | The expression refuses the call with this code. |
+| `--> error: WORDS` | It raises an error that contains these words. |]]
 
 local function read_sources()
   local names = {}

@@ -35,7 +35,7 @@ local SUBJECTS = {
       .. " service, has the metrics of ticks." },
   { title = "Services", prefixes = "service",
     note = "Only a [service](../services.md) has these metrics. Those of locks,"
-      .. " jobs, keys and leases\nneed the ready-made service that holds"
+      .. " jobs, keys and leases\nneed the built-in service that holds"
       .. " them." },
   { title = "Snapshots", prefixes = "snapshot" },
   { title = "Sessions and idempotency keys", prefixes = "session idempotency" },
