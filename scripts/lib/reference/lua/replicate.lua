@@ -3,6 +3,7 @@
 -- replicate.lua - the pages of the Lua functions for members, clients and
 -- machines. outline.lua describes the form.
 
+local library_texts = require "scripts.lib.reference.lua.library_texts"
 local usage = require "scripts.lib.reference.lua.usage"
 
 local function fields(class, heading)
@@ -198,51 +199,11 @@ local SERVICES = {
   value = "the value to check",
 }
 
--- Clusters store the sources of the library with their comments. So a better
--- text goes here, where it does not make a new library.
-local SERVICE_TEXTS = {
-  ["self:at"] = [[
-Like self:after, but at a time of the leader's wall clock. Do not use it for
-leases. The timer may notice a jump of that clock only after a minute.
-
-A query may be answered when the time has come, but the timer has not run
-yet. So let queries compare the time with self:time.]],
-  ["self:token"] = [[
-Returns a [fencing token](docs/services/lock.md#fencing-tokens): a number above
-all that this counter has returned. It is at least the time in milliseconds, so
-it normally still grows
-[after a restore](docs/services/lock.md#locks-and-tokens-after-a-restore).]],
-  ["self:time"] = [[
-Returns the time of the entry, or in a query that of the last entry. In
-'migrate', it returns the time of the upgrade.]],
-  ["self:wake"] = "Reruns the queries and guards that wait for a topic.",
-  ["self:wait"] = [[
-In a query: asks to run it again when the topic is woken. The query must still
-return an answer, which is sent when the client's wait has ended.]],
-  ["service.whole"] = [[
-Returns an integer from 0 to 2^52 - 1. Refuses any other value as 'invalid',
-also a negative number.]],
-  ["service.option"] = [[
-Returns a copy of one machine option of the active version, or of all.]],
-  ["service.map"] = [[
-Returns a compact map that is part of the state, but is no field of 'self'. The
-first call with a name makes the map. Make it in 'init', since a query or a
-guard cannot.]],
-  ["service.check_room"] = [[
-Refuses the command with 'full' unless an account may grow by 'bytes'. For an
-example, see service.account.]],
-  ["service.account"] = [[
-Gives a part an [account](docs/reference/services.md#count-your-own-data), in
-which its handlers count the bytes that they store.]],
-  ["service.compact"] = [[
-Returns a [compact map](docs/machines.md#compact-maps), for very many keys.]],
-}
-
 local service = {
   name = "service", title = "Functions of raft.service", common = SERVICES,
   summary = "Handlers, timers, events and refusals of a service.",
   usage = usage.read "service",
-  texts = SERVICE_TEXTS,
+  texts = library_texts,
   text = [[
 Below, 'service' is `require "raft.service"`, and 'S' is your service. For an
 introduction, see docs/services.md. See also docs/reference/services.md.]],
@@ -294,15 +255,7 @@ local arguments = {
   name = "arguments", title = "Functions of raft.arguments",
   summary = "Types for the arguments of handlers.",
   usage = usage.read "arguments",
-  texts = {
-    ["args.question"] = "Declares the arguments of a query.",
-    ["args.string"] = "Accepts a string, by default of up to 1000 bytes.",
-    ["args.integer"] = "Accepts an integer, by default from 0 to 2^53 - 1.",
-    ["args.enum"] = "Accepts one of the given strings or numbers.",
-    ["args.text"] = "The same as args.string.",
-    ["args.whole"] = "The same as args.integer.",
-    ["args.choice"] = "The same as args.enum.",
-  },
+  texts = library_texts,
   common = { part = SERVICES.part, value = SERVICES.value,
     name = "the handler's name" },
   text = [[
