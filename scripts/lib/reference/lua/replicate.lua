@@ -3,6 +3,9 @@
 -- replicate.lua - the pages of the Lua functions for members, clients and
 -- machines. outline.lua describes the form.
 
+local library_texts = require "scripts.lib.reference.lua.library_texts"
+local usage = require "scripts.lib.reference.lua.usage"
+
 local function fields(class, heading)
   return { heading = heading or "Fields of " .. class, class = class,
     level = 3 }
@@ -22,13 +25,13 @@ local raft = {
   fields "raft.ErrorCode",
   { "init", "raft.is_empty" },
   { heading = "Modules that a machine may require", text = [[
-- [`raft.service`](service.md) makes a machine of named handlers.
+- [`raft.service`](service.md) makes a state machine of named handlers.
 - `raft.services` has all
-  [ready-made services](docs/services.md#ready-made-services).
+  [built-in services](docs/services.md#ready-made-services).
 - [`raft.arguments`](arguments.md) declares what handlers take.
-- [`raft.callers`](callers.md) decides who may read events.
+- [`raft.callers`](callers.md) controls access to calls and events.
 - [`raft.records`](records.md) keeps records with indexes.
-- [`raft.atomic`](atomic.md) undoes a command that fails.
+- [`raft.atomic`](atomic.md) rolls back a command that fails.
 - [`raft.ordered`](ordered.md) has compact maps, and iterates in a fixed order.
 - `raft.kv` is a [key-value store](docs/reference/machines.md#ready-machines).
 
@@ -47,7 +50,7 @@ These names are for the option 'machine', and not for 'require'.
   raft.machines.lists and raft.machines.rooms are
   [machines for tests](docs/nemeses.md#workloads).
 - raft.machine.kv_1 and raft.machine.kv_2 are
-  [earlier texts](docs/older.md#earlier-texts-of-raftkv) of raft.kv.]],
+  [earlier sources](docs/older.md#earlier-texts-of-raftkv) of raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
 raft.cli and raft.machine are not fields of 'raft'. Load them by name, as in
@@ -82,6 +85,7 @@ local CALLS = {
 local client = {
   name = "client", title = "The Lua client", common = CALLS,
   summary = "`raft.client`: commands, queries, locks, leases and watches.",
+  usage = usage.read "client",
   text = [[
 A client finds the leader, and retries until a call's timeout. It has no thread:
 its loop runs only inside client:step, client:run and calls that wait.
@@ -195,31 +199,11 @@ local SERVICES = {
   value = "the value to check",
 }
 
--- Clusters store the sources of the library with their comments. So a better
--- text goes here, where it does not make a new library.
-local SERVICE_TEXTS = {
-  ["self:at"] = [[
-Like self:after, but at a time of the leader's wall clock. Do not use it for
-leases. The timer may notice a jump of that clock only after a minute.
-
-A question may be answered when the time has come, but the timer has not run
-yet. So let questions compare the time with self:time.]],
-  ["self:token"] = [[
-Returns a [fencing token](docs/services/lock.md#fencing-tokens): a number above
-all that this counter has returned. It is at least the time in milliseconds, so
-it normally still grows
-[after a restore](docs/services/lock.md#locks-and-tokens-after-a-restore).]],
-  ["service.account"] = [[
-Gives a part an [account](docs/reference/services.md#count-your-own-data), in
-which its handlers count the bytes that they store.]],
-  ["service.compact"] = [[
-Returns a [compact map](docs/machines.md#compact-maps), for very many keys.]],
-}
-
 local service = {
   name = "service", title = "Functions of raft.service", common = SERVICES,
   summary = "Handlers, timers, events and refusals of a service.",
-  texts = SERVICE_TEXTS,
+  usage = usage.read "service",
+  texts = library_texts,
   text = [[
 Below, 'service' is `require "raft.service"`, and 'S' is your service. For an
 introduction, see docs/services.md. See also docs/reference/services.md.]],
@@ -228,9 +212,9 @@ introduction, see docs/services.md. See also docs/reference/services.md.]],
 A service defines some of these functions:
 
 - S:init(options) makes the first state. It gets only the first machine options,
-  or nil. service.option returns those in force.
+  or nil. service.option returns the active options.
 - S.command:NAME(…) changes the state, and returns the answer.
-- S.question:NAME(…) only reads, and returns the answer.
+- S.question:NAME(…) defines a query. It only reads, and returns the answer.
 - S.ready:NAME(…) is the [guard](docs/services.md#commands-that-wait) of a
   command. It returns whether the command can run, and a topic to wait for.
 - S.timer:KIND(key) runs when a timer is due.
@@ -270,6 +254,8 @@ is the error apply_failed with the text `refused(CODE): MESSAGE`.]] },
 local arguments = {
   name = "arguments", title = "Functions of raft.arguments",
   summary = "Types for the arguments of handlers.",
+  usage = usage.read "arguments",
+  texts = library_texts,
   common = { part = SERVICES.part, value = SERVICES.value,
     name = "the handler's name" },
   text = [[
@@ -288,18 +274,31 @@ have its declared type is refused as 'invalid'.]]),
 
 local callers = {
   name = "callers", title = "Functions of raft.callers",
-  summary = "Rules for who may read events.",
+  summary = "Access control for commands, queries and events.",
+  usage = usage.read "callers",
   common = { part = SERVICES.part,
-    rule = "only reads, like a question. self:caller names the reader" },
+    rule = "only reads, like a query. self:caller names the reader" },
   text = [[
 Below, 'callers' is `require "raft.callers"`. Call its functions at the top of a
 file. For an introduction, see docs/callers.md.]],
   { "callers", "callers.", without = "test_names" },
 }
 
+local KEY = { name = "key...", types = { "string", "number", "boolean" },
+  text = "one value for each field of the key" }
+
+local RECORD_PARAMS = {
+  ["collection:get"] = { KEY },
+  ["collection:update"] = { KEY, { name = "changes", types = { "table" },
+    text = "the fields to set. raft.null removes a field" } },
+  ["collection:delete"] = { KEY },
+}
+
 local records = {
   name = "records", title = "Functions of raft.records", common = SERVICES,
   summary = "Collections of records with indexes.",
+  usage = usage.read "records",
+  params = RECORD_PARAMS,
   text = [[
 Below, 'records' is `require "raft.records"`, and 'collection' is a field that
 records.define has made, such as self.offers. A key of two fields is two
@@ -317,7 +316,7 @@ local atomic = {
   name = "atomic", title = "Functions of raft.atomic",
   summary = "The limit of steps for a call.",
   text = [[
-If a machine has `require "raft.atomic"`, a command that fails changes nothing.
+If a state machine has `require "raft.atomic"`, a failed command is rolled back.
 Below, 'atomic' is the result of that line. For an introduction, see
 docs/atomic.md.]],
   { "editor/atomic", "atomic." },
@@ -335,9 +334,10 @@ first numbers, then strings byte by byte, then 'false' and 'true'.]],
 
 local unit = {
   name = "unit", title = "Functions of raft.unit", common = CALLS,
-  summary = "Unit tests of a machine.",
+  summary = "Unit tests of a state machine.",
+  usage = usage.read "unit",
   text = [[
-A mistake of the machine raises an error at the test's line. For an
+A bug in the state machine raises an error at the test's line. For an
 introduction, see docs/debugging.md#unit-tests.]],
   { "unit", "unit.open", as = "raft.unit" },
   object("Methods of a unit", "raft.Unit",
