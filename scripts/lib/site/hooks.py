@@ -70,8 +70,17 @@ def on_files(files: Any, config: Any) -> None:
                     unread.append(file)
 
 
+def first_page(docs: Path) -> str:
+    """Returns the project's README, with links that start from docs/."""
+    text = (docs.parent / "README.md").read_text()
+    return LINK.sub(lambda link: os.path.relpath(docs.parent / link[0], docs),
+                    text.split("\n## Documentation\n")[0])
+
+
 def on_page_markdown(markdown: str, page: Any, files: Any, **_: Any) -> str:
     """Redirects links to where the site has their files."""
+    if page.file.src_uri == "README.md":  # the menu already shows the index
+        markdown = first_page(Path(page.file.abs_src_path).parent)
     places = {Path(file.abs_src_path): file.src_uri for file in files}
 
     def redirected(link: re.Match[str]) -> str:

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Follows "A first service" of README.md, with the project's file and with the
--- README's own.
+-- README's own. Then runs the README's scenario and its shrunk failure.
 
 local input = require "raft.support.input"
 local sim_command = require "spec.support.sim_command"
@@ -44,5 +44,30 @@ describe("the README's first service #once", function()
     local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`")
     assert.equal(0, code, out .. err)
     assert.matches(" min simulated in ", out)
+  end)
+
+  local function check_session(section, expected_code)
+    local commands, lines = {}, {}
+    for line in section:match "```console\n(.-)```":gmatch "[^\n]+" do
+      if line:find "^%$ " then
+        commands[#commands + 1] = line:sub(3)
+      else
+        lines[#lines + 1] = line:gsub("%p", "%%%0"):gsub("…", ".-")
+      end
+    end
+    local code, out, err = folder:shell(table.concat(commands, " && "))
+    assert.equal(expected_code, code, out .. err)
+    assert.matches("^" .. table.concat(lines, "\n"), out)
+  end
+
+  it("passes the scenario, simulated and on real processes", function()
+    local section = page:match "## A chaos scenario.*"
+    folder:write("seats.lua", page:match "```lua\n(.-)```")
+    folder:write("partition.lua", section:match "```lua\n(.-)```")
+    check_session(section, 0)
+  end)
+
+  it("is followed by a failure that shrinks as shown", function()
+    check_session(page:match "## A shrunk failure.*", 1)
   end)
 end)

@@ -3,6 +3,7 @@
 -- Builds the manual as a site, and uses it in headless Chromium.
 
 local Cluster = require "spec.real.cluster"
+local input = require "raft.support.input"
 local json = require "raft.support.json"
 local ordered = require "raft.ordered"
 local shell = require "raft.support.shell"
@@ -56,6 +57,7 @@ describe("the site #once", function ()
   it("builds, fits a phone, and finds names without a network", function ()
     local code, out = Cluster.sh("scripts/site " .. dir .. "/site")
     assert.equal(0, code, out)
+    assert.matches("A shrunk failure", input.read(dir .. "/site/index.html"))
     local _, text = shell.finish("timeout 300 /usr/bin/python3 -B"
       .. " spec/real/site/reader.py %s/site %s/browser %s 2>&1", dir, dir,
       ordered.keys(FIRST))
@@ -68,6 +70,7 @@ describe("the site #once", function ()
     local code, out = Cluster.sh(([[
       cp -r --parents .mkdocs.yml scripts/site scripts/lib/site @ && cd @
       mkdir docs
+      printf '# Project\n[A](docs/a.md)\n' > README.md
       printf '# Index\n## All\n- [A](a.md)\n' > docs/README.md
       printf '# A\n[1](gone.md) [2](b.md#gone) [3](b.md#b---c)\n' > docs/a.md
       printf '# B --c\n' > docs/b.md
