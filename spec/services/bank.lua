@@ -12,9 +12,10 @@ local bank = {
   DIALOGUE = PAGE:match "\n```text\n(.-)```",
 }
 
---- Returns the bank's source with further code at its end.
+--- Returns the bank without raft.atomic, and with further code at its end.
 function bank.with(code)
-  return bank.SOURCE:match "^(.*)return Bank" .. code .. "\nreturn Bank\n"
+  return bank.SOURCE:match '^require "raft.atomic"\n(.*)return Bank'
+    .. code .. "\nreturn Bank\n"
 end
 
 return bank
