@@ -19,7 +19,7 @@ local LISTING = [[
   local S = service.new(All)
   function S.question.handlers()
     local own, common = {}, {}
-    for noun, kind in pairs { command = "Command", question = "Question" } do
+    for noun, kind in pairs { command = "Command", question = "Query" } do
       for name in pairs(All[noun]) do
         if Empty[noun][name] then
           common[name] = noun
@@ -83,7 +83,7 @@ local function send(unit, section, values, options)
     call[#call + 1] = assert(values[name], name)
   end
   call[#call + 1] = options
-  if section.kind == "Question" then
+  if section.kind == "Query" then
     return unit:query(call)
   end
   return unit:propose(call)

@@ -8,23 +8,23 @@ local Book, Checks = require "book", require "checks"
 local Exchange = service.new(Book, Checks)
 Exchange.commands = Checks.commands -- a part's generator is not inherited
 
-local NAME = args.text { max = 32, pattern = "[%w_@-]+", from = "open",
+local NAME = args.string { max = 32, pattern = "[%w_@-]+", from = "open",
   examples = { "ann", "bob", "eve" } }
-local ASSET = args.text { max = 15, pattern = "[%w_]+",
+local ASSET = args.string { max = 15, pattern = "[%w_]+",
   examples = { "BTC", "EUR" } }
-local MARKET = args.text { max = 32, from = "market" }
-local ID = args.whole { min = 1, from = "place" }
-local SIDE = args.choice { "buy", "sell" }
-local PRICE = args.whole { min = 1, max = 1e6 }
+local MARKET = args.string { max = 32, from = "market" }
+local ID = args.integer { min = 1, from = "place" }
+local SIDE = args.enum { "buy", "sell" }
+local PRICE = args.integer { min = 1, max = 1e6 }
 local LEG = args.object { account = NAME, asset = ASSET,
-  amount = args.whole { min = -1e12, max = 1e12 } }
+  amount = args.integer { min = -1e12, max = 1e12 } }
 local ORDER = args.object { account = NAME, market = MARKET, side = SIDE,
-  price = PRICE, units = args.whole { min = 1, max = 1e6 },
+  price = PRICE, units = args.integer { min = 1, max = 1e6 },
   ttl = args.optional(args.duration { max = "365d" }),
-  mode = args.optional(args.choice { "ioc", "fok", "post" }) }
-local PAGE = args.optional(args.object { cursor = args.optional(args.text()),
-  limit = args.optional(args.whole { min = 1, max = 200 }),
-  below = args.optional(args.whole()) })
+  mode = args.optional(args.enum { "ioc", "fok", "post" }) }
+local PAGE = args.optional(args.object { cursor = args.optional(args.string()),
+  limit = args.optional(args.integer { min = 1, max = 200 }),
+  below = args.optional(args.integer()) })
 
 local function who(self)
   return self:caller() or self:refuse("denied", "you need a certificate")
@@ -56,7 +56,7 @@ callers.restrict_events(Exchange, function(self, topic, event)
 end)
 
 args.command(Exchange, "market", { base = ASSET }, { quote = ASSET },
-  { fee_bp = args.whole { max = 1000 } })
+  { fee_bp = args.integer { max = 1000 } })
 function Exchange.command:market(base, quote, fee_bp)
   check_operator(self)
   local name = base .. "-" .. quote
@@ -72,7 +72,7 @@ function Exchange.command:open(name)
 end
 
 args.command(Exchange, "deposit", { account = NAME }, { asset = ASSET },
-  { amount = args.whole { min = 1, max = 1e12 } })
+  { amount = args.integer { min = 1, max = 1e12 } })
 function Exchange.command:deposit(account, asset, amount)
   check_operator(self)
   return self:post("deposit", {
