@@ -20,7 +20,7 @@ local FIRST = {
   ["pagination"] = "records.html",
   ["how many nodes"] = "production.html",
   ["<xqz> * ^ ~"] = "",
-  -- Twenty questions of authors and operators; the pages are model-labelled.
+  -- Questions of authors and operators; the pages are model-labelled.
   ["current time"] = "questions.html",
   ["random numbers"] = "questions.html",
   ["optional argument"] = "arguments.html",
@@ -37,7 +37,8 @@ local FIRST = {
   ["replace failed member"] = "troubles.html",
   ["add node"] = "membership.html",
   ["renew certificate"] = "secure.html",
-  ["rollback"] = "upgrade.html",
+  ["rollback"] = "atomic.html",
+  ["rollback upgrade"] = "upgrade.html",
   ["lost quorum"] = "recover.html",
   ["disk full"] = "troubles.html",
   ["firewall ports"] = "production.html",
