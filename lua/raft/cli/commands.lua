@@ -48,7 +48,7 @@ local commands = {}
 
 --- In the order of --help.
 commands.GROUPS = {
-  { name = "begin", title = "Begin", "new", "dev", "stubs" },
+  { name = "begin", title = "Getting started", "new", "dev", "stubs" },
   { name = "member", title = "Run members", "init", "serve", "join", "cert" },
   { name = "client", title = "Use a cluster",
     "propose", "query", "watch", "lock", "locks", "timers" },

@@ -24,12 +24,12 @@ flags.ADMIN_TO = { "--to ADDRESSES", "Members of the cluster:"
   .. " `host:port,host:port`. This needs --tls and the role admin.",
   read = address.list, implied = "the variable `LUARAFT_TO`" }
 flags.DIR = { "--dir DIR", "Instead of --to: the directory of a member that"
-  .. " runs on this computer.", read = parsers.directory, label = "directory" }
+  .. " runs on this host.", read = parsers.directory, label = "directory" }
 flags.STORED_DIR = { "--dir DIR", "Directory of a member, which may be"
   .. " running.", read = parsers.directory, label = "directory" }
 flags.PLACE = { "place", "The same as --dir.", args = "?", hidden = true,
   read = parsers.directory, label = "directory" }
-flags.TLS = { "--tls DIR", "Use TLS, with a folder of certificates or one"
+flags.TLS = { "--tls DIR", "Use TLS, with a directory of certificates or one"
   .. " certificate in it.", read = parsers.directory }
 flags.CLUSTER = { "--cluster ID", "Do nothing unless the cluster has this id,"
   .. " which `luaraft status --json` shows." }

@@ -19,7 +19,7 @@ end
 ---@class raft.cli.command.upgrade: raft.cli.Command
 local command = {
   name = "upgrade", group = "change",
-  summary = "Change the machine's code on all members.",
+  summary = "Upgrade the state machine's code on all members.",
   flags = {
     flags.MACHINE, flags.ADMIN, flags.CLUSTER,
     { "--machine-options JSON", "Replace all options for the machine's"

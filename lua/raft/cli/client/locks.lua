@@ -11,7 +11,7 @@ local command = {
   name = "locks", group = "client",
   summary = "List the holders and waiters of locks, one per line.",
   flags = {
-    { "prefix", "List only locks whose name begins with this text.",
+    { "prefix", "List only locks whose name begins with this string.",
       args = "?" },
     flags.CLIENT,
   },

@@ -9,9 +9,9 @@ local target = require "raft.cli.target"
 ---@class raft.cli.command.query: raft.cli.Command
 local command = {
   name = "query", group = "client",
-  summary = "Send one question, and print the machine's answer.",
+  summary = "Send one query, and print the machine's answer.",
   flags = {
-    { "json", "The question. `-` reads it from stdin.", read = parsers.json },
+    { "json", "The query. `-` reads it from stdin.", read = parsers.json },
     flags.CLIENT,
     { "--read HOW", "Consistency: `linear`, `lease`, `follower` or `stale`.",
       read = parsers.one_of { "linear", "lease", "follower", "stale" },

@@ -14,7 +14,7 @@ local command = {
     flags.CLIENT,
     { "--after POSITION", "Begin after this position. `0-0` is before the first"
       .. " event.", implied = "now" },
-    { "--prefix TEXT", "Print only events whose key begins with this text." },
+    { "--prefix TEXT", "Print only events whose key begins with this string." },
   },
   check = target.check_client,
 }

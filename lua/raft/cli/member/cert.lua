@@ -19,7 +19,8 @@ local function checked(parse)
   end
 end
 
-local FOLDER = { "--tls DIR", "Folder of the authority.", alias = "--dir",
+local FOLDER = { "--tls DIR", "Directory of the certificate authority (CA).",
+  alias = "--dir",
   read = parsers.directory, label = "directory", default = "tls" }
 local VALID = { "--valid TIME", "How long the certificate is valid.",
   read = checked(names.validity), implied = "365d" }
@@ -29,12 +30,13 @@ local command = {
   name = "cert", group = "member",
   summary = "Make or revoke certificates for TLS.",
   verbs = {
-    { name = "authority", summary = "Make the authority of a cluster.",
+    { name = "authority",
+      summary = "Make the certificate authority (CA) of a cluster.",
       flags = {
         FOLDER, flags.with(VALID, { implied = "3650d" }),
         { "--name NAME", "Name of the cluster, as for init.",
           read = names.cluster, implied = "raft" },
-        { "--from DIR", "Copy the authority in this folder, to use it for the"
+        { "--from DIR", "Copy the CA in this directory, to use it for the"
           .. " cluster --name.", read = parsers.directory,
           label = "directory" },
       } },

@@ -36,7 +36,7 @@ local command = {
     flags.TLS,
     { "--tls-allow-plain", "While a cluster changes to TLS: also accept members"
       .. " and clients without it." },
-    { "--insecure", "Allow an address that other computers can reach, although"
+    { "--insecure", "Allow an address that other hosts can reach, although"
       .. " there is no authentication." },
     { "--format N", "The stored format. 1 keeps a cluster in format 1 from"
       .. " switching. 2 starts a new cluster in format 2 even if members are"

@@ -17,7 +17,7 @@ local command = {
     { "file", "The backup. `-` is stdout, or stdin with --verify.",
       read = parsers.directory },
     flags.TO, flags.DIR,
-    { "--tls DIR", "Folder with a certificate of the role backup or admin.",
+    { "--tls DIR", "Directory with a certificate of the role backup or admin.",
       read = parsers.directory, label = "directory" },
     { "--timeout TIME", "How long to wait for each answer.",
       read = parsers.duration, implied = "60s" },

@@ -41,7 +41,7 @@ local command = {
     { "--accept-loss", "Accept that acknowledged writes may be lost." },
     { "--accept-second", "Make a new cluster although one was already made from"
       .. " another member." },
-    { "--tls DIR", "Folder of certificates, for the check that the lost members"
+    { "--tls DIR", "Directory of certificates, to check that the lost members"
       .. " are unreachable.", read = parsers.directory },
     { "--json", "Print JSON." },
   },

@@ -8,7 +8,7 @@ local parsers = require "raft.cli.parsers"
 ---@class raft.cli.command.chaos: raft.cli.Command
 local command = {
   name = "chaos", group = "test",
-  summary = "Run scenarios or machines with real members on this computer.",
+  summary = "Run scenarios or machines with real members on this host.",
   flags = {
     { "files FILE", "Lua files that return a scenario or a machine.",
       args = "+" },
@@ -35,7 +35,7 @@ local command = {
     { "--tls", "Use TLS, and renew certificates during the run." },
     { "--namespaces", "Give each member its own network namespace, so that real"
       .. " TCP connections break." },
-    { "--faults", "List the faults that the members can have on this computer,"
+    { "--faults", "List the faults that the members can have on this host,"
       .. " and run nothing." },
     { "--shrink RUNS", "After a failure, search for fewer faults that fail too,"
       .. " in at most this many runs.", read = parsers.number() },
@@ -45,7 +45,7 @@ local command = {
     [0] = "All checks have passed.",
     [1] = "A check has failed, or a run could not start.",
     [2] = "Wrong usage, or a mistake in a file.",
-    [3] = "No verdict: the scenario is not applicable, a check could not"
+    [3] = "Inconclusive: the scenario is not applicable, a check could not"
       .. " decide, or Ctrl-C has ended the run.",
   },
   runs_user_code = true,

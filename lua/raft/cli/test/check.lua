@@ -24,7 +24,7 @@ local command = {
       read = parsers.number(), default = "20000000" },
     { "--limit-memory SIZE", "Memory limit for reading and searching.",
       read = quantity.size, default = "1GiB" },
-    { "--limit-time TIME", "Limit of processor time for each file.",
+    { "--limit-time TIME", "CPU time limit for each file.",
       read = quantity.duration, alias = "--time", implied = "no limit" },
     { "--no-partition", "Check all keys together, not one by one." },
     { "--json", "Print JSON, one line per file." },
@@ -34,8 +34,8 @@ local command = {
       .. " promises.",
     [1] = "A history has failed the check.",
     [2] = "Wrong usage, or a file cannot be read or does not fit its model.",
-    [3] = "No verdict: a limit was reached, nothing was tested, or transactions"
-      .. " have no --isolation.",
+    [3] = "Inconclusive: a limit was reached, nothing was tested, or"
+      .. " transactions have no --isolation.",
   },
   runs_user_code = true,
 }

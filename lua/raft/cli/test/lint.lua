@@ -15,7 +15,7 @@ local warnings = require("raft.testing.warnings")
 ---@class raft.cli.command.lint: raft.cli.Command
 local command = {
   name = "lint", group = "test",
-  summary = "Test whether a machine computes the same on all members.",
+  summary = "Test whether a state machine is deterministic.",
   flags = {
     flags.MACHINE,
     { "--commands N", "How many random commands to apply. With --replay: how"
@@ -23,7 +23,7 @@ local command = {
       default = "500" },
     { "--seed N", "Seed of the random commands.", read = parsers.number(),
       default = "1" },
-    { "--limit-time TIME", "Limit of processor time for all tests.",
+    { "--limit-time TIME", "CPU time limit for all tests.",
       read = parsers.duration, alias = "--time", default = "10s" },
     { "--search TIME", "After the tests, search this long for calls that fail,"
       .. " and save them as a spec.", read = parsers.duration },

@@ -43,7 +43,7 @@ local command = {
       .. " `.jsonl` or `.edn`.", is_output = true },
     coverage.FLAGS,
     { "--twice", "Run each seed twice and compare the traces." },
-    { "--no-shrink", "Do not search for a shorter failing schedule." },
+    { "--no-shrink", "Do not shrink a failing schedule." },
     { "--json", "Print JSON, one line per file or profile." },
     { "--lines", "Print JSON lines, as --jobs reads them.", hidden = true },
   },
@@ -51,7 +51,7 @@ local command = {
     [0] = "All checks have passed.",
     [1] = "A check has failed.",
     [2] = "Wrong usage, or a mistake in a file.",
-    [3] = "No verdict: the scenario is not applicable, a check could not"
+    [3] = "Inconclusive: the scenario is not applicable, a check could not"
       .. " decide, or Ctrl-C has ended the run.",
   },
   runs_user_code = true,

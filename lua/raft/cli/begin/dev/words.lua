@@ -15,7 +15,7 @@ local words = {}
 
 local HELP = [[
 Arguments are words, numbers, "quoted texts" or JSON. ? before a line makes it
-a question, and ! a command. Saving a file upgrades the cluster.
+a query, and ! a command. Saving a file upgrades the cluster.
   as [NAME]     sends the next lines as this caller; default: without a name
   state [PATH]  shows the state, or a part of it
   status        shows the members
