@@ -42,7 +42,7 @@ export class RaftError extends Error {
   /** @param {string} code @param {string} message @param {any} [detail] */
   constructor(code, message, detail = {}) {
     super(message);
-    this.name = new.target.name;
+    this.name = ERROR_NAMES.get(new.target) ?? new.target.name;
     this.code = code;
     this.detail = detail;
   }
@@ -69,6 +69,10 @@ export class OutcomeUnknown extends RaftError {
 
 /** A lock or lease has ended before its callback. */
 export class Lost extends RaftError {}
+
+/** A minifier renames classes, but not keys. @type {Map<Function, string>} */
+const ERROR_NAMES = new Map(Object.entries({ RaftError, Refused, PositionLost,
+  Failed, OutcomeUnknown, Lost }).map(([name, kind]) => [kind, name]));
 
 /** @param {any} error */
 function isPassing(error) {

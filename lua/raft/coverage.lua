@@ -98,6 +98,20 @@ local function rows_of(syntax, is_test)
   return rows
 end
 
+-- Readers of LCOV compare paths as strings. A ".." after a symbolic link stays.
+local function normalised(path)
+  local parts = {}
+  for part in path:gmatch "[^/]+" do
+    if part == ".." and parts[1] and parts[#parts] ~= ".." then
+      parts[#parts] = nil
+    elseif part ~= "." then
+      parts[#parts + 1] = part
+    end
+  end
+  local short = path:match "^/?" .. table.concat(parts, "/")
+  return may_be_same(path, short) and short or path
+end
+
 --- Returns the user's files, with how often each line has run.
 ---@param all raft.coverage.File[]
 ---@return raft.coverage.Lines[]
@@ -199,7 +213,7 @@ function coverage.lcov(all)
   local parts = {}
   for _, file in ipairs(coverage.lines(all)) do
     if file.rows[1] and not file.is_changed then
-      parts[#parts + 1] = ("TN:\nSF:%s\n"):format(file.path)
+      parts[#parts + 1] = ("TN:\nSF:%s\n"):format(normalised(file.path))
       for _, row in ipairs(file.rows) do
         parts[#parts + 1] = ("DA:%d,%.0f\n"):format(row.line, row.count)
       end

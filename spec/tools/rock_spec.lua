@@ -83,6 +83,8 @@ describe("the rock #once", function ()
       run("test -e %s/tree/lib/lua/5.4/raft/core.so", dir)
       run("diff -r -x __pycache__ docs/clients"
         .. " %s/tree/lib/luarocks/rocks-5.4/luaraft/*/doc/docs/clients", dir)
+      run("test -s %s/tree/lib/luarocks/rocks-5.4/luaraft/*/doc/docs/clients/"
+        .. "luaraft_client.d.mts", dir)
     end
 
     it("is built in the checkout", function ()

@@ -30,6 +30,7 @@ import threading
 import time
 import warnings
 import weakref
+from collections.abc import Coroutine
 from concurrent.futures import Executor, Future
 from pathlib import Path
 from time import monotonic
@@ -978,6 +979,14 @@ class Job(Hold):
         self._renewal = ["extend", self._receipt, self.attempt, _micros(ttl)]
         self._release = ["extend", self._receipt, self.attempt, 0]
 
+    def release(self, delay: float = 0) -> bool:
+        """Gives it back. The queue offers it again after 'delay' seconds."""
+        if not 0 <= delay < math.inf:
+            raise ValueError(f"delay: expected 0 seconds or more, got {delay}")
+        if not self._is_released:
+            self._release[-1] = math.ceil(delay * 1e6)
+        return super().release()
+
     def done(self) -> bool:
         """Deletes the job, and returns whether it still existed."""
         self._end()
@@ -1042,14 +1051,17 @@ class _Stream(Generic[_T]):
                 return None
             raise
 
-    def _accept(self, answer: Any) -> None:
+    def _accept(self, answer: Any) -> object:
+        """Returns the result of on_contact, if it calls that."""
         if self._stop.is_set():
-            return
+            return None
+        result = None
         had_contact, self._has_contact = self._has_contact, answer is not None
         if self._on_contact and self._has_contact != had_contact:
-            self._on_contact(self._has_contact)
+            result = self._on_contact(self._has_contact)
         if answer is not None:
             self._advance(answer)
+        return result
 
 
 class Watch(_Stream[dict[str, Any]]):
@@ -1471,6 +1483,9 @@ class AsyncJob(AsyncHold):
         self._hold, self.id = job, job.id
         self.value, self.attempt = job.value, job.attempt
 
+    async def release(self, delay: float = 0) -> bool:
+        return await _run(lambda _: self._hold.release(delay))
+
     async def done(self) -> bool:
         return await _run(lambda _: self._hold.done())
 
@@ -1490,8 +1505,10 @@ class _AsyncStream(Generic[_T]):
         while not stream._stop.is_set():
             if stream._items:
                 return stream._pop()
-            stream._accept(await _run(
+            result = stream._accept(await _run(
                 lambda cancel: stream._fetch(Cancel(cancel, stream._stop))))
+            if isinstance(result, Coroutine):
+                await result
         raise StopAsyncIteration
 
 

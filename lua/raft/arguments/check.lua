@@ -19,6 +19,21 @@ local function escape(byte)
   return ("\\x%02X"):format(byte:byte())
 end
 
+-- The characters beyond ASCII (RFC 3629, section 4), without the C1 controls.
+local UTF8 = { "^\194[\160-\191]$", "^[\195-\223].$", "^\224[\160-\191].$",
+  "^[\225-\236\238\239]..$", "^\237[\128-\159].$", "^\240[\144-\191]..$",
+  "^[\241-\243]...$", "^\244[\128-\143]..$" }
+
+-- 'bytes' is one byte and the continuation bytes that follow it.
+local function show_character(bytes)
+  for _, pattern in ipairs(UTF8) do
+    if bytes:find(pattern) then
+      return bytes
+    end
+  end
+  return (bytes:gsub(".", escape))
+end
+
 --- Describes a client's value in a few printable characters.
 ---@param value any
 ---@return string
@@ -28,7 +43,8 @@ function check.show(value)
   elseif type(value) == "string" and #value > SHOWN_BYTES then
     return "a text of " .. #value .. " bytes"
   elseif type(value) == "string" then
-    return '"' .. value:gsub('[%c"\\\128-\255]', escape) .. '"'
+    return '"' .. value:gsub('[%c"\\\128-\255][\128-\191]*', show_character)
+      .. '"'
   elseif type(value) ~= "table" then
     return tostring(value)
   end

@@ -88,7 +88,7 @@ function write(value, depth, budget)
   elseif kind == "boolean" then
     return value and "true" or "false"
   end
-  return kind
+  return budget.names and budget.names[value] or kind
 end
 
 --- Formats an error value, for example as '{code="sold_out", left=0}'. A string
@@ -105,6 +105,14 @@ function machine_error.text(value, tostring)
     return tostring(value)
   end
   return write(value, 0, { VALUES })
+end
+
+--- Formats a value for a test's report. No machine can store this text.
+---@param value any
+---@param null userdata
+---@return string
+function machine_error.show(value, null)
+  return write(value, 1, { VALUES - 1, names = { [null] = "raft.null" } })
 end
 
 return machine_error

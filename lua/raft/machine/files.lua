@@ -33,6 +33,27 @@ function files.exists(path)
   return file ~= nil
 end
 
+-- Lua's search paths have no escapes, so these are our own.
+local ESCAPED = { ["?"] = "\1q", [";"] = "\1s", ["\1"] = "\1e" }
+local UNESCAPED = { q = "?", s = ";", e = "\1" }
+
+--- Escapes a path, so that it stands for itself in a search path.
+---@param path string
+---@return string
+function files.escape(path)
+  return (string_gsub(path, "[?;\1]", ESCAPED))
+end
+
+--- Returns the path that one template of a search path gives for a module.
+---@param template string
+---@param name string
+---@return string
+function files.expand(template, name)
+  local file_name = string_gsub(name, "%.", "/")
+  local path = string_gsub(template, "%?", { ["?"] = file_name })
+  return (string_gsub(path, "\1(.)", UNESCAPED))
+end
+
 --- Looks for a module's file in a search path such as "./?.lua;./?/init.lua".
 ---@param name string
 ---@param templates string
@@ -40,10 +61,8 @@ end
 ---@return string? tried on failure: the first two paths that were tried
 function files.search(name, templates)
   local tried = {}
-  local file_name = string_gsub(name, "%.", "/")
   for template in string_gmatch(templates, "[^;]+") do
-    local path = string_gsub(template, "%?", (string_gsub(file_name, "%%",
-      "%%%%")))
+    local path = files.expand(template, name)
     if files.exists(path) then
       return path
     end
@@ -141,6 +160,7 @@ end
 ---@param path string
 ---@return string
 function files.beside(name, path)
+  path = files.escape(path)
   local folder = files.folder(path)
   local templates = folder .. "?.lua;" .. folder .. "?/init.lua"
   local inner = string_gsub(name, "%.", "/")

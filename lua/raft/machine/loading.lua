@@ -109,6 +109,10 @@ local function load_source(loader, module_name, source, path)
   end
   if string_sub(source, 1, 3) == "\239\187\191" then
     source = string_sub(source, 4) -- the byte order mark of some editors
+  elseif string_match(source, "^\255\254") or string_match(source, "^\254\255")
+  then
+    refuse("machine: ", path,
+      ": expected UTF-8, got UTF-16: save the file as UTF-8")
   end
   if string_sub(source, 1, 1) == "#" then
     source = "--" .. source -- the first line of a script: #!/usr/bin/lua
@@ -306,6 +310,14 @@ local function prepare_sandbox(loader, host)
   reset_modules(loader)
 end
 
+-- Recognises Lua's error for "function S.query:owner()". The field 'query' is
+-- the machine's method, so a service cannot intercept that assignment.
+local function indexes_query(raised)
+  return type(raised) == "string"
+    and (string_match(raised, "index a function value %(field 'query'%)$")
+      or string_match(raised, "index field 'query' %(a function value%)$"))
+end
+
 -- Files cannot change the sandbox, so it can load them a second time.
 ---@param loader raft.machine.Loader
 ---@return any class
@@ -331,6 +343,8 @@ local function run_main(loader)
     return run_main(loader)
   elseif sandbox.hint and type(result) == "string" then
     refuse(result, "; ", sandbox.hint)
+  elseif loader.sources["raft.service"] and indexes_query(result) then
+    refuse(result, "; define a query as S.question:NAME")
   end
   error(result, 0)
 end

@@ -40,10 +40,9 @@ end
 ---@param beside string
 ---@return string? text
 local function find_module(host, name, hash, beside)
-  local file_name = name:gsub("%.", "/")
   for template in beside:gmatch "[^;]+" do
     local text = files.is_module(name)
-      and find_near(host, (template:gsub("%?", { ["?"] = file_name })), hash)
+      and find_near(host, files.expand(template, name), hash)
     if text then
       return text
     end

@@ -26,7 +26,7 @@ local function find_tree(machine_path)
 end
 
 local function search(name, tree, version)
-  local folder = tree .. "/share/lua/" .. version
+  local folder = files.escape(tree) .. "/share/lua/" .. version
   return (files.search(name, folder .. "/?.lua;" .. folder .. "/?/init.lua"))
 end
 
@@ -47,7 +47,7 @@ function rocks.find(name, machine_path)
   local advice = "; run luarocks install --lua-version " .. OWN_VERSION
     .. " --tree " .. tree .. " ROCK"
   for _, version in ipairs(VERSIONS) do
-    local native = tree .. "/lib/lua/" .. version .. "/?.so"
+    local native = files.escape(tree) .. "/lib/lua/" .. version .. "/?.so"
     if search(name, tree, version) then
       return nil, "is installed for Lua " .. version .. ", but this is Lua "
         .. OWN_VERSION .. advice

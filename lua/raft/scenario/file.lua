@@ -13,6 +13,7 @@
 
 local user_line = require "raft.support.user_line"
 local core = require "raft.core"
+local files = require "raft.machine.files"
 local guard = require "raft.machine.guard"
 local ordered = require "raft.ordered"
 local sandbox_text = require "raft.machine.text"
@@ -77,18 +78,6 @@ local function compile(path, env)
   return chunk, why, #source
 end
 
-local function find(name, templates)
-  local file_name = name:gsub("%.", "/")
-  for template in templates:gmatch("[^;]+") do
-    local path = template:gsub("%?", (file_name:gsub("%%", "%%%%")))
-    local file = io.open(path, "rb")
-    if file then
-      file:close()
-      return path
-    end
-  end
-end
-
 local LOADING = {} -- marks a module that is still loading
 
 -- The globals of the files that have required a module of machines.
@@ -121,7 +110,8 @@ local function new_require(env, folder)
     elseif loaded[name] ~= nil then
       return loaded[name]
     end
-    local path = find(name, folder .. "?.lua;" .. package.path)
+    local path = files.search(name,
+      files.escape(folder) .. "?.lua;" .. package.path)
     if not path then
       user_line.raise(("require: there is no module '%s' beside the scenario or"
         .. " on package.path"):format(name))

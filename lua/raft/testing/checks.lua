@@ -70,6 +70,7 @@ local LIBRARY = "raft/service/"
 ---@field raised_as table<any, any[]> the errors of this call, by the texts that
 --- raft.atomic has made of them
 ---@field checks table[]
+---@field show fun(value: any): string returns a value as short Lua text
 ---@field call raft.watch.Call
 local Watcher = {}
 Watcher.__index = Watcher
@@ -79,16 +80,6 @@ local function cut(text, bytes)
     return sub(text, 1, bytes - 3) .. "..."
   end
   return text
-end
-
---- Returns a value as short Lua text.
----@param value any
----@return string
-function Watcher.show(value)
-  if value == nil then
-    return "nil"
-  end
-  return cut(sub(error_text.text({ value }, type), 2, -2), SHOWN_BYTES)
 end
 
 --- Returns the place at which a function is defined.
@@ -205,6 +196,9 @@ local checks = {}
 function checks.new(host, instance)
   local self = setmetatable({ host = host, checks = {}, call = NO_CALL },
     Watcher)
+  function self.show(value)
+    return cut(error_text.show(value, host.null), SHOWN_BYTES)
+  end
   local class = getmetatable(instance)
   if class and rawget(class, "_parts") and private.of(instance) then
     self.class, self.library = class, rawget(class, "service.library")

@@ -39,7 +39,7 @@ function subject.find(name, folder)
   if folder and name:find "%.lua$" and name:sub(1, 1) ~= "/" then
     name = files.find(folder .. name, templates) or name
   elseif folder then
-    templates = folder .. "?.lua;" .. templates
+    templates = files.escape(folder) .. "?.lua;" .. templates
   end
   local path, message = files.find(name, templates)
   if not path then

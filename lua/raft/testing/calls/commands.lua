@@ -46,7 +46,7 @@ local QUESTION_ODDS = 8 -- where a generator leaves a call to the declarations
 -- that the machine requires that module.
 local function texts_of(machine, path)
   local texts, seen = { (input.read(path)) }, {}
-  local beside = files.folder(path) .. "?.lua"
+  local beside = files.escape(files.folder(path)) .. "?.lua"
   if machine ~= path and not machine:find "^raft%." then
     beside = files.beside(machine, path)
   end

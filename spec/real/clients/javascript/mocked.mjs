@@ -9,8 +9,10 @@ import { getEventListeners, once } from "node:events";
 import http from "node:http";
 import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client } from "../../../../bindings/javascript/luaraft_client.mjs";
+import * as exported
+  from "../../../../bindings/javascript/luaraft_client.mjs";
 
+const { Client } = exported;
 const HOUR = 3600000, LARGE = "x".repeat(3000);
 const seen = [];
 
@@ -300,6 +302,16 @@ const cases = {
     await client.query(["get"]);
     await times(5, () => client.query(["get"]));
     assert.equal(seen.length, 8);
+  },
+
+  minified() {
+    for (const name of ["RaftError", "Refused", "PositionLost", "Failed",
+      "OutcomeUnknown", "Lost"]) {
+      Object.defineProperty(exported[name], "name", { value: "q" });
+      assert.equal(new exported[name]("a", "b").name, name);
+    }
+    class Own extends exported.Refused {}
+    assert.equal(new Own("a", "b").name, "Own");
   },
 
   async deadline() {

@@ -24,6 +24,7 @@ local CASES = {
   { "waiters", "puts only 64 equal commands into a line, and lets others by" },
   { "brief", "needs no new connection for a brief lock" },
   { "follow", "yields only changes, until its signal or close" },
+  { "minified", "keeps the names of its errors after a minifier" },
   { "copy", "keeps the signal in a copy of a job" },
   { "overloaded", "pauses if a member has no room for a wait" },
   { "signal", "cancels many calls with one listener, and frees their places" },

@@ -499,6 +499,33 @@ async def cancelled_watch(other):
     assert values == [1, 2]
 
 
+async def awaited_contact(other):
+    seen = []
+
+    async def note(has_contact):
+        await asyncio.sleep(0)
+        seen.append(has_contact)
+
+    await other.propose(["set", NAME, 1])
+    follow = other.follow(["get", NAME], on_contact=note)
+    fetches = [follow._stream._fetch, lambda _: None]  # an outage comes first
+    follow._stream._fetch = lambda stop: fetches.pop()(stop)
+    await follow.__anext__()
+    assert seen == [False, True]
+
+
+async def delayed_release(other):
+    await other.propose(["put", NAME, 1])
+    async with await other.take(NAME, ttl=3600) as job:
+        with contextlib.suppress(ValueError):
+            await job.release(-1)
+        assert job.held
+        began = time.monotonic()
+        assert await job.release(0.3)
+    async with await other.take(NAME, wait=30) as job:
+        assert job.attempt == 2 and time.monotonic() - began > 0.25
+
+
 case = globals()[NAME]
 if case.__code__.co_argcount:
     asyncio.run(case(AsyncClient(timeout=60)))

@@ -37,6 +37,8 @@ local CASES = {
   { "cancelled_block", "ends an asynchronous block like any other" },
   { "cancelled_watch", "loses no event if a watching task is cancelled" },
   { "cancelled_follow", "loses no change if a following task is cancelled" },
+  { "awaited_contact", "awaits an on_contact that is a coroutine function" },
+  { "delayed_release", "gives a job back after a delay" },
 }
 
 local TLS_CASES = {

@@ -1,0 +1,1 @@
+../../bindings/javascript/luaraft_client.d.mts
