@@ -235,14 +235,15 @@ describe("luaraft sim: an interrupt", function()
     command:write(own, HOLDS)
     -- SIGINT is sent once the file "running" exists. The long scenario creates
     -- that file itself. In the other runs, announce.lua creates it after the
-    -- first seed.
-    command:write("announce.lua", [[
+    -- first seed. It must load the command's modules, not an installed rock's.
+    command:write("announce.lua", ([[
+      package.path = %q .. package.path
       local totals = require "raft.cli.test.sim.totals"
       local add = totals.add
       function totals.add(...)
         require "raft.core".file_create "running"
         return add(...)
-      end]])
+      end]]):format(command.root .. "/lua/?.lua;"))
     local luaraft = command:words():gsub(" ", [[ -e 'dofile "announce.lua"' ]],
       1)
     command:write("long" .. own, 'return require "raft".scenario { timeout ='
