@@ -211,8 +211,8 @@ local function sample(self, wanted, name, is_field)
         key = spare_key(wanted.key, spares, i) or key
       end
       if left > 0 and map[key] == nil then
-        ---@cast key -nil
-        map[key], left = sample(self, wanted.item, name), left - 1
+        map[assert(key)] = sample(self, wanted.item, name)
+        left = left - 1
       end
     end
     return map

@@ -19,7 +19,7 @@ local WHOLE, SMALL = "replay.lua", "replay-small.lua"
 -- Writes a schedule, and returns the path of its file.
 local function write(run, name, plan)
   local _, original = scenario.resolve(run.subject.scenario)
-  local of, path = original.path, run.kept .. "/" .. name
+  local of, path = assert(original.path), run.kept .. "/" .. name
   if of == WHOLE or of == SMALL then -- 'of' is first looked up beside the file
     of = core.file_resolve(of) or of
   end
