@@ -215,7 +215,7 @@ end)
 describe("machine: memory #slow", function()
   it("is bounded at every limit: opens, or says no_memory", function()
     local opened, refused = 0, 0
-    for limit = 2000, 450000, 3000 do
+    for limit = 2000, 550000, 3000 do
       local machine, message, code = probe.machine_open {
         machine = "raft.kv", memory = limit,
       }
@@ -251,7 +251,7 @@ describe("machine: memory #slow", function()
 
   it("refuses a command at every limit, and never crashes", function()
     local halted, fine = 0, 0
-    for limit = 200000, 600000, 10000 do
+    for limit = 200000, 750000, 10000 do
       local machine = probe.machine_open {
         machine = "raft.kv", memory = limit,
       }
@@ -269,7 +269,7 @@ describe("machine: memory #slow", function()
       halted = halted + (code == "no_memory" and 1 or 0)
       fine = fine + (code == nil and 1 or 0)
     end
-    assert.equal(41, halted + fine)
+    assert.equal(56, halted + fine)
     assert.is_true(halted > 3 and fine > 3)
   end)
 
