@@ -260,7 +260,7 @@ describe("machine: memory #slow", function()
         index = index + 1
         local _
         _, _, code = machine:apply { {
-          index = index, command = { "set", "key" .. index, ("x"):rep(600) },
+          index = index, command = { "set", "key" .. index, ("x"):rep(1000) },
         } }
       end
       if machine then
