@@ -60,8 +60,9 @@ describe("luaraft lock", function ()
     assert.equal("exit 9", rig:status(first))
     assert.equal("exit 0", run(every .. "--skip-code 0 -- false"))
     assert.equal("", rig:read "out")
-    rig:type(every .. "-- true")
+    rig:type(every .. "-- true; echo $? > 2.is")
     rig:sees 'skipped: "[^"]*" has claimed this period of "cron" at 2'
+    assert.equal("76", rig:line "2")
   end)
 
   it("gives a period back if the command was not started", function ()
