@@ -273,6 +273,9 @@ void replica_free (struct replica *replica);
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status);
+/* On the leader of a new cluster: returns the voter to which it tries to hand
+** over, because a majority runs that voter's code. Otherwise returns 0. */
+raft_id replica_first_successor (const struct replica *replica);
 /* Returns the engine, for checks in the simulator. NULL before 'opened'. */
 const struct raft *replica_raft (const struct replica *replica);
 /* Returns the position of the log's last durable write (wal/wal.h), for checks

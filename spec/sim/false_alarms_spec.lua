@@ -92,6 +92,28 @@ describe("sim: the checks", function()
     assert.same({ 1, 1 }, { result.rots, result.stops })
   end)
 
+  -- Member 1 leads with other code, and member 2 dies during the transfer.
+  it("wait until a new cluster's odd leader has handed over", function()
+    local result = sim.replay { members = 3, seed = 2,
+      sim_options = { bits_by_time = 1, clients = 0, duration_us = 477131,
+        editions = 1, election_spread_us = 50000, election_us = 60000,
+        limits = { segment_bytes = 2048 }, renamed = 1, settings = 2,
+        tls_start = 1 },
+      schedule = { { at = "90ms", "crash", 2 },
+        { "late", "sync", member = 2, nth = 13, by = 11000 } } }
+    assert.is_nil(result.violation)
+  end)
+
+  it("give a client time whose greeting found no memory", function()
+    local result = replay(1,
+      { clients = 1, duration = "600ms", deadline_us = 400000 }, {
+        { at = "500ms", "fail_memory", 1, 1, 1 },
+        { at = "500ms", "invoke", 1, "read", { "get", "k0" } },
+        { at = "510ms", "fail_memory", 1, 0, 0 },
+      })
+    assert.is_nil(result.violation)
+  end)
+
   it("name the cause if a whole cluster was wiped", function()
     local result = replay(1, { duration = "300ms" },
       { { at = "100ms", "crash", 1 }, { at = "100ms", "wipe", 1 } })

@@ -135,6 +135,15 @@ void replica_upgrade_get_status (const struct replica *replica,
                     || replica_is_active (replica, ACTIVITY_UPGRADE);
 }
 
+raft_id replica_first_successor (const struct replica *replica) {
+  if (replica->role != RAFT_LEADER
+      || replica_versions (replica)->current.number != 0
+      || replica_first_obstacle (replica, NULL) != RAFT_EBUSY) {
+    return RAFT_ID_NONE;
+  }
+  return replica_majority_rival (replica);
+}
+
 /* Lists the modules of luaraft whose text a version stores, with their hashes.
 ** The reader compares them with those that it would put into an upgrade. */
 static int put_library (const struct replica *replica, struct wire_view code,

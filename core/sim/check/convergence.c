@@ -182,6 +182,16 @@ static bool is_preferred (struct simulation *sim,
   return true;
 }
 
+/* Returns whether the leader of a new cluster will repeat a failed transfer to
+** a member with the majority's code. */
+static bool will_yield (struct simulation *sim,
+                        const struct sim_member *leader,
+                        const struct raft_status *leading) {
+  raft_id next = replica_first_successor (leader->replica);
+  return next != RAFT_ID_NONE && has_log (sim->members[next], leading)
+         && are_connected (sim, leader->id, next);
+}
+
 /* Returns whether the leader's last committed entry was committed in its term
 ** or later. The checks do not know the commits of wiped members. */
 static bool has_committed_in_term (const struct sim_checks *checks,
@@ -206,6 +216,7 @@ static bool is_settled (struct simulation *sim) {
          /* not in a joint configuration */
          && leading.configuration->outgoing.count == 0
          && is_preferred (sim, leader, &leading)
+         && !will_yield (sim, leader, &leading)
          && (sim->options.checks == 0
              || has_committed_in_term (sim->checks, &leading));
 }

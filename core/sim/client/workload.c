@@ -115,12 +115,16 @@ static enum sim_operation_kind draw_kind (const struct sim_client *client) {
 }
 
 /* The notice of a reset is lost if it overtakes the notice that the connection
-** is open. The client then finds out only from the connection's silence. */
+** is open. The client then finds out only from the connection's silence. If a
+** member hung up at the greeting, the client dials until its attempt times
+** out. */
 static bool holds_closed_connection (const struct sim_client *client) {
   for (unsigned i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
     const struct sim_endpoint *at = &client->endpoints[i];
-    if (at->state == SIM_ENDPOINT_UP
-        && sim_connection_find (client->sim->net, at->connection) == NULL) {
+    if (at->state == SIM_ENDPOINT_DIALLING
+        || (at->state == SIM_ENDPOINT_UP
+            && sim_connection_find (client->sim->net, at->connection)
+                 == NULL)) {
       return true;
     }
   }
