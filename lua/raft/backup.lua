@@ -262,7 +262,7 @@ end
 
 --- Saves a backup that includes all commands that were acknowledged before the
 --- call. With the option 'stale', the latest commands may be missing. See
---- docs/backup.md#save.
+--- docs/backup.md#take-a-backup.
 ---@param given raft.backup.SaveOptions
 ---@return true?
 ---@return raft.backup.Info|string info on failure: the error message

@@ -37,7 +37,7 @@ local core = require "raft.core"
 ---@field join fun(given: raft.join.Options): true?, string?, string? # makes
 --- the directory of a member that is to be added
 ---@field kv raft.KV a key-value machine, see
---- docs/reference/machines.md#ready-machines
+--- docs/reference/machines.md#built-in-machines
 ---@field move fun(given: raft.move.Options): true?, string?, string? # stores
 --- new addresses of members
 ---@field nemesis raft.nemesis faults for scenarios

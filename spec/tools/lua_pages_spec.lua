@@ -7,7 +7,7 @@ local render = require "scripts.lib.reference.lua.render"
 
 local SOURCE = [[
 ---@class Options
----@field dir string where it's kept, see docs/backup.md#save
+---@field dir string where it's kept, see docs/backup.md#take-a-backup
 ---@field size string|integer? a limit for 'dir';
 --- default "1GiB"
 ---@field on_end (fun(a: string|false): true?, string?)? hears of shop.close
@@ -58,7 +58,7 @@ describe("the generator of Lua pages #once", function ()
       "A failure returns [`nil, message, code`](../errors.md).",
       "### Options of shop.open",
       "| `dir` | `string` | required | Where it's kept, see"
-        .. " [Back up and restore](../../backup.md#save). |",
+        .. " [Backup and restore](../../backup.md#take-a-backup). |",
       '| `size` | `string` or `integer` | `"1GiB"` | A limit for `dir`. |',
       "| `on_log` | `fun(text: string)` | none | Gets a line. |",
       "| `on_end` | `fun(a: string or false): true?, string?` | none |"

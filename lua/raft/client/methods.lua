@@ -17,14 +17,14 @@ local methods = {}
 --- default "5s"
 ---@field poll raft.client.Poll? a function that waits for a descriptor, so that
 --- calls suspend the coroutines of cqueues or luv. See
---- docs/embedding.md#straight-line-calls.
+--- docs/embedding.md#calls-from-coroutines.
 ---@field retry string? the pause before the first retry. Later pauses are
 --- longer; default "10ms"
 ---@field session boolean? commands are applied exactly once. With false, the
 --- client repeats a command with an unknown outcome only if that command has a
 --- 'key'; default true
 ---@field tls string? a directory of certificates, or one certificate in it. See
---- docs/secure.md#the-folder.
+--- docs/secure.md#the-tls-directory.
 
 methods.CLIENT = {
   deadline = { alias = "timeout" },

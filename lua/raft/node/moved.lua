@@ -83,7 +83,7 @@ end
 
 --- raft.move: stores new member addresses in the directory of a stopped member.
 --- They replace the addresses of any earlier call that the cluster has not
---- committed yet. See docs/membership.md#addresses-change.
+--- committed yet. See docs/membership.md#change-an-address.
 ---@param given raft.move.Options
 ---@return true?
 ---@return string? message

@@ -155,7 +155,7 @@ end
 --- fields. The call changes nothing in a simulated run.
 ---
 --- A simulated machine needs the method 'snapshot'. A real member is read by
---- [`luaraft state`](docs/debugging.md#look-at-the-state), which needs the
+--- [`luaraft state`](docs/debugging.md#inspect-the-state), which needs the
 --- sandbox. Raises an error if the machine cannot give a state.
 ---@param id integer
 ---@return any state the copy, or nil if the member has no state at this moment

@@ -27,13 +27,14 @@ local raft = {
   { heading = "Modules that a machine may require", text = [[
 - [`raft.service`](service.md) makes a state machine of named handlers.
 - `raft.services` has all
-  [built-in services](docs/services.md#ready-made-services).
+  [built-in services](docs/services.md#built-in-services).
 - [`raft.arguments`](arguments.md) declares what handlers take.
 - [`raft.callers`](callers.md) controls access to calls and events.
 - [`raft.records`](records.md) keeps records with indexes.
 - [`raft.atomic`](atomic.md) rolls back a command that fails.
 - [`raft.ordered`](ordered.md) has compact maps, and iterates in a fixed order.
-- `raft.kv` is a [key-value store](docs/reference/machines.md#ready-machines).
+- `raft.kv` is a
+  [key-value store](docs/reference/machines.md#built-in-machines).
 
 The following modules have no functions. A machine requires one for its effect.
 

@@ -182,7 +182,7 @@ For an introduction, see docs/debugging.md#lint.]],
   object("raft.coverage.File", "Line hits", [[
 With the option 'lines', the result of scenario:run has line_hits. raft.coverage
 sums the hits of several runs, and says
-[which lines never ran](docs/debugging.md#lines-that-never-ran).]]),
+[which lines never ran](docs/debugging.md#code-coverage).]]),
   { "coverage", "coverage.", as = "raft.coverage.", without = "lines" },
   { heading = "A summary of coverage", class = "raft.coverage.Summary" },
 }
