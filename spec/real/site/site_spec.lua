@@ -16,6 +16,7 @@ local FIRST = {
   ["raft_elections_total"] = "reference/metrics.html",
   ["snapshot_window"] = "reference/limits.html",
   ["commit_stuck"] = "troubles.html",
+  ["luaraft backup"] = "reference/commands/backup.html",
   ["How do I restore a backup?"] = "backup.html",
   ["pagination"] = "records.html",
   ["how many nodes"] = "production.html",
@@ -42,6 +43,7 @@ local FIRST = {
   ["lost quorum"] = "recover.html",
   ["disk full"] = "troubles.html",
   ["firewall ports"] = "production.html",
+  ["visualization"] = "play.html", -- the page has the British spelling
 }
 
 describe("the site #once", function ()
