@@ -178,6 +178,19 @@ local function find_module(loader, name)
   end
 end
 
+-- A module's error may blame its caller, and a machine may store that text.
+-- But the path and the lines of this file differ between members.
+local function run_module(loader, make, name)
+  local ok, result = loader.sandbox.globals.pcall(make, name)
+  if ok then
+    return result
+  elseif type(result) == "string" then
+    local path = string_gsub(debug.getinfo(1, "S").short_src, "%p", "%%%0")
+    result = string_gsub(result, "^" .. path .. ":%d+: ", "")
+  end
+  error(result, 0)
+end
+
 -- Returns the sandbox's replacement for require.
 local function new_require(loader)
   local loaded, has_begun = loader.loaded, {}
@@ -207,7 +220,12 @@ local function new_require(loader)
         or error("require: " .. problem, 2)
     end
     has_begun[name] = true
-    local value = make(name)
+    local value
+    if loader.origin.semantics >= 6 then
+      value = run_module(loader, make, name)
+    else
+      value = make(name)
+    end
     has_begun[name] = nil
     if value ~= nil then
       loaded[name] = value

@@ -43,6 +43,16 @@ describe("package", function()
       require "a" package.loaded.a = nil require "a" ]])())
   end)
 
+  it("has no path of this host in the error of a module", function()
+    for level = 2, 8 do
+      local message = open("return message", [[
+        function package.preload.broken() error("no", ]] .. level .. [[) end
+        local _, message = pcall(require, "broken")]])()
+      assert.matches("no$", message)
+      assert.not_matches("loading%.lua", message)
+    end
+  end)
+
   it("takes modules while the file loads, and nothing later", function()
     local call = open([[
       if command then package.loaded.c = 3 end
