@@ -180,6 +180,14 @@ end
 
 -- ---- the module raft.atomic -------------------------------------------------
 
+-- The error of a __tostring could name a line of this file.
+local function show_argument(loader, value)
+  if type(value) == "table" and loader.host.semantics >= 6 then
+    return "table"
+  end
+  return loader.tostring(value)
+end
+
 ---@param loader raft.machine.Loader
 ---@param in_c table
 ---@return table module which editor/atomic.lua describes
@@ -195,7 +203,7 @@ local function new_module(loader, in_c)
     if type(steps) ~= "number" or steps % 1 ~= 0 or steps < 1
        or steps > LIMIT_MAX then
       error("atomic.limit: expected a whole number from 1 to " .. LIMIT_MAX
-        .. ", got " .. loader.tostring(steps), 2)
+        .. ", got " .. show_argument(loader, steps), 2)
     elseif in_c.used() then
       in_c.lower(steps)
     elseif loader.frozen then
@@ -218,7 +226,7 @@ local function new_module(loader, in_c)
          or bytes > STRING_BYTES_MAX then
         error("atomic.limit_strings: expected an integer from "
           .. STRING_BYTES_MIN .. " to " .. STRING_BYTES_MAX .. ", got "
-          .. loader.tostring(bytes), 2)
+          .. show_argument(loader, bytes), 2)
       elseif loader.frozen then
         error("atomic.limit_strings: call it at the top of the file", 2)
       end

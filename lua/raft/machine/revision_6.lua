@@ -3,8 +3,8 @@
 -- revision_6.lua - what semantics 6 adds to the sandbox, so that libraries run
 -- unchanged. The rest is in bindings/machine, and in revision_6/package.lua.
 --
--- No error names a line of these files, so their code may move. The texts of
--- the errors can become results of commands (spec/fixture/semantics).
+-- No error names a line of this file, so its code may move. The texts of the
+-- errors can become results of commands (spec/fixture/semantics).
 
 local time = require "raft.machine.revision_6.time"
 

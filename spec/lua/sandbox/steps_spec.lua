@@ -29,6 +29,8 @@ function M:apply(command)
 end
 return M]]
 
+local SINCE_6 = 'require "package" require("raft.atomic").limit_strings(2^21) '
+
 local machine
 
 local function result_of(body, levels)
@@ -90,8 +92,13 @@ for semantics = 5, 6 do
     end)
 
     if semantics == 6 then
-      it("counts the steps that it adds", function()
+      it("has the steps and the errors that it adds", function()
+        machine:close()
+        machine = assert(workshop.open(SINCE_6 .. MACHINE, { semantics = 6 }))
         check(added.steps, result_of)
+        check(added.errors, function(body)
+          return (result_of(body):gsub("^%(load%):1: ", ""))
+        end)
       end)
 
       it("allows the recorded numbers of values", function()

@@ -2,6 +2,9 @@
 --
 -- time.lua - os.date, os.time and os.difftime of given times, in UTC and in the
 -- locale "C". The host's functions depend on its zone and on its C library.
+--
+-- This file is frozen. os.time can call a metamethod, whose error may name a
+-- line here, and a machine may store that text.
 
 local ordered = require "raft.ordered"
 
