@@ -20,6 +20,8 @@ local STORED = {
   { release = "93dc9ac4", semantics = 4, source = "backup" },
   { release = "1.1.0", semantics = 5, source = "directory" },
   { release = "1.1.0", semantics = 5, source = "backup" },
+  { release = "1.2.0", semantics = 6, source = "directory" },
+  { release = "1.2.0", semantics = 6, source = "backup" },
 }
 local MINUTE = 60 * 1000 * 1000
 

@@ -1,0 +1,62 @@
+-- SPDX-License-Identifier: MIT
+--
+-- kept_member.lua - a real member for one service of an archive in
+-- spec/fixture/services.
+
+local Cluster = require "spec.real.cluster"
+local kept = require "spec.services.kept"
+local raft = require "raft"
+
+local Member = {}
+Member.__index = Member
+
+--- Unpacks a release's archive. The field 'known' is what clients were told.
+function Member.unpack(release, name)
+  local dir, fixture = Cluster.folder(), "spec/fixture/services/" .. release
+  local folder = dir .. "/" .. name
+  local code, text = Cluster.sh("tar xzmf " .. fixture .. ".tar.gz -C " .. dir)
+  assert(code == 0, text)
+  return setmetatable({ dir = dir, folder = folder, known = kept.known(folder),
+    file = fixture .. "/" .. name .. ".lua" }, Member)
+end
+
+--- Returns the paths of the stored snapshots, oldest first.
+function Member:snapshots()
+  local _, list = Cluster.sh("ls " .. self.folder .. "/data/snapshot-*")
+  local paths = {}
+  for path in list:gmatch "%S+" do
+    paths[#paths + 1] = path
+  end
+  return paths
+end
+
+--- Starts from the "directory" or the "backup". Returns a client once the
+-- member has replayed its log.
+function Member:serve(source)
+  self.data = kept.data(self.folder, source)
+  self.node = assert(raft.node { dir = self.data, limits = kept.LIMITS,
+    listen = Cluster.host() .. ":7101" })
+  self.client = assert(raft.client { self.node:address(), timeout = "60s" })
+  assert(self.client:propose { "line.leave", "no ticket" })
+  return self.client
+end
+
+function Member:status()
+  return (select(2, assert(self.node:status())))
+end
+
+--- Upgrades to the same file, with today's library and semantics.
+function Member:upgrade()
+  local _, result = assert(raft.admin(self.data):upgrade { backup = false,
+    machine = self.file, set_options = { claim = "2h" } })
+  assert(result.changed, "expected a new version")
+end
+
+function Member:close()
+  for _, open in pairs { self.client, self.node } do
+    open:close()
+  end
+  Cluster.sh("rm -rf " .. self.dir)
+end
+
+return Member
