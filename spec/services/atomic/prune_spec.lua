@@ -96,6 +96,43 @@ describe("a pruned journal", function()
     rig.machine:close()
   end)
 
+  it("leaves a table with holes the same length", function()
+    local function length_after(growth)
+      local rig = open [[local holes = {}
+        atomic._call("write", type, function()
+          for i = 0, 127 do
+            holes[i % 64 + 1] = LONG
+            holes[i % 64 + 1] = nil
+          end
+          up = HUGE:rep(command[1])
+          t.text = up
+          error "end"
+        end)
+        holes[1], holes[64] = 1, 1
+        return #holes]]
+      local length = assert(rig:run(growth))
+      rig.machine:close()
+      return length
+    end
+    assert.equal(length_after(0), length_after(4))
+  end)
+
+  -- Else the time would be quadratic. Memory shows the spacing without a clock.
+  for _, case in ipairs {
+    { "records", "for i = 1, 80000 do t.count = i end" },
+    { "shifts", "for i = 1, 2800 do table.insert(list, 1, LONG) end" },
+  } do
+    it("is pruned less often if it has many " .. case[1], function()
+      local rig = open("if command[1] then " .. case[2]
+        .. " end for i = 1, 560 do list[1] = LONG .. i end")
+      for _, is_long in ipairs { false, true } do
+        assert.is_nil((select(2, rig:run(is_long))))
+        assert.equal(is_long, rig.machine:status().peak > 20e6)
+      end
+      rig.machine:close()
+    end)
+  end
+
   it("still finds a __gc in a metatable that is garbage", function()
     local rig = open [[;(function()
         local meta = {} setmetatable({}, meta) meta.__gc = true
