@@ -30,10 +30,16 @@ function gitignore.offer(dir, patterns)
   core.file_store(dir .. "/.gitignore", patterns)
 end
 
+-- A project of luaraft new may get its repository only later. Its .gitignore
+-- cannot list "lock" and "results", which may also be the user's names.
+local function is_project(dir)
+  return core.file_look(dir .. "/.git") or core.file_look(dir .. "/.luarc.json")
+end
+
 ---@param dir string
-local function is_in_repository(dir)
+local function is_in_project(dir)
   local below
-  while not core.file_look(dir .. "/.git") do
+  while not is_project(dir) do
     local _, id = core.file_look(dir)
     if not id or id == below then -- the root is its own parent
       return false
@@ -43,11 +49,11 @@ local function is_in_repository(dir)
   return true
 end
 
---- Hides a member's directory, if it lies in a repository. Those on servers get
+--- Hides a member's directory, if it lies in a project. Those on servers get
 --- no hidden file, which `rm DIR/*` would leave behind.
 ---@param dir string
 function gitignore.hide_member(dir)
-  if is_in_repository(dir) then
+  if is_in_project(dir) then
     gitignore.offer(dir, gitignore.DATA .. "/lock\n/results\n/.gitignore\n")
   end
 end

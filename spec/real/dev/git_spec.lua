@@ -68,6 +68,17 @@ describe("git #slow", function ()
     init(dir)
   end)
 
+  it("takes nothing of a project's member from before git init", function ()
+    local dir = top .. "/live/1"
+    run { "new", top }
+    init(dir)
+    assert(raft.node { dir = dir, machine = "raft.kv" }):close()
+    assert(core.file_look(dir .. "/results"))
+    Runner.save(top .. "/results", "mine")
+    assert.not_matches("live/", taken())
+    assert.matches("\nresults\n", taken())
+  end)
+
   it("takes no restored or recovered state before its start", function ()
     local dir, file = top .. "/old", top .. "/old/a.backup"
     assert.equal("", taken())
