@@ -39,6 +39,10 @@ describe("a first service", function()
     assert.matches("s.lua:4: .*; define a query as S.question:NAME",
       load_error(write "function S.query:owner() end"))
     assert.not_matches("question", load_error(write "args.query.x = 1"))
+    local plain = load_error(dir:write("plain.lua",
+      "local M = {} function M:query() end function M.query:owner() end"))
+    assert.matches("field 'query'", plain)
+    assert.not_matches("question", plain)
   end)
 
   it("gets no remark for having no queries", function()

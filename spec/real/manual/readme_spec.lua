@@ -4,6 +4,7 @@
 -- README's own. Then runs the README's scenario and its shrunk failure.
 
 local input = require "raft.support.input"
+local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
 
 describe("the README's first service #once", function()
@@ -46,6 +47,16 @@ describe("the README's first service #once", function()
     assert.matches(" min simulated in ", out)
   end)
 
+  it("refuses a booking without a name, and rolls a failure back", function()
+    local source = page:match "```lua\n(.-)```":gsub("return true",
+      'self:refuse "late"')
+    local seats = raft.unit(folder:write("seats.lua", source))
+    finally(function() seats:close() end)
+    assert.equal("invalid", (select(3, seats:propose { "book", "A3" })))
+    assert.equal("late", (select(3, seats:propose { "book", "A3", "ann" })))
+    assert.same({}, seats:state().owners)
+  end)
+
   local function check_session(section, expected_code)
     local commands, lines = {}, {}
     for line in section:match "```console\n(.-)```":gmatch "[^\n]+" do
@@ -58,13 +69,14 @@ describe("the README's first service #once", function()
     local code, out, err = folder:shell(table.concat(commands, " && "))
     assert.equal(expected_code, code, out .. err)
     assert.matches("^" .. table.concat(lines, "\n"), out)
+    return out
   end
 
   it("passes the scenario, simulated and on real processes", function()
     local section = page:match "## A chaos scenario.*"
     folder:write("seats.lua", page:match "```lua\n(.-)```")
     folder:write("partition.lua", section:match "```lua\n(.-)```")
-    check_session(section, 0)
+    assert.matches("faults: partitions", check_session(section, 0))
   end)
 
   it("is followed by a failure that shrinks as shown", function()
