@@ -69,6 +69,8 @@ export class Job extends Hold {
     id: number;
     attempt: number;
     value: any;
+    /** Gives it back. The queue offers it again after 'delay' milliseconds. */
+    release(delay?: number | undefined): Promise<boolean>;
     /** Deletes the job, and returns whether it still existed. */
     done(): Promise<boolean>;
 }

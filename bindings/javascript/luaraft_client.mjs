@@ -16,6 +16,7 @@ import tls from "node:tls";
 
 const PAUSE = 100; // before members that have all failed are asked again
 const POLL = 5000; // the longest wait at one member, which may fall silent
+const POLL_MIN = 1000; // the shortest such wait of a watch with onContact
 const FAREWELL = 3000; // the longest time to leave a line, or give a lock back
 const TIMEOUT_MAX = 300000; // no command may be repeated after its key expires
 const TRUSTED = 0.99; // the part of a ttl to rely on: clocks differ in speed
@@ -576,6 +577,7 @@ function throwRefusal(error) {
  * @property {string} [parameters] of the URL, each after an "&"
  * @property {boolean} [isForAnyMember] it does not need the leader
  * @property {boolean} [isBackground] it does not keep the process alive
+ * @property {boolean} [reportsOutage] a failed request ends its wait
  * @property {() => void} [onConnected]
  * @property {number} [sent] when the first request that may have taken effect
  *   was sent
@@ -858,6 +860,10 @@ class Members {
         const longer = pause + CROWDED * (1 + Math.random());
         await stop.pause(Math.min(longer, waitEnds - now()), call);
       } else {
+        if (call.reportsOutage && now() < waitEnds) {
+          waitEnds = now();
+          ends = waitEnds + timeout;
+        }
         this.first[role] = address;
         if (isRoundOver) await stop.pause(Math.min(pause, ends - now()), call);
       }
@@ -1083,6 +1089,20 @@ export class Job extends Hold {
     this._receipt = receipt;
   }
 
+  /** Gives it back. The queue offers it again after 'delay' milliseconds.
+   *  @param {number} [delay] @returns {Promise<boolean>} */
+  async release(delay) {
+    // As a listener, this method gets other values, such as an error.
+    if (typeof delay === "number") {
+      if (!(delay >= 0 && delay < Infinity)) {
+        throw new RangeError(
+          `delay: expected 0 milliseconds or more, got ${delay}`);
+      }
+      if (!this._isReleased) this._terms.release[3] = Math.ceil(delay * 1000);
+    }
+    return super.release();
+  }
+
   /** Deletes the job, and returns whether it still existed.
    *  @returns {Promise<boolean>} */
   done() {
@@ -1124,12 +1144,15 @@ class Stream {
    *  @param {string} body @returns {Promise<any>} */
   async ask(body, parameters = "") {
     const { _members: members, timeout } = this.client;
+    let wait = POLL;
+    // A request to a silent member fails only after its wait.
+    if (this.onContact) wait = Math.max(POLL_MIN, Math.min(timeout, POLL));
     while (!this.isOver()) {
       const call = { path: "/query", parameters: `&read=follower${parameters}`,
         queue: this.hasContact ? "wait" : "follower", isForAnyMember: true,
-        body };
+        reportsOutage: Boolean(this.onContact), body };
       const answer = await members.run([this.signal, this.closing.signal],
-        (stop) => members.send(call, timeout, stop, this.hasContact ? POLL : 0),
+        (stop) => members.send(call, timeout, stop, this.hasContact ? wait : 0),
       ).catch((error) => {
         if (!this.isOver() && !isPassing(error)) throw error;
       });

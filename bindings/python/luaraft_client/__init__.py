@@ -41,6 +41,7 @@ __version__ = "1.2.0"
 
 _PAUSE = 0.1  # before members that have all failed are asked again
 _POLL = 5.0  # the longest wait at one member, which may have fallen silent
+_POLL_MIN = 1.0  # the shortest such wait of a watch with on_contact
 _FAREWELL = 3.0  # the longest time for leaving a line, or giving a lock back
 _TIMEOUT_MAX = 300.0  # a command must not be repeated after its key expires
 _TRUSTED = 0.99  # the part of a ttl to rely on: clocks differ in speed
@@ -422,6 +423,7 @@ class _Call:
         self.role = "leader"
         if parameters.get("read") in ("follower", "stale"):
             self.role = "reader"  # any member can answer
+        self.reports_outage = False  # a failed request ends its wait
         self.large_at: str | None = None  # the sender of a large response
         # When the first request that may have taken effect was sent.
         self.sent: float | None = None
@@ -707,6 +709,9 @@ class _Members:
                 pause = _CROWDED * (1 + os.urandom(1)[0] / 256)
                 stop.wait(min(pause, wait_ends - monotonic()))
             else:
+                if call.reports_outage:
+                    wait_ends = min(wait_ends, monotonic())
+                    ends = wait_ends + timeout
                 self.first[call.role] = address
                 if attempt % (count + 1) == 0:
                     stop.wait(_PAUSE)
@@ -1042,10 +1047,15 @@ class _Stream(Generic[_T]):
     def _fetch(self, stop: Cancel) -> Any:
         """Returns None in an outage. It changes nothing, so that its answer
         may be dropped."""
+        call, timeout, wait = self._next_call(), self._client.timeout, _POLL
+        if not self._has_contact:
+            wait = 0
+        elif self._on_contact:
+            call.reports_outage = True
+            # A request to a silent member fails only after its wait.
+            wait = max(_POLL_MIN, min(timeout, _POLL))
         try:
-            return self._client._members.send(
-                self._next_call(), self._client.timeout, stop,
-                _POLL if self._has_contact else 0)
+            return self._client._members.send(call, timeout, stop, wait)
         except Failed as error:
             if stop.is_set() or error.code in _PASSING:
                 return None

@@ -28,6 +28,7 @@ async function serve(handle, host = "127.0.0.1", port = 0) {
       key: incoming.headers["idempotency-key"]?.slice(1, -1),
       cursor: /follow=(\w*)/.exec(incoming.url)?.[1],
       waits: incoming.url.includes("wait="),
+      wait: /wait=(\w*)/.exec(incoming.url)?.[1],
       answer: (result) => send(200, { result }),
       fail: (status, error) => send(status, { error, message: error }),
       drop: () => incoming.socket.destroy() };
@@ -200,6 +201,39 @@ const cases = {
     await until(() => all("renew").length > 0);
     assert.deepEqual(await Promise.all(
       [job.done(), lock.release(), client.query(["get"])]), [true, true, true]);
+  },
+
+  async delay() {
+    const client = await connect(({ verb, answer }) =>
+      answer(verb === "line.try" ? { result: { id: 7, attempt: 1 } } : true));
+    await client.take("mail", { ttl: HOUR }, async (job) => {
+      for (const wrong of [-1, NaN, Infinity]) {
+        await assert.rejects(job.release(wrong), RangeError);
+      }
+      assert.ok(job.held);
+      assert.ok(await job.release(300));
+      await job.release(0);
+    });
+    await client.take("mail", { ttl: HOUR }, (job) => job.release());
+    await client.take("mail", { ttl: HOUR }, (job) =>
+      Promise.reject(new Error()).catch(job.release.bind(job)));
+    assert.deepEqual(all("extend").map(({ body }) => body[3]),
+      [300000, 300000, 0, 0]);
+    assert.equal(all("done").length, 0);
+  },
+
+  async contact() {
+    let time = performance.now();
+    Object.defineProperty(performance, "now", { value: () => time });
+    const client = await connect(({ fail }) => {
+      time += 1100;
+      fail(503, "closed");
+    }, 3000);
+    const follow = client.follow(["get"], { onContact: () => follow.close() });
+    for await (const answer of follow) assert.fail(answer);
+    assert.deepEqual(seen.map(({ waits }) => waits),
+      [true, false, false, false]);
+    assert.match(seen[0].wait, /^300[01]ms$/);
   },
 
   async handshakes() {

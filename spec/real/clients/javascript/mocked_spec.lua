@@ -20,6 +20,8 @@ local CASES = {
   { "long_burst", "finishes a burst that takes longer than its timeout" },
   { "outage", "fails a burst in an outage without sending it, and recovers" },
   { "overtake", "renews, releases and reads while a burst is stuck" },
+  { "delay", "gives a job back after a delay" },
+  { "contact", "reports an outage one timeout after the first failure" },
   { "handshakes", "opens a few connections at a time, also after a failure" },
   { "waiters", "puts only 64 equal commands into a line, and lets others by" },
   { "brief", "needs no new connection for a brief lock" },

@@ -11,6 +11,7 @@ const terms: Terms = { ttl: 3000, signal: AbortSignal.timeout(1000) };
 const lock: Lock = await client.lock("door", terms);
 const attempt: number = await client.take("mail", {}, (job) => job.attempt);
 lock.signal.throwIfAborted();
+await client.take("mail", {}, (job) => job.release(30000));
 for await (const event of await client.watch("changes")) {
   await client.propose(["set", event.position.trim(), attempt])
     .catch((error: unknown) => error instanceof OutcomeUnknown && error.key);
@@ -24,6 +25,8 @@ client.follow(["count"], { after: "0-0" });
 await client.lock("door", { ttl: "3s" });
 // @ts-expect-error: no such kind of read
 await client.query(["get", "a"], { read: "quick" });
+// @ts-expect-error: only a job takes a delay
+await lock.release(30000);
 // @ts-expect-error: only a job has this method
 await (await client.lease()).done();
 // @ts-expect-error: internal

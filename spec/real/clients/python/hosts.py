@@ -514,6 +514,22 @@ async def awaited_contact(other):
     assert seen == [False, True]
 
 
+def prompt_contact():
+    waits = []
+
+    def fail(_address, _call, _timeout, wait, _stop):
+        waits.append(wait)
+        return 503, {"error": "closed"}
+
+    other = Client(timeout=3)
+    other._members.ask = fail
+    luaraft_client.monotonic = lambda: len(waits)  # a request takes a second
+    luaraft_client._PAUSE = 0
+    follow = other.follow(["get", NAME], on_contact=lambda _: follow.close())
+    assert list(follow) == []
+    assert waits == [3, 0, 0, 0], waits
+
+
 async def delayed_release(other):
     await other.propose(["put", NAME, 1])
     async with await other.take(NAME, ttl=3600) as job:

@@ -38,6 +38,7 @@ local CASES = {
   { "cancelled_watch", "loses no event if a watching task is cancelled" },
   { "cancelled_follow", "loses no change if a following task is cancelled" },
   { "awaited_contact", "awaits an on_contact that is a coroutine function" },
+  { "prompt_contact", "reports an outage one timeout after the first failure" },
   { "delayed_release", "gives a job back after a delay" },
 }
 
