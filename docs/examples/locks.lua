@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 -- A lock with expiry, fencing tokens, and waiters in order of arrival.
+require "raft.atomic"
 local Locks = require("raft.service").new()
-
 function Locks:init() self.held = {} end
 function Locks.ready:acquire(name) return not self.held[name], name end
 function Locks.command:acquire(name, owner, ttl)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 -- A box office: a seat is held for 15 minutes, and sold if it is paid by then.
+require "raft.atomic"
 local service = require "raft.service"
 local Shop = service.new()
-
 function Shop:init() self.taken, self.orders = {}, {} end
 
 function Shop.command:hold(seat)

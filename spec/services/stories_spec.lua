@@ -219,7 +219,9 @@ describe("lint on a service #once", function()
       "self:wake(name) error 'no'" },
   } do
     it("finds " .. row[1], function()
-      local path = workshop.write(replaced(LOCKS, row[3], row[4]))
+      -- raft.atomic would roll back what the guard writes.
+      local path = workshop.write((replaced(LOCKS, row[3], row[4])
+        :gsub('require "raft.atomic"', "")))
       finally(function() os.remove(path) end)
       assert.matches(row[2], finding_of(path))
     end)

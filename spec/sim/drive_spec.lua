@@ -55,7 +55,7 @@ describe("luaraft sim on a machine #once", function()
       .. " snapshot %d+\n", out)
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
       .. "  questions: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
-      .. "lines: 25 of 25 ran %(100%%%)\n2 seeds ran", out)
+      .. "lines: 26 of 26 ran %(100%%%)\n2 seeds ran", out)
   end)
 
   it("fails --strict if a timer was never due", function()

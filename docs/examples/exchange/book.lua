@@ -16,7 +16,7 @@ records.define(Book, "orders", {
   },
 })
 
--- Returns the asset and the amount that an order holds for so many units.
+-- Returns the asset and the amount that an order holds for 'units'.
 function Book:cover(order, units)
   local market = self.markets:get(order.market)
   if not market then self:refuse("no_market", "no market " .. order.market) end
@@ -65,7 +65,7 @@ function Book:trade(taker, maker)
     { key = market.name, price = maker.price, units = units })
 end
 
--- A refusal also undoes the trades that the order has made until then.
+-- A refusal also rolls back the trades that the order has made until then.
 function Book:place(order)
   self:check_not_frozen(order.account)
   self:add("held", order.account, self:cover(order, order.units))

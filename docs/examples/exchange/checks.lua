@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: MIT
--- What must always hold, and the test calls that chance hardly finds.
+-- What must always hold, and the calls that random arguments rarely produce.
 local callers = require "raft.callers"
 local service = require "raft.service"
 local Checks = service.new()

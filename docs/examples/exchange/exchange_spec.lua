@@ -52,7 +52,7 @@ describe("the exchange's book", function()
     assert.equal(101, exchange:events("trades")[1].value.price)
   end)
 
-  it("undoes a fill-or-kill, and a replacement that is refused", function()
+  it("rolls back a fill-or-kill, and a replacement that is refused", function()
     local order = place("ann", "buy", 100, 5)
     assert.equal("killed", place("eve", "sell", 100, 7, { mode = "fok" }))
     assert.same({}, exchange:events "trades")
