@@ -111,7 +111,7 @@ export class Client {
         key?: string | undefined;
         signal?: AbortSignal | undefined;
     } | undefined): Promise<any>;
-    /** Returns the answer. With 'wait', a question may wait for a change. */
+    /** Returns the answer. With 'wait', a query may wait for a change. */
     query(question: any, { wait, read, maxAge, signal }?: {
         wait?: number | undefined;
         read?: "follower" | "linear" | "lease" | "stale" | undefined;

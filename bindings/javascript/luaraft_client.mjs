@@ -1250,8 +1250,8 @@ export class Client {
    * @param {string | string[]} [addresses] HOST:PORT, in a list or with commas;
    *   default: LUARAFT_TO
    * @param {object} [options]
-   * @param {string} [options.tls] a folder of certificates, or a client's .crt
-   *   in it; default: LUARAFT_TLS
+   * @param {string} [options.tls] a directory of certificates, or a client's
+   *   .crt in it; default: LUARAFT_TLS
    * @param {number} [options.timeout] of a call, beyond its wait. A member that
    *   does not answer gets a third of it
    */
@@ -1318,7 +1318,7 @@ export class Client {
     }
   }
 
-  /** Returns the answer. With 'wait', a question may wait for a change.
+  /** Returns the answer. With 'wait', a query may wait for a change.
    *  @param {any} question
    *  @param {{wait?: number, read?: "linear" | "lease" | "follower" | "stale",
    *    maxAge?: number, signal?: AbortSignal}} [options]

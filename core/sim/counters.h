@@ -55,7 +55,7 @@
   X(configurations, "configurations that leaders proposed")                    \
   X(removed, "members that stopped because they were removed")                 \
   X(agreements, "members that switched agreed features on")                    \
-  X(versions, "highest version of the machine that came into force")           \
+  X(versions, "highest version of the machine that became active")             \
   X(upgrades_refused, "upgrades that members tried, with the verdict no")      \
   X(shortages, "conversions that failed for lack of memory")                   \
   X(syncs, "syncs completed")                                                  \

@@ -73,12 +73,12 @@ local SET = {
 --- Give either 'to' or 'dir'.
 ---@class raft.admin.Options
 ---@field to string|string[]? addresses of members. Requests go to the leader.
----@field dir string? the directory of a member that runs on this computer
+---@field dir string? the directory of a member that runs on this host
 ---@field forward boolean? with 'dir': the member passes the requests of
 --- admin:members, admin:set and admin:transfer to the leader; default false
 ---@field cluster string? the cluster's id. Requests to another cluster fail
 --- with wrong_cluster.
----@field tls string? with 'to': a folder with a certificate of the role
+---@field tls string? with 'to': a directory with a certificate of the role
 --- 'admin', see docs/secure.md#administration
 ---@field member integer? with 'to': the member to ask; default: the leader
 

@@ -151,7 +151,7 @@ end
 ---@field stale boolean? saves a member's state even if no leader can confirm
 --- that it is up to date; default false
 ---@field timeout string|number? how long to wait for each answer; default "60s"
----@field tls string? with 'to': a folder of certificates
+---@field tls string? with 'to': a directory of certificates
 
 local SAVE = {
   file = { "path", required = true },

@@ -125,17 +125,17 @@ local function issue(dir, stem, order, renew)
 end
 
 ---@class raft.cert.Authority
----@field tls string the folder for certificates. It is made if necessary.
+---@field tls string the directory for certificates. It is made if necessary.
 ---@field name string? name of the cluster, as for raft.init; default "raft"
----@field valid string? how long the authority is valid; default "3650d"
----@field from string? the folder of an existing authority, which is copied to
+---@field valid string? how long the CA is valid; default "3650d"
+---@field from string? the directory of an existing CA, which is copied to
 --- issue certificates for another cluster, such as a restored one. It needs
 --- 'name', and excludes 'valid'.
 
 local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
   valid = { "string", default = "3650d" }, from = { "path" } }
 
---- Makes the cluster's certificate authority: ca.key and ca.crt.
+--- Makes the cluster's certificate authority (CA): ca.key and ca.crt.
 ---@param given raft.cert.Authority
 ---@return true?
 ---@return raft.cert.Made|string made on failure: the error message
@@ -166,7 +166,7 @@ function cert.authority(given)
 end
 
 ---@class raft.cert.Member
----@field tls string the folder of the authority
+---@field tls string the directory of the CA
 ---@field id integer the member's id
 ---@field hosts string|string[]? the member's host names and IP addresses;
 --- default "localhost,127.0.0.1,::1", or with 'renew' unchanged
@@ -194,7 +194,7 @@ function cert.member(given)
 end
 
 ---@class raft.cert.Client
----@field tls string the folder of the authority
+---@field tls string the directory of the CA
 ---@field name string the client's name, which machines see as entry.client
 ---@field role string? "read", "write", "backup" or "admin". Give either 'role'
 --- or 'renew'.
@@ -225,7 +225,7 @@ end
 local REVOKE = { tls = TLS, name = { "any", required = true } }
 
 ---@class raft.cert.Revoke
----@field tls string the folder of the authority
+---@field tls string the directory of the CA
 ---@field name string|integer a client's name, or a member's id
 
 ---@class raft.cert.Revoked

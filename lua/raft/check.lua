@@ -31,7 +31,7 @@ local check = {}
 --- default: 20000000
 ---@field bytes string? memory limit for the history plus one search; default:
 --- "1GiB"
----@field time string? limit of processor time for all searches; default: none
+---@field time string? limit of CPU time for all searches; default: none
 
 local SCHEMA = {
   model = { "any" },

@@ -206,7 +206,7 @@ function coverage.text(summary)
 end
 
 --- Returns a tracefile of LCOV. Its readers take the source from the disk, so
---- it leaves out the texts that are no longer there.
+--- it leaves out the versions of a file that are no longer there.
 ---@param all raft.coverage.File[] the sum
 ---@return string
 function coverage.lcov(all)

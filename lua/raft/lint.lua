@@ -32,11 +32,11 @@ local lint = {}
 ---@field machine_options any? what the machine's new() receives
 ---@field commands integer? how many commands are generated; default 500
 ---@field seed integer? the seed of the commands; default 1
----@field time string? processor time for all tests; default "10s"
+---@field time string? CPU time for all tests; default "10s"
 ---@field sandbox boolean? whether the machine runs in the sandbox; default true
 ---@field strict boolean? whether a warning counts as a problem; default false
----@field search string? processor time for a search for failing calls, after
---- the tests
+---@field search string? CPU time for a search for failing calls, after the
+--- tests
 ---@field search_calls integer? the most calls of that search
 ---@field progress fun(text: string)? called during that search
 ---@field steps table[]? those of a saved spec, to play instead of the tests
@@ -290,7 +290,7 @@ end
 ---@field commands integer number of commands applied to the three machine
 --- instances that are compared
 ---@field errors integer how many of these commands raised an error
----@field raised integer how many of those errors were no refusals
+---@field raised integer how many of those errors were not refusals
 ---@field warnings raft.Warning[] likely mistakes in the machine
 ---@field cluster_commands integer number of commands applied in the simulated
 --- cluster

@@ -270,7 +270,7 @@ function nemesis.during(from, to, one)
 end
 
 --- Lets the nemesis 'one' act at most 'count' times in a run.
----@param count integer a whole number from 1
+---@param count integer at least 1
 ---@param one Nemesis the nemesis to run
 ---@return Nemesis
 function nemesis.limit(count, one)

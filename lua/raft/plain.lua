@@ -155,7 +155,7 @@ function Call:wait()
 end
 
 --- Ends the call with the code "cancelled". A watch delivers no further event.
---- A command leaves its line, but an attempt that is under way may still
+--- A command leaves its wait queue, but an attempt in flight may still
 --- succeed.
 ---@return boolean was_active
 function Call:cancel()
@@ -250,7 +250,7 @@ function Client:lease(given)
   return made, message, code
 end
 
---- Leaves the lines in which commands wait, and closes the session and the
+--- Takes its commands out of their wait queues, and closes the session and the
 -- connections. Calls of other coroutines end soon after: with "unknown" if
 -- their command may be applied, else with "closed".
 function Client:close()

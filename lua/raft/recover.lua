@@ -33,7 +33,7 @@ local recover = {}
 --- writes may be lost; default false
 ---@field accept_second boolean? makes a new cluster even if a cluster recovered
 --- from another member is already running; default false
----@field tls string? a folder of certificates, used to check that the lost
+---@field tls string? a directory of certificates, used to check that the lost
 --- members are really unreachable
 ---@field limits table? limits as for raft.node
 

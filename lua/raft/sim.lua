@@ -25,7 +25,7 @@ local user_line = require "raft.support.user_line"
 --- [invariant](docs/reference/simulator.md#invariants)
 ---@field text string what went wrong
 ---@field time integer the clock of the run at that moment, in microseconds
----@field operation integer? the number of the guilty operation in the history
+---@field operation integer? the number of the faulty operation in the history
 ---@field stderr string? the end of what a failed program has written there
 ---@field is_endless boolean? whether the user's code did not return
 ---@field is_misuse boolean? true: no check failed, but a schedule names a wrong
@@ -47,7 +47,7 @@ local user_line = require "raft.support.user_line"
 ---@field violation Violation? the check that failed
 ---@field warning_details raft.Warning[]? the
 --- [warnings](docs/debugging.md#warnings) about a scenario's machine
----@field warnings string[]? the texts of the warnings, if there are any
+---@field warnings string[]? the messages of the warnings, if there are any
 ---@field line_hits raft.coverage.File[]? with the option 'lines': how often
 --- each line of the machine ran
 ---@field watched table[]? the notes behind them, see testing/warnings.lua
@@ -58,13 +58,13 @@ local user_line = require "raft.support.user_line"
 ---@field commands integer? how many commands were applied
 ---@field commands_failed integer? how many commands raised an error in the
 --- machine
----@field commands_raised integer? how many of the failed commands were no
+---@field commands_raised integer? how many of the failed commands were not
 --- refusals
 ---@field schedule Schedule? the recorded run, if the option 'record' is set
 ---@field seed integer the seed of the run
 ---@field nodes integer? how many members there were
 ---@field not_applicable string? why the scenario cannot run here
----@field unknown string? why the run has no verdict
+---@field unknown string? why the run is inconclusive
 ---@field interrupted boolean? on real processes: Ctrl-C has ended the run
 ---@field traceback string? traceback of an error in the scenario
 ---@field check CheckResult? result of the check of the history

@@ -30,7 +30,8 @@ local ATTEMPTS = 3 -- a member may remove files while they are read
 --- Give one of 'to', 'dir' and 'backup'.
 ---@class raft.state.Options
 ---@field to string|string[]? addresses of members
----@field tls string? with 'to': a folder with a certificate of the role admin
+---@field tls string? with 'to': a directory with a certificate of the role
+--- admin
 ---@field member integer? with 'to': the member whose log is read; default: the
 --- leader
 ---@field dir string? a member's directory

@@ -42,8 +42,8 @@ local workload = {}
 ---@field session boolean? whether clients have sessions, so that commands are
 --- applied exactly once; default: true
 ---@field timeout string? timeout of each call; default: "1s"
----@field states integer? beyond so many states, the check for linearizability
---- has no verdict; default: 2000000
+---@field states integer? the most states that the check for linearizability
+--- may visit. Beyond that, it is inconclusive; default: 2000000
 
 local SCHEMA = {
   concurrency = { "whole", min = 1, max = 50, default = 5 },

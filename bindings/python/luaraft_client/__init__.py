@@ -1136,7 +1136,7 @@ class Follow(_Stream[_T]):
 # ---- the client ------------------------------------------------------------
 
 class Client:
-    """'addresses' are HOST:PORT, in a list or with commas. 'tls' is a folder
+    """'addresses' are HOST:PORT, in a list or with commas. 'tls' is a directory
     of certificates, or a client's .crt in it. They default to LUARAFT_TO and
     LUARAFT_TLS. A call takes its wait and 'timeout', of which a member that
     does not answer gets a third."""
@@ -1204,7 +1204,7 @@ class Client:
     def query(self, question: Any, *, wait: float = 0, read: str = "linear",
               max_age: float | None = None,
               cancel: Cancel | None = None) -> Any:
-        """Returns the answer. With 'wait', a question may wait for a change."""
+        """Returns the answer. With 'wait', a query may wait for a change."""
         call = _Call("/query", _encode(question), read=read)
         if max_age is not None:
             call.parameters["max_age"] = _duration(max_age)

@@ -12,10 +12,10 @@
 **   nothing_between         a leader that has appended VERSION appends no other
 **                           entry before SWITCH
 **   switch_follows_version  a SWITCH entry directly follows a VERSION entry
-**   version_of_index        a command is applied with the version in force
-**   version_in_snapshot     a snapshot restores the version that was in force
+**   version_of_index        a command is applied with the active version
+**   version_in_snapshot     a snapshot restores the version that was active
 **                           at the snapshot's index
-**   answer_of_version       a client's answer comes from the version in force
+**   answer_of_version       a client's answer comes from the active version
 **   answer_of_upgrade       an upgrade is proposed at most once, and the answer
 **                           to its request agrees with the SWITCH entry
 **   refused_is_untouched    a refused upgrade does not change the machine's

@@ -18,7 +18,7 @@ local ANSWER_TIMEOUT_US = 10 * 1000 * 1000
 --- cluster has ever used.
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
----@field tls string? a folder with the certificate of the new member or of a
+---@field tls string? a directory with the certificate of the new member or of a
 --- client
 ---@field limits table<string, string|integer>? limits as for raft.node
 

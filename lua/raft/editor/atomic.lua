@@ -12,7 +12,7 @@ local atomic = {}
 --- At the top of a file, sets how many steps each call of this version may
 --- take. Without that, the limit is 10,000,000.
 ---
---- In a handler, allows this call at most so many more steps. That never raises
+--- In a handler, allows this call at most 'steps' more steps. That never raises
 --- the limit.
 ---@param steps integer from 1 to 1,000,000,000
 function atomic.limit(steps) end

@@ -90,10 +90,10 @@
 ---@field target integer the index that ends the round
 
 ---@class raft.admin.Upgraded
----@field number integer the number of the version in force
+---@field number integer the number of the active version
 ---@field hash string the hash of that version
 ---@field index integer the log index of that version
----@field changed boolean false: this code was in force already
+---@field changed boolean false: this code was already active
 ---@field backup string? the file with the state before the upgrade
 ---@field backup_index integer? the last entry that the backup covers
 ---@field backup_error string? why the upgrade went on without a backup

@@ -23,11 +23,11 @@ local schemas = {}
 --- member: "a.example,b.example"
 ---@field http_token_file string? with 'tls': a file with a token that opens
 --- /metrics and the live page
----@field tls string? a folder of certificates, or one certificate in it. See
+---@field tls string? a directory of certificates, or one certificate in it. See
 --- docs/secure.md.
 ---@field tls_allow_plain boolean? with 'tls': also accepts members and clients
 --- without TLS; default false
----@field insecure boolean? allows an address that other computers can reach,
+---@field insecure boolean? allows an address that other hosts can reach,
 --- although connections are not authenticated; default false
 ---@field sandbox boolean? whether the machine runs in the sandbox, see
 --- docs/reference/machines.md#what-the-sandbox-changes; default true
@@ -51,8 +51,8 @@ local schemas = {}
 --- default "5s", or "0s" if you set another timing
 ---@field on_log fun(record: raft.node.Record)? receives the member's log
 --- records, inside node:step and node:run
----@field on_leadership fun(is_leader: boolean, term: integer)? hears when this
---- member has gained or lost the leadership. See
+---@field on_leadership fun(is_leader: boolean, term: integer)? is called when
+--- this member has gained or lost the leadership. See
 --- docs/embedding.md#use-your-own-member.
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info", "debug" or "wire"; default "info"

@@ -281,7 +281,7 @@ end
 
 -- ---- the end of a run, upgrades -------------------------------------------
 
---- Ends the run without a verdict, as not applicable: the cluster lacks
+--- Ends the run as not applicable, which is inconclusive: the cluster lacks
 --- something that the scenario needs.
 ---@param text string what is missing
 function Cluster:not_applicable(text)

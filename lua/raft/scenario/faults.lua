@@ -154,7 +154,7 @@ local function set_bandwidth(self, value)
   end
 end
 
---- A share is a text such as "2%", or a number in permille. The value false
+--- A share is a string such as "2%", or a number in permille. The value false
 --- restores what the run began with.
 ---@class NetworkFaults
 ---@field loss string|integer|false? share of messages that are lost

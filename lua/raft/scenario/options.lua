@@ -59,8 +59,8 @@ scenario_options.NO_PLACE = 1000000
 ---@field faults boolean? with 'live': whether the nemesis of the file 'of'
 --- runs; default: true
 ---@field unchecked string? names a failure that the replay of 'schedule'
---- [cannot show](docs/failures.md#keep-it-as-a-test). The replay then has no
---- verdict.
+--- [cannot show](docs/failures.md#keep-it-as-a-test). The replay is then
+--- inconclusive.
 ---@field seed integer? the seed, unless the command line or the caller gives
 --- one; default: 1
 ---@field driver any? lets `luaraft chaos` test [another
@@ -83,7 +83,7 @@ scenario_options.NO_PLACE = 1000000
 ---@field sim_options table? [options of the
 --- simulator](docs/reference/simulator.md#options), such as { heartbeat =
 --- "20ms", loss = 10 }
----@field timeout string? the run fails after so much simulated time. The
+---@field timeout string? the run fails after this much simulated time. The
 --- 'duration' of a workload is added to the default; default: "10min"
 ---@field settle boolean? whether the cluster must reach one leader and equal
 --- states at the end; default: true

@@ -12,7 +12,7 @@ local warnings = require "raft.testing.warnings"
 local spec = {}
 
 local FRAME = [[
--- Found by luaraft lint. The last call raises an error until this is mended:
+-- Found by luaraft lint. The last call raises an error until this is fixed:
 -- %s
 local raft = require "raft"
 

@@ -18,8 +18,8 @@ local warnings = {}
 ---@field text string what is probably wrong
 ---@field file string? the machine's file, if it is known
 ---@field line integer? the line in that file
----@field count integer how many entries and questions have shown it
----@field call string? the first of those commands or questions, as Lua text
+---@field count integer how many entries and queries have shown it
+---@field call string? the first of those commands or queries, as Lua source
 ---@field index integer? the entry of that command
 ---@field seed integer? the seed of the run that has shown it
 ---@field traceback string? a traceback through the user's files

@@ -33,7 +33,7 @@ local statistics = {}
 ---@field operations CallCounts[] outcomes and latency for each name of a call
 ---@field errors { text: string, count: integer }[] the errors of the calls, the
 --- commonest first
----@field rate number successful calls per second
+---@field rate number the throughput, in successful calls per second
 ---@field outage_us integer? the longest time for which clients wrote without an
 --- acknowledgement. It is nil if no write has ended.
 ---@field recovery_us integer? like outage_us, but without the time before the

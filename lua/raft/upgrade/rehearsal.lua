@@ -73,7 +73,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 --- 'migrate' has not moved
 ---@field reruns raft.upgrade.Reruns? failed timers that run again
 ---@field undone raft.upgrade.Undone[]? failed calls whose changes raft.atomic
---- would undo, see docs/atomic.md#add-it-to-a-running-cluster
+--- would roll back, see docs/atomic.md#add-it-to-a-running-cluster
 ---@field shared_differences string[]? values that 'migrate' may have converted
 --- twice, see docs/upgrade.md#shared-tables
 ---@field shared_unchecked string? why shared tables could not be checked

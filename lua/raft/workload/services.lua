@@ -24,7 +24,7 @@ local services = { Workload = Workload }
 ---@field timeout string? the timeout of each call, on top of its wait; default:
 --- "1s"
 ---@field churn integer? if it is above 0, clients give up waiting, or die and
---- leave up to so many waiters in line; default: 0
+--- leave up to 'churn' waiters in the wait queue; default: 0
 ---@field broken "full"|"stall"|"pause"|"any"? how a minority of the members
 --- breaks for the rest of the run: by a full disk, a stalled machine, or a
 --- pause

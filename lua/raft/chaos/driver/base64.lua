@@ -7,7 +7,7 @@ local base64 = {}
 local DIGITS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
   .. "0123456789+/"
 
---- Encodes a text in base 64, padded with "=".
+--- Encodes a string in base 64, padded with "=".
 ---@param text string any bytes
 ---@return string
 function base64.encode(text)

@@ -15,8 +15,8 @@ end
 
 --- Returns the value of a JSON text. null inside a table becomes raft.null.
 ---@param text string the JSON
----@return any value nil: the text is no JSON, or only null
----@return string? message why it is no JSON
+---@return any value nil: the string is not JSON, or is only null
+---@return string? message why it is not JSON
 function json.decode(text)
   local ok, value = own.decode(text)
   if not ok then

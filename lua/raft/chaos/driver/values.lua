@@ -39,8 +39,8 @@ local function needs_quotes(text)
     or text:find '^["%s]' ~= nil or text:find '["%s]$' ~= nil
 end
 
---- Encodes a value as text. Tables and nil cannot be encoded, and end the run
---- with the result "not applicable".
+--- Encodes a value as a string. Tables and nil cannot be encoded, and end the
+--- run with the result "not applicable".
 ---@param value string|number|boolean a value of a command
 ---@return string
 function values.encode(value)
@@ -54,7 +54,7 @@ function values.encode(value)
     .. " booleans, got %s"):format(messages.describe(value)) }, 0)
 end
 
---- Decodes a text that values.encode produced.
+--- Decodes a string that values.encode produced.
 ---@param text string what the service has stored
 ---@return string|number|boolean
 function values.decode(text)
@@ -67,7 +67,7 @@ function values.decode(text)
   return number_of(text) or text
 end
 
---- Returns the text of a key. A string stays as it is, so "7" and 7 are the
+--- Returns a key as a string. A string stays as it is, so "7" and 7 are the
 --- same key.
 ---@param key string|number the key of a command
 ---@return string

@@ -44,7 +44,7 @@ local command = {
     { "--ttl TIME", "How long the lock stays held if this process dies. At"
       .. " least 100ms.", read = lasting(100 * 1000), implied = "10s" },
     { "--wait TIME", "How long to wait for the lock. `0s` does not wait.",
-      read = lasting(0), implied = "without end" },
+      read = lasting(0), implied = "no limit" },
     { "--owner TEXT", "What others see as the holder.", implied = "HOST:PID" },
     { "--busy-code N", "The exit code if the lock is still busy after --wait.",
       read = exit_code, implied = "1" },

@@ -25,7 +25,7 @@ local check = {}
 --- settings](docs/simulator.md#settings)
 ---@field dir string? where the files of a failure go; default: the current
 --- directory
----@field shrink boolean? whether a failing run is made smaller; default: true
+---@field shrink boolean? whether a failing run is shrunk; default: true
 ---@field strict boolean? whether a [warning](docs/debugging.md#warnings) about
 --- the machine fails the run; default: false
 ---@field replay string? a shrunk file of this scenario, which runs in place of

@@ -17,7 +17,7 @@ local expect = {}
 
 ---@class Expectations
 ---@field acknowledged string? the least share of writes that succeed: "90%"
----@field rate integer? the fewest successful calls per second
+---@field rate integer? the least throughput, in successful calls per second
 ---@field latency table<string, string>? the longest 'median', 'p95', 'p99' and
 --- 'max' of successful calls: { p99 = "2s" }
 ---@field outage string? the longest time without an acknowledged write

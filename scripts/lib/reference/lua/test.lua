@@ -65,11 +65,11 @@ local workload = {
   text = [[
 A workload is the value of the option 'workload' of raft.scenario. Give the
 scenario the machine that the workload needs.]],
-  object("BuiltInWorkload", "Ready-made workloads",
+  object("BuiltInWorkload", "Built-in workloads",
     "See [what each workload finds](docs/nemeses.md#workloads)."),
   { "workload", "workload.", as = "raft.workload.",
     without = "parts all lock jobs watch" },
-  { heading = "Options of ready-made workloads", class = "WorkloadOptions",
+  { heading = "Options of built-in workloads", class = "WorkloadOptions",
     is_options = true },
   object("ServiceWorkload", "Workloads for services", [[
 These test a built-in service, or your own with
@@ -86,10 +86,13 @@ The following names are for the option 'machine', not for 'require'.]] },
 }
 
 -- Logs store these files, so they have a plain header and no annotations.
+-- Its terms are replaced here, since an edit would change a file's hash.
 local pipe = shell.open "ls lua/raft/machines"
 for file in pipe:lines() do
   local header = assert(input.read("lua/raft/machines/" .. file))
     :match "%.lua %- (.-)\n\n":gsub("\n%-%- ?", "\n") .. "\n\n"
+  header = header:gsub("Questions:", "Queries:  "):gsub("questions", "queries")
+    :gsub("whole numbers", "integers")
   table.insert(workload, { heading = "raft.machines." .. file:match "%l+",
     text = header:gsub("\nCommands:.-\n\n", function (lines)
       return (lines:gsub("\n([^\n])", "\n  %1"))
@@ -100,7 +103,7 @@ pipe:close()
 local nemesis = {
   name = "nemesis", title = "Nemeses in Lua", common = COMMON,
   summary = "`raft.nemesis` decides which faults occur, and when.",
-  object("Nemesis", "Ready-made nemeses", [[
+  object("Nemesis", "Built-in nemeses", [[
 A nemesis is the value of the option 'nemesis' of raft.scenario. You can use one
 nemesis for many runs. For an introduction, see docs/nemeses.md.]]),
   { heading = "Options of every fault", class = "FaultOptions",
@@ -244,7 +247,7 @@ docs/course.md#for-teachers.]],
   { "lab", "lab.", as = "raft.lab.", without = "scenario" },
   object("LabScript", "Methods of a script", [[
 A script leads any Raft into one situation. If it waits in vain, the script is
-*missed*: it ends there, and that is no failure.]]),
+*missed*: it ends there, and that is not a failure.]]),
   { "lab/script", "Script:", as = "script:" },
   object("LabTrap", "Methods of a trap",
     "A trap is the list of the messages that it has caught."),
