@@ -69,6 +69,8 @@ export class Job extends Hold {
     id: number;
     attempt: number;
     value: any;
+    /** Gives it back. The queue offers it again after 'delay' milliseconds. */
+    release(delay?: number | undefined): Promise<boolean>;
     /** Deletes the job, and returns whether it still existed. */
     done(): Promise<boolean>;
 }
@@ -109,7 +111,7 @@ export class Client {
         key?: string | undefined;
         signal?: AbortSignal | undefined;
     } | undefined): Promise<any>;
-    /** Returns the answer. With 'wait', a question may wait for a change. */
+    /** Returns the answer. With 'wait', a query may wait for a change. */
     query(question: any, { wait, read, maxAge, signal }?: {
         wait?: number | undefined;
         read?: "follower" | "linear" | "lease" | "stale" | undefined;
