@@ -133,6 +133,10 @@ local function test_cluster(runner, commands, has_time, seen)
   end
 end
 
+local function is_failing(tally)
+  return tally.errors > #tally.commands * FAILING
+end
+
 -- Returns a finding if nearly all commands have failed, or if one was slow.
 local function judge_commands(runner, tally)
   local first, count = tally.first_error, #tally.commands
@@ -141,7 +145,7 @@ local function judge_commands(runner, tally)
       text = ("a command takes %.1f million %s"):format(
         tally.worst.instructions / 1e6,
         runner.handle:status().steps and "steps" or "instructions") })
-  elseif tally.errors > count * FAILING then
+  elseif is_failing(tally) then
     local text = ("%d of %d commands fail"):format(tally.errors, count)
     if tally.errors == count then
       text = "every command fails"
@@ -174,12 +178,15 @@ local function run_tests(runner, commands, seen)
     slips.remark_on_indexes(runner.handle, runner.path, seen.remarks)
   end
   local finding = judge_commands(runner, seen.even)
-  if finding then
+  if finding and finding.kind == "slow" then
     return finding
   end
+  -- Commands that fail in a row may succeed once time passes between them.
   seen.timed = strategies.timed(runner, commands, has_time)
   if not runner:finish() then
     return nil
+  elseif finding and is_failing(seen.timed) then
+    return finding
   end
   local bytes = strategies.repeats(runner, commands, has_time,
     seen.even.commands)
@@ -213,6 +220,7 @@ local function find(runner, commands, seen)
     seen.search = search.run(runner)
     finding = findings.shrunk(runner, commands.handlers) or finding
   end
+  seen.is_complete = not finding
   if not finding and not runner.has_succeeded then
     return { kind = "unexercised", text = ("no command succeeds; the first: %s;"
       .. " give the machine a function commands(random), or name its callers"
@@ -262,6 +270,10 @@ local function remarks_of(path, runner, commands, seen)
      >= math.max(REFUSED_MIN, timed.succeeded) then
     remark(("no command has succeeded since command %d of %d; the next: %s")
       :format(timed.succeeded, #timed.commands, tostring(timed.refusal)))
+  end
+  if runner.was_busy and not seen.search then
+    remark("the machine asks for many ticks in a row; --search tests whether"
+      .. " they end")
   end
   if seen.is_late then
     remark("the time ran out, so some calls were not tried; raise"
@@ -330,7 +342,7 @@ function lint.run(given)
     warnings.blame_suspects(notes)
   end
   local warned = warnings.of(notes)
-  if not finding and not given.steps then -- each handler has had its chance
+  if seen.is_complete then -- each handler has had its chance
     warned = warnings.of_all(notes, true)
   end
   local remarks = remarks_of(path, runner, commands, seen)

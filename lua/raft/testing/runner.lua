@@ -28,6 +28,8 @@ local warnings = require "raft.testing.warnings"
 ---@field value any the command, the question, or microseconds
 ---@field caller string?
 ---@field seed integer as for unit:seed
+---@field from_entry boolean? an advance counts from the last entry's time.
+--- That is ahead of the clock, so in raft.unit a timer may run a little early.
 
 ---@class raft.testing.Failure
 ---@field kind string such as "invariant"
@@ -47,6 +49,9 @@ local warnings = require "raft.testing.warnings"
 ---@field stops_at_errors boolean? a Lua error is a failure, and no warning
 ---@field has_succeeded boolean? any command of any sequence
 ---@field has_ticks boolean?
+---@field has_signals boolean? its queries may wait; nil: not looked up yet
+---@field is_busy boolean? it has wanted more ticks at once than it got
+---@field was_busy boolean? in any sequence
 ---@field has_snapshots boolean? nil: not tried yet
 ---@field is_stateless boolean? there is neither digest() nor snapshot()
 ---@field last_seed integer of the latest new step
@@ -72,6 +77,7 @@ local START = 1767225600000000 -- raft.unit's default time
 local OWN_ENTRIES = 4 -- with which the log of raft.unit begins
 local JUMPS_MAX = 20 -- in one step, so that a periodic timer cannot hog a run
 local TICKS_MAX = 10000 -- at one instant, as in raft.unit
+local TICKS_BRIEF = 100 -- the same, outside a search
 local INSTRUCTIONS_MAX = 10000000 -- more count as an infinite loop
 local SEED_MAX = 2147483647
 
@@ -197,15 +203,21 @@ local function tick(self)
   self.counted = 0
 end
 
+-- Outside a search, the next steps come between the ticks of a long job.
 local function settle(self)
-  for _ = 1, TICKS_MAX do
+  local most = self.is_busy and 1 or TICKS_BRIEF
+  self.is_busy = false
+  for _ = 1, self.stops_at_errors and TICKS_MAX or most do
     if self.failure or not self.wanted or self.counted < self.wanted then
       return
     end
     tick(self)
   end
-  self:fail("runaway", ("the machine has asked for %d ticks without a pause:"
-    .. " does a timer always set itself to 0?"):format(TICKS_MAX))
+  self.is_busy, self.was_busy = true, true
+  if self.stops_at_errors then
+    self:fail("runaway", ("the machine has asked for %d ticks without a pause:"
+      .. " does a timer always set itself to 0?"):format(TICKS_MAX))
+  end
 end
 
 -- Returns how much time has passed, which may be less than 'us'.
@@ -258,6 +270,9 @@ function Runner:play(step)
   if step.verb == "probe" then
     return nil
   elseif step.verb == "advance" then
+    if step.from_entry then
+      self.wall = math.max(self.wall, self.time)
+    end
     return true, advance(self, step.value)
   elseif step.verb == "propose" then
     local ok, answer = apply(self,
@@ -364,7 +379,7 @@ function Runner:reset(is_thorough)
   self.has_ticks = self.handle:status().has_ticks
   self.index, self.seed, self.seeded = OWN_ENTRIES, 0, 0
   self.wall, self.time, self.counted = START + 1, START + OWN_ENTRIES - 1, 0
-  self.wanted = self.has_ticks and 0 or nil
+  self.wanted, self.is_busy = self.has_ticks and 0 or nil, false
   settle(self)
 end
 

@@ -24,6 +24,7 @@ local function play(runner, steps, first, last, value_of)
   for at, step in ipairs(steps) do
     if (at < first or at > last) and not runner.failure then
       local copy = { verb = step.verb, caller = step.caller, seed = step.seed,
+        from_entry = step.from_entry,
         value = value_of and value_of(at, follow) or step.value }
       local ok, answer = runner:play(copy)
       if step.verb == "advance" then

@@ -115,7 +115,8 @@ local function replay(given, steps)
   local lines = {}
   for at, step in ipairs(steps) do
     lines[at] = source.value { verb = step.verb, value = step.value,
-      caller = step.caller, seed = step.seed } .. ","
+      caller = step.caller, seed = step.seed,
+      from_entry = step.from_entry } .. ","
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,

@@ -5,6 +5,8 @@
 
 local core = require "raft.core"
 local refusal = require "raft.support.refusal"
+local semantics = require "raft.machine.semantics"
+local version = require "raft.upgrade.version"
 
 local strategies = {}
 
@@ -62,13 +64,22 @@ local function propose(runner, commands, tally)
   end
 end
 
+local function can_wait(runner)
+  if runner.has_signals == nil then
+    runner.has_signals = semantics.has_signals(
+      version.decode(runner.handle:code()))
+  end
+  return runner.has_signals
+end
+
 -- Plays a query, and then variants that may wait. A query usually waits while
 -- its last argument is the current answer, or a field of it.
 local function watch(runner, commands)
   local question = commands:question()
   local caller = commands:caller()
   local ok, answer = play(runner, "query", question, caller)
-  if not ok or type(question) ~= "table" or #question == 0 then
+  if not ok or type(question) ~= "table" or #question == 0
+     or not can_wait(runner) then
     return
   end
   local known = {}
@@ -142,7 +153,9 @@ function strategies.timed(runner, commands, has_time)
   return mix(runner, commands, has_time, function(tally, step)
     if #tally.commands % JUMP_EVERY == 0 then
       local us = runner.wanted and runner:until_tick() or JUMP_IDLE
-      play(runner, "advance", math.min(us, JUMP_MAX))
+      local jump = runner:step("advance", math.min(us, JUMP_MAX))
+      jump.from_entry = true
+      runner:play(jump)
     end
     local handler = commands.handlers:find(step.value)
     if handler and handler.has_guard then
