@@ -273,19 +273,10 @@ void replica_free (struct replica *replica);
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status);
-/* On the leader of a new cluster: returns the voter to which it tries to hand
-** over, because a majority runs that voter's code. Otherwise returns 0. */
-raft_id replica_first_successor (const struct replica *replica);
 /* Returns the engine, for checks in the simulator. NULL before 'opened'. */
 const struct raft *replica_raft (const struct replica *replica);
-/* Returns the position of the log's last durable write (wal/wal.h), for checks
-** in the simulator. */
-struct wal_position replica_position (const struct replica *replica);
 /* Returns whether the disk is full, as far as the log knows. */
 bool replica_is_full (const struct replica *replica);
-/* For checks: returns the parked queries in turn, beginning with *slot == 0. */
-bool replica_next_parked (const struct replica *replica, uint32_t *slot,
-                          struct machine_entry *query);
 /* Returns whether the machine has a state that can answer queries. */
 bool replica_may_query (const struct replica *replica);
 

@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "replica/checks.h"
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/members/inside.h"

@@ -14,6 +14,7 @@
 
 #include <string.h>
 
+#include "replica/checks.h"
 #include "replica/common/activity.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "replica/checks.h"
 #include "replica/common/activity.h"
 #include "replica/common/status_map.h"
 #include "replica/machine/machine.h"

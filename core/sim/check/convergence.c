@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "raft/membership.h"
+#include "replica/checks.h"
 #include "sim/member/version.h"
 #include "sim/net/net.h"
 #include "wire/message.h"

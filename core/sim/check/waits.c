@@ -2,6 +2,7 @@
 **
 ** waits.c - checks the queries that are parked at a member. */
 
+#include "replica/checks.h"
 #include "sim/check/internal.h"
 #include "sim/trace/value_text.h"
 

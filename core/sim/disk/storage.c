@@ -4,6 +4,7 @@
 
 #include "sim/disk/storage.h"
 
+#include "replica/checks.h"
 #include "sim/member/member.h"
 #include "sim/trace/trace.h"
 

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "replica/checks.h"
 #include "sim/check/check.h"
 #include "sim/member/member.h"
 #include "sim/member/version.h"

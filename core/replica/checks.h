@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT
+**
+** checks.h - what only the simulator's checks ask of a member. */
+
+#ifndef RAFT_REPLICA_CHECKS_H
+#define RAFT_REPLICA_CHECKS_H
+
+#include "replica/replica.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns the position of the log's last durable write (wal/wal.h). */
+struct wal_position replica_position (const struct replica *replica);
+/* Returns the parked queries in turn, beginning with *slot == 0. */
+bool replica_next_parked (const struct replica *replica, uint32_t *slot,
+                          struct machine_entry *query);
+/* On the leader of a new cluster: returns the voter to which it tries to hand
+** over, because a majority runs that voter's code. Otherwise returns 0. */
+raft_id replica_first_successor (const struct replica *replica);
+
+RAFT_HIDDEN_END
+
+#endif
