@@ -121,6 +121,19 @@ local function note_success(self, step, answer)
   end
 end
 
+-- Returns the query with which a client waits after this command, if any. Its
+-- guard may then need a wake.
+local function wait_after(self, command, ok, answer)
+  local handlers = self.commands.handlers
+  local handler = handlers:find(command)
+  if not ok and handler and handler.has_guard then
+    return { "ready", command }
+  elseif ok and handlers.command[1] and type(command) == "table"
+     and command[1] == "line.try" and answer.ticket then
+    return { "line.turn", answer.ticket }
+  end
+end
+
 local function play(self, step)
   if not has_room(self) then
     return
@@ -135,11 +148,10 @@ local function play(self, step)
   if self.calls % CLOCK_EVERY == 0 then
     self.check_clock()
   end
-  if not ok and step.verb == "propose" and self.rounds % 2 == 0 then
-    local handler = self.commands.handlers:find(step.value)
-    if handler and handler.has_guard then -- its guard may need a wake
-      play(self, self.runner:step("query", { "ready", step.value },
-        step.caller))
+  if step.verb == "propose" and self.rounds % 2 == 0 then
+    local query = wait_after(self, step.value, ok, answer)
+    if query then
+      play(self, self.runner:step("query", query, step.caller))
     end
   end
   return ok

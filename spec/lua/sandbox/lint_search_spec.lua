@@ -128,6 +128,23 @@ describe("the search of lint #slow", function()
     assert.matches("^a queried member has another state", runner.failure.text)
   end)
 
+  it("finds a missing wake that only a queued command notices", function()
+    local path = files.service [[
+      function S:init() self.added = 0 end
+      function S.command:add()
+        self.added = self.added + 1
+        if self.added ~= 12 then self:wake "stock" end
+      end
+      function S.ready:take() return self.added >= 12, "stock" end
+      function S.command:take() end
+      function S.commands(random)
+        return { random(3) == 1 and "add" or "take" }
+      end]]
+    local found = searched(path, 600)
+    assert.equal("lost_wake", found.kind)
+    assert.matches("line.turn", found.text, 1, true)
+  end)
+
   it("keeps a waiting query once for each caller", function()
     local runner = runner_of(files.service [[
       function S.question:get() self:wait "x" end]])
