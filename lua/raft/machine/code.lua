@@ -63,8 +63,12 @@ local function find_required(name, origin)
       return nil, "'" .. name .. "' " .. problem
     end
   end
-  return path, "'" .. name .. "' is not beside the machine, and a machine"
-    .. " loads nothing else; looked for " .. (tried or "")
+  local reason = "a machine loads nothing else"
+  if origin.uses_rocks then
+    reason = "no lua_modules has it (docs/libraries.md)"
+  end
+  return path, "'" .. name .. "' is not beside the machine, and " .. reason
+    .. "; looked for " .. (tried or "")
 end
 
 local LIBRARIES = { arguments = true, callers = true, records = true,

@@ -40,7 +40,8 @@ describe("machine: its sources", function()
     put(path, workshop.around("", "require 'dkjson'\n"))
     local _, message = open(path)
     assert.equal("machine: machine.lua:1: require: 'dkjson' is not"
-      .. " beside the machine, and a machine loads nothing else; looked for"
+      .. " beside the machine, and no lua_modules has it (docs/libraries.md);"
+      .. " looked for"
       .. " DIR/shop/dkjson.lua, DIR/shop/dkjson/init.lua", message)
     for _, name in ipairs { "../x", "/etc/passwd", "..", "a..b" } do
       put(path, workshop.around("", ("require %q\n"):format(name)))
