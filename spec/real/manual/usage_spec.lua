@@ -51,6 +51,9 @@ local function check(code, outcomes)
       assert.is_false(outcome.ok, line)
       assert.matches(problem, outcome.result1, 1, true)
     else
+      local word = shown:match "^%a[%w_]*$" -- an undefined name would be nil
+      assert(not word or word == "nil" or word == "true" or word == "false",
+        shown)
       check_results(outcome, line,
         assert(compile("local raft = ...; return " .. shown))(raft))
     end
