@@ -62,7 +62,7 @@ paths:
   /query:
     post:
       operationId: query
-      summary: Ask the machine a question
+      summary: Query the state machine
       parameters:
         - name: read
           in: query
@@ -95,7 +95,7 @@ paths:
         required: true
         content:
           application/json:
-            schema: {description: "The question, any value."}
+            schema: {description: "The query, any value."}
             example: [get, tea]
       responses:
         "200": {$ref: "#/components/responses/result"}
