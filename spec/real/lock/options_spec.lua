@@ -101,7 +101,7 @@ describe("luaraft lock", function ()
   end
 
   it("has a manual whose example runs", function ()
-    assert.same({ 0, "not_ready\ntrue\n" }, run_example "# Locks")
+    assert.same({ 0, "not_ready\ntrue\n" }, run_example "# Distributed locks")
   end)
 
   it("has a manual whose election gets a second leader", function ()
