@@ -114,6 +114,25 @@ describe("sim: the checks", function()
     assert.is_nil(result.violation)
   end)
 
+  -- In a ring the leader reaches two members. Member 4 has lost its snapshot,
+  -- and the leader is too old to be asked for one.
+  it("count a member that stores entries but cannot apply them", function()
+    local function set(client, key, number, bytes)
+      return { at = "0s", "invoke", client, "write",
+        { "set", key, number, ("x"):rep(bytes) } }
+    end
+    local result = sim.replay { members = 5, seed = 53831901617417,
+      sim_options = { bits_by_time = 1, clients = 0, duration_us = 366793,
+        election_spread_us = 30000, election_us = 25000, heal = "some",
+        heartbeat_us = 8000, older = 312, settings = 2,
+        limits = { retained_entries = 1, segment_bytes = 2048,
+          snapshot_bytes = 1276 } },
+      schedule = { set(1, "k2", 82, 118), set(2, "k0", 86, 234),
+        set(4, "k2", 88, 149), { at = "37ms", "crash", 4 },
+        { at = "37ms", "rot", 4, "short", file = 14, place = 139714261 } } }
+    assert.is_nil(result.violation)
+  end)
+
   it("name the cause if a whole cluster was wiped", function()
     local result = replay(1, { duration = "300ms" },
       { { at = "100ms", "crash", 1 }, { at = "100ms", "wipe", 1 } })
