@@ -179,7 +179,11 @@ describe("a costly invariant in a dry run #long", function()
   end
 
   it("is mostly skipped, but checked after the last command", function()
-    assert.matches('"add"}: n is 999 %(an earlier', try("self.n < 999", "true"))
+    assert.matches('"add"}: n is 999', try("self.n < 999", "true"))
+  end)
+
+  it("says that an earlier command may have broken it", function()
+    assert.matches("%(an earlier", try("self.n < 700", "true"))
   end)
 
   it("is checked after the timers #full", function()

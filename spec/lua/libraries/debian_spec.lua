@@ -95,6 +95,16 @@ do
         assert.error_matches(function() raft.unit(path) end, "string.dump")
       end)
       return
+    elseif name == "pl" and Project.LUA == "5.5" then
+      it("is refused as in Lua, where it sets a loop's variable", function()
+        local tablex = project.dir .. "/" .. Project.SHARE .. "pl/tablex.lua"
+        local is_loaded, unit = pcall(raft.unit, path)
+        assert.equal(loadfile(tablex) ~= nil, is_loaded)
+        if is_loaded then -- a later Penlight
+          unit:close()
+        end
+      end)
+      return
     end
 
     it("answers as in Lua, across rollbacks and restores", function()
