@@ -22,7 +22,7 @@ local IN_STORE = {
     "first.revision < deleted.revision", "false", "wrong cause" },
   { "stops removing after one page", "removals",
     "    self:after(0, removals.TIMER)\n  else", "  else", "wrong" },
-  { "does not renew", "leases", "start(self, id, ttl or", "-- ",
+  { "does not renew", "leases", "  start(self, id, ttl, granted)", "-- ",
     "is wrong" },
   { "lets leases follow the wall clock", "leases", "self:after(ttl,",
     "self:at(self:time(ttl),", "is wrong" },
