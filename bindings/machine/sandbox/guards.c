@@ -110,7 +110,8 @@ static void admit_metatable (lua_State *L) {
   for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
     if (!push_field (L, 2, REFUSED (i))) {
       continue;
-    } else if (i == MACHINE_REFUSED_MODE && lua_tointeger (L, REVISION) >= 6) {
+    } else if (i == MACHINE_REFUSED_MODE
+               && lua_tointeger (L, REVISION) >= SINCE_IGNORED_MODE) {
       /* This takes no steps, since a query or a restart decides whether a
       ** member's metatable still has the field. */
       lua_pushvalue (L, REFUSED (i));
@@ -134,7 +135,8 @@ static void admit_metatable (lua_State *L) {
 ** that raft.map would give the first. */
 static bool admit_marker (lua_State *L) {
   lua_pushliteral (L, "raft.map");
-  if (lua_tointeger (L, REVISION) < 6 || !lua_rawequal (L, 2, -1)) {
+  if (lua_tointeger (L, REVISION) < SINCE_MARKER_BY_NAME
+      || !lua_rawequal (L, 2, -1)) {
     return false;
   }
   lua_pushnil (L);
@@ -255,7 +257,7 @@ static void add_write (lua_State *L, struct lua_machine *self, const char *name,
 #endif
 
 void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
-  bool unmarks = sandbox_revision (L) >= 5;
+  bool unmarks = sandbox_revision (L) >= SINCE_UNMARKED_MAPS;
 #if LUA_VERSION_NUM >= 503
   add_call (L, "pcall", guard_pcall);
   add_call (L, "xpcall", guard_xpcall);

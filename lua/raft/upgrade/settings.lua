@@ -11,6 +11,7 @@ local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
+local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
 
 local settings = {}
@@ -212,7 +213,7 @@ end
 ---@param state raft.upgrade.Fields? nil: the state is not at hand
 function settings.note(result, given, codes, state)
   local old, new = version.decode(codes.old), version.decode(codes.new)
-  if new.installed and new.semantics < 6 then
+  if new.installed and new.semantics < semantics.SINCE.rocks then
     result.library_semantics = new.semantics
   end
   local dropped = settings.dropped(old, new)

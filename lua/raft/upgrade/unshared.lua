@@ -13,6 +13,7 @@ local emptied = require "raft.upgrade.emptied"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
+local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
 
 local unshared = {}
@@ -23,7 +24,7 @@ local function is_at_risk(codes)
   for _, bytes in pairs(codes) do
     local code = version.decode(bytes)
     if not code.sandbox or not code.sources["raft.service.classes"]
-       or code.semantics < 4 then
+       or code.semantics < semantics.SINCE.links then
       return false
     end
   end

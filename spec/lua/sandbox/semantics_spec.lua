@@ -39,6 +39,18 @@ describe("the sandbox", function()
     end)
   end
 
+  it("gives each change the same revision in C and in Lua #once", function()
+    local count = 0
+    for line in io.lines "bindings/machine/common/since.h" do
+      local name, number = line:match "^#define SINCE_(%S+) (%d+)$"
+      if name then
+        assert.equal(tonumber(number), semantics.SINCE[name:lower()], name)
+        count = count + 1
+      end
+    end
+    assert.is_true(count > 0)
+  end)
+
   it("has the highest number that members announce", function()
     assert.error_matches(function()
       core.machine_open { machine = "raft.kv",
