@@ -7,6 +7,7 @@
 
 #include "bindings/machine/atomic/atomic.h"
 #include "bindings/machine/atomic/pattern.h"
+#include "bindings/machine/common/since.h"
 #include "bindings/machine/inside.h"
 
 #define ITERATOR_SEARCH lua_upvalueindex (3) /* the two strings follow */
@@ -83,7 +84,9 @@ static int search_once (lua_State *L, bool is_find) {
   } else {
     results = match.count > 0 ? match.count : 1;
     steps = machine_pattern_push (L, &search, &match, results);
-    if (results >= 2 && match.captures[1].end == NULL) {
+    if (search.dialect->machine->semantics >= SINCE_CHARGED_SCANS) {
+      scanned = (size_t)(match.whole.end - search.subject);
+    } else if (results >= 2 && match.captures[1].end == NULL) {
       scanned = (size_t)(match.captures[1].start - search.subject) + 1;
     }
   }

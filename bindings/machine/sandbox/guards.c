@@ -106,14 +106,24 @@ static bool push_field (lua_State *L, int table, int name) {
   return binding_raw_get (L, table);
 }
 
+/* A query runs on one member. What it does to a metatable must not last. */
+static bool is_passing (lua_State *L) {
+  const struct lua_machine *self = lua_touserdata (L, SETTING_MACHINE);
+  return lua_tointeger (L, REVISION) >= SINCE_QUERY_KEEPS_MODE
+         && self->job->request->operation == MACHINE_QUERY;
+}
+
 static void admit_metatable (lua_State *L) {
   for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
     if (!push_field (L, 2, REFUSED (i))) {
       continue;
     } else if (i == MACHINE_REFUSED_MODE
                && lua_tointeger (L, REVISION) >= SINCE_IGNORED_MODE) {
-      /* This takes no steps, since a query or a restart decides whether a
+      /* In a command this takes no steps, since a restart decides whether a
       ** member's metatable still has the field. */
+      if (is_passing (L)) {
+        machine_note_mode (L, lua_touserdata (L, SETTING_MACHINE), 2);
+      }
       lua_pushvalue (L, REFUSED (i));
       lua_pushnil (L);
       lua_rawset (L, 2);
@@ -123,7 +133,7 @@ static void admit_metatable (lua_State *L) {
                         lua_tostring (L, REFUSED (i)), REASONS[i]);
     }
   }
-  if (!push_field (L, IN_USE, 2)) {
+  if (!push_field (L, IN_USE, 2) && !is_passing (L)) {
     lua_pushvalue (L, 2);
     lua_pushboolean (L, true);
     lua_rawset (L, IN_USE);
@@ -163,7 +173,8 @@ static int guard_setmetatable (lua_State *L) {
                           "expected)");
   }
   if (lua_getmetatable (L, 1) && push_field (L, lua_gettop (L), PROTECTED)
-      && !(lua_tointeger (L, REVISION) >= 5 && binding_value_is_map (L, 1))) {
+      && !(lua_tointeger (L, REVISION) >= SINCE_UNMARKED_MAPS
+           && binding_value_is_map (L, 1))) {
     return luaL_error (L, "cannot change a protected metatable");
   }
   lua_settop (L, 2);

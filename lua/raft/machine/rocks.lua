@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- rocks.lua - finds the modules that luarocks has installed in a project's
--- directory lua_modules.
+-- rocks.lua - finds the modules of a project that are not beside the machine:
+-- its own package, and what luarocks has installed in lua_modules.
 
 local files = require "raft.machine.files"
+local input = require "raft.support.input"
 
 local rocks = {}
 
@@ -11,23 +12,85 @@ local LEVELS_MAX = 4 -- how far above the machine the project may begin
 local VERSIONS = { "5.1", "5.2", "5.3", "5.4", "5.5" }
 local OWN_VERSION = string.match(_VERSION, "%d%.%d")
 
--- Returns the nearest lua_modules, without leaving a git repository.
-local function find_tree(machine_path)
+-- Returns the directories from the machine's own up to the project's, which has
+-- the nearest lua_modules or .git. Returns none if there is no such directory.
+---@param machine_path string
+---@return string[]
+local function project_folders(machine_path)
+  local folders = {}
   local folder = files.folder(machine_path)
   for _ = 0, LEVELS_MAX do
-    if files.exists(folder .. "lua_modules") then
-      return folder .. "lua_modules"
-    elseif files.exists(folder .. ".git") then
-      return nil
+    folders[#folders + 1] = folder
+    if files.exists(folder .. "lua_modules") or files.exists(folder .. ".git")
+    then
+      return folders
     end
     folder = folder .. "../"
+  end
+  return {}
+end
+
+local function find_tree(machine_path)
+  local root = table.remove(project_folders(machine_path))
+  if root and files.exists(root .. "lua_modules") then
+    return root .. "lua_modules"
+  end
+  return nil
+end
+
+---@param name string
+---@param folders string[] each ends with a slash
+---@return string? path
+local function search_in(name, folders)
+  for _, folder in ipairs(folders) do
+    local root = files.escape(folder)
+    local path = files.search(name, root .. "?.lua;" .. root .. "?/init.lua")
+    if path then
+      return path
+    end
   end
   return nil
 end
 
 local function search(name, tree, version)
-  local folder = files.escape(tree) .. "/share/lua/" .. version
-  return (files.search(name, folder .. "/?.lua;" .. folder .. "/?/init.lua"))
+  return search_in(name, { tree .. "/share/lua/" .. version .. "/" })
+end
+
+--- Finds a module of the project's own package, such as src/shop/rules.lua for
+--- "shop.rules". lua_modules may have an old copy, from 'luarocks make'. A name
+--- without a dot is too likely to be an unrelated script's.
+---@param name string
+---@param machine_path string
+---@return string? path
+function rocks.find_source(name, machine_path)
+  if not string.find(name, ".", 1, true) then
+    return nil
+  end
+  return search_in(name, project_folders(machine_path))
+end
+
+--- Describes each module that a version has taken from lua_modules, although
+--- the project has a different file of that name.
+---@param stored raft.machine.Code
+---@param machine_path string
+---@return string[]
+function rocks.doubles(stored, machine_path)
+  local folders, texts = project_folders(machine_path), {}
+  local root = folders[#folders]
+  if root then
+    table.insert(folders, root .. "src/")
+    table.insert(folders, root .. "lua/")
+  end
+  for name in next, stored.installed or {} do
+    local path = search_in(name, folders)
+    if path and input.read(path) ~= stored.sources[name] then
+      texts[#texts + 1] = ("the module %s comes from lua_modules, and differs"
+        .. " from %s; if that file is its source, run luarocks make"):format(
+        name, path)
+    end
+  end
+  table.sort(texts)
+  return texts
 end
 
 --- Finds the file of a module for this version of Lua.

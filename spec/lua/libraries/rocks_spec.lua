@@ -5,6 +5,7 @@
 local Project = require "spec.lua.libraries.project"
 local probe = require "raft.probe"
 local settings = require "raft.upgrade.settings"
+local slips = require "raft.testing.static.slips"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
@@ -46,6 +47,31 @@ describe("lua_modules", function()
     assert.equal("installed", answer { machine = path })
     project:put("src/.git", "")
     assert.matches("'lib' is not beside", answer { machine = path })
+  end)
+
+  it("gives way to the source of the project's own package", function()
+    local path = main("local lib = require 'shop.rules'\n", "src/shop/main.lua")
+    project:put(SHARE .. "shop/rules.lua", "return 'old copy'")
+    project:put("src/shop/rules.lua", "return 'source'")
+    assert.equal("source", answer { machine = path })
+    assert.is_nil(version.decode(version.collect({ machine = path }, {}))
+      .installed)
+  end)
+
+  it("is named by lint if the project has another such file", function()
+    local path = main(nil, "machines/main.lua")
+    local function remarks()
+      local machine = assert(probe.machine_open { machine = path })
+      local notes = slips.find(machine, path)
+      machine:close()
+      return notes
+    end
+    project:put("src/lib.lua", "return 'installed'")
+    assert.same({}, remarks())
+    project:put("src/lib.lua", "return 'edited'")
+    assert.equal("installed", answer { machine = path })
+    assert.matches("lib comes from lua_modules, and differs from .*src/lib.lua",
+      remarks()[1].text)
   end)
 
   it("is stored in the version, also for members of 1.1.0", function()

@@ -5,6 +5,7 @@
 
 local code = require "raft.machine.code"
 local parser = require "raft.machine.syntax.parser"
+local rocks = require "raft.machine.rocks"
 local version = require "raft.upgrade.version"
 local set_of = require("raft.support.list").set_of
 
@@ -209,8 +210,9 @@ end
 --- Returns the warnings about the files of a machine, as notes for
 --- testing/warnings.lua.
 ---@param handle raft.core.Machine in the sandbox
+---@param machine string the path or module name of its main file
 ---@return table[]
-function slips.find(handle)
+function slips.find(handle, machine)
   local files, is_service, unread = files_of(handle)
   local notes, methods = {}, methods_of(files, is_service)
   for _, file in ipairs(files) do
@@ -223,6 +225,11 @@ function slips.find(handle)
     check_colons(file.syntax, methods, warn)
     check_copies(file.syntax, warn)
     check_powers(file.syntax.tokens, warn)
+  end
+  local stored = version.decode(handle:code())
+  for _, text in ipairs(rocks.doubles(stored, machine)) do
+    notes[#notes + 1] = { kind = "module", text = text, file = stored.name,
+      line = 1, count = 0, is_guess = true, key = "module " .. text }
   end
   for _, file in ipairs(unread) do
     notes[#notes + 1] = { kind = "unwatched", file = file.name, line = 1,

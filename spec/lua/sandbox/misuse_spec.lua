@@ -1,0 +1,51 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A machine can store the text of an error. So each revision of the sandbox
+-- keeps the texts of the release that defined it.
+
+local input = require "raft.support.input"
+local misuse = require "spec.fixture.semantics.misuse"
+
+-- Returns the set of the positions in luaraft that the texts name.
+local function positions(rows)
+  local found = {}
+  for _, row in ipairs(rows) do
+    for _, text in ipairs(row.texts) do
+      for position in text:gmatch "raft/[%w_/]+%.lua:%d+" do
+        found[position] = true
+      end
+    end
+  end
+  return found
+end
+
+describe("a function of the sandbox that is called wrongly #slow", function()
+  for _, case in ipairs {
+    { semantics = 5, release = "1.1.0", lines = { "atomic.lua:87",
+      "loading.lua:184" } },
+    { semantics = 6, release = "1.2.0", lines = { "atomic.lua:107" } },
+  } do
+    it(("has the texts of %s under semantics %d"):format(case.release,
+      case.semantics), function()
+      local rows = misuse.run(case.semantics)
+      local named = positions(rows)
+      for _, line in ipairs(case.lines) do
+        assert.is_true(named["raft/machine/" .. line], line)
+      end
+      local recorded = input.read(misuse.path(case.semantics)) or ""
+      if recorded:match "^[^\n]*" == misuse.release() then
+        assert.equal(#rows + 1, select(2, recorded:gsub("\n", "")))
+        for _, row in ipairs(rows) do
+          assert(recorded:find(row.hash .. " " .. row.name .. "\n", 1, true),
+            row.name .. " has other texts:\n" .. table.concat(row.texts, "\n"))
+        end
+      end
+    end)
+  end
+
+  it("names no line of luaraft under semantics 7", function()
+    local rows = misuse.run(7)
+    assert.is_true(#rows > 250)
+    assert.same({}, positions(rows))
+  end)
+end)
