@@ -54,6 +54,13 @@ struct wire_standing replica_standing (const struct replica *replica);
 bool replica_standing_may_vote (const struct replica *replica);
 /* Returns how far this member must leave the leadership to others. */
 enum raft_deference replica_standing_deference (const struct replica *replica);
+/* Returns whether this member must leave reads and backups to others. */
+bool replica_standing_refuses_reads (const struct replica *replica);
+/* Returns the first entry of the replay that has differed, or 0. Snapshots from
+** that index on hold the wrong state. */
+raft_index replica_standing_differs_from (const struct replica *replica);
+/* Returns the same from the stored record, as soon as the log is open. */
+raft_index replica_standing_stored_from (const struct replica *replica);
 /* Returns whether another member is connected, and has a sound state. */
 bool replica_standing_is_sound (const struct replica *replica, raft_id id);
 /* Returns a sound voter that can lead, or 0. 'turn' rotates through them. */

@@ -6,7 +6,8 @@
 ** when the request arrived. 'open_snapshot' opens the newest existing snapshot
 ** at or before a given index. Both return the snapshot's index. 'backup_read'
 ** takes that index and an offset, and returns the next bytes of the file, or an
-** empty string at the end of the file.
+** empty string at the end of the file. A snapshot of a state that is known to
+** be wrong comes with a warning.
 **
 ** The member keeps the file open between the reads, so a backup can finish even
 ** if a newer snapshot causes the file to be deleted. The member does not verify
@@ -14,8 +15,10 @@
 
 #include <string.h>
 
+#include "replica/common/status_map.h"
 #include "replica/inside.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/snapshot/inside.h"
@@ -197,6 +200,20 @@ static bool process_waiting (struct replica *replica,
   return true;
 }
 
+static void answer_opened (struct replica *replica,
+                           const struct replica_backup *backup) {
+  raft_index first = replica_standing_differs_from (replica);
+  struct status_map map;
+  map_init (&map, replica->memory);
+  map_number (&map, "index", backup->index);
+  if (first != 0 && backup->index >= first) {
+    map_text (&map, "warning", "this backup may lack acknowledged commands, "
+              "because its member has the trouble replay_differs");
+  }
+  replica_answer_end (replica, &backup->caller,
+                      map_end (&map, replica_answer_begin (replica)));
+}
+
 static void answer (struct replica *replica, struct replica_backup *backup) {
   int status = backup->request.status;
   bool is_last = status != RAFT_OK;
@@ -206,7 +223,7 @@ static void answer (struct replica *replica, struct replica_backup *backup) {
                      raft_error_text (status));
     replica_answer_error (replica, &backup->caller, status, why.text);
   } else if (backup->state == BACKUP_OPENING) {
-    replica_admin_pair (replica, &backup->caller, "index", backup->index);
+    answer_opened (replica, backup);
   } else {
     is_last = backup->bytes.size == 0;
     status = wire_value_binary (replica_answer_begin (replica),

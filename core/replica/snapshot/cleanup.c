@@ -31,7 +31,8 @@ raft_index replica_snapshot_previous (const struct replica *replica) {
 static bool keeps (struct replica *replica, raft_index index) {
   return index == replica->snapshots->index
          || index == replica_snapshot_previous (replica)
-         || replica_history_adopt (replica, index);
+         || replica_history_adopt (replica, index)
+         || replica_history_is_good (replica, index);
 }
 
 /* Returns whether a file is an abandoned, unfinished snapshot. The caller can

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** history.h - what a member keeps only for 'luaraft state' and dry runs. For
-** this directory only. */
+** history.h - what a member keeps only for 'luaraft state', dry runs and
+** repairs. For this directory only. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_HISTORY_H
 #define RAFT_REPLICA_SNAPSHOT_HISTORY_H
@@ -21,6 +21,8 @@ RAFT_HIDDEN_BEGIN
 /* Returns whether to keep this snapshot as the third. A cleanup offers those
 ** that it would delete, oldest first. */
 bool replica_history_adopt (struct replica *replica, raft_index index);
+/* Returns whether to keep this snapshot, because a repair can start there. */
+bool replica_history_is_good (const struct replica *replica, raft_index index);
 /* Called when disk space is short. Returns whether a snapshot will go. */
 bool replica_history_give_up (struct replica *replica);
 /* Frees the space, if that is due. Called while no snapshot is being taken. */

@@ -49,6 +49,8 @@
 ---@field machine_hash string? the hash of that version
 ---@field bytes integer the size of the backup
 ---@field checksum string the checksum of the backup
+---@field warning string? only after a save: the member knows that this state is
+--- wrong, see docs/troubles.md#replay_differs
 ---@field dir string? only after a restore: the new directory. Then 'name',
 --- 'cluster' and 'member' describe the new cluster.
 

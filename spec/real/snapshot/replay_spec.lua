@@ -45,7 +45,9 @@ describe("real: a replay", function ()
   end
 
   local function new(count)
-    cluster = Cluster.new { count = count, member = { machine = MACHINE } }
+    cluster = Cluster.new { count = count, member = { machine = MACHINE,
+      limits = { segment_bytes = 65536, retained_entries = 1,
+        snapshot_bytes = 65536 } } }
     dir = cluster:dir_of(1)
   end
 
@@ -53,7 +55,11 @@ describe("real: a replay", function ()
   local function begin()
     new(1)
     start()
-    call("propose", 2)
+    for _ = 1, 2 do -- large, so that the snapshot shortens the log
+      local client = cluster:client()
+      assert(client:propose(("x"):rep(200000)))
+      client:close()
+    end
     snapshot()
     assert.equal(5, call("propose", 3))
     return select(2, cluster:ready())
@@ -85,18 +91,98 @@ describe("real: a replay", function ()
     assert.equal(5, call "query")
   end)
 
-  it("is set aside, where later snapshots cannot displace it", function ()
+  -- Adds four days, with snapshots that would displace the log before them.
+  local function go_on()
+    local client = cluster:client()
+    for _ = 1, 4 do
+      assert(client:propose(("x"):rep(200000)))
+      snapshot()
+    end
+    client:close()
+  end
+
+  it("is repaired from the last good snapshot", function ()
+    local good = begin().snapshot_index
+    stop()
+    start()
+    go_on()
+    stop()
+    sh("test -f %s/snapshot-%016d", dir, good)
+    assert.truthy(start { repair = 1 }.replay_differs_from) -- the same file
+    go_on()
+    stop()
+    start()
+    go_on()
+    stop()
+    assert.is_nil(repair().replay_differs_from)
+    assert.equal(17, call "query")
+  end)
+
+  it("is repaired from the log, if no snapshot is good", function ()
+    new(1)
+    start()
+    call("propose", 2)
+    stop()
+    cluster.member.machine = cluster.dir .. "/stuck.lua"
+    sh("sed 's/if known.* then/if false then/' %s > %s", MACHINE,
+      cluster.member.machine)
+    assert.equal(1, start { repair = 1 }.replay_differs_from)
+    call "propose"
+    snapshot()
+    for _ = 1, 2 do -- the second start must not find the wrong snapshot
+      stop()
+      assert.is_nil(repair().replay_differs_from)
+      assert.equal(3, call "query")
+    end
+  end)
+
+  it("gives a backup with a warning, if its member is alone", function ()
+    begin()
+    stop()
+    start()
+    local code, _, err = cluster:luaraft("backup --dir %s %s/b", dir,
+      cluster.dir)
+    assert.equal(0, code, err)
+    assert.matches("warning: this backup may lack acknowledged commands", err)
+  end)
+
+  it("sends readers and backups to a sound member", function ()
+    new(3)
+    cluster:start_all()
+    cluster:ready()
+    call("propose", 2)
+    cluster:settle()
+    snapshot()
+    call("propose", 3)
+    cluster:settle()
+    stop()
+    start()
+    cluster:await_log(1, "gave other results")
+    cluster:ready()
+    local at = cluster.addresses[1]
+    for _, read in ipairs { "follower", "stale" } do
+      assert.equal("5\n", (select(2,
+        cluster:luaraft("query --to %s --read %s 1", at, read))))
+    end
+    local _, info = assert(raft.backup.save { to = cluster.addresses,
+      file = cluster.dir .. "/b" })
+    assert.not_equal(1, info.member)
+    local _, why, code = raft.backup.save { dir = dir, file = info.file }
+    assert.equal("not_leader", code)
+    assert.matches("replay_differs", why)
+  end)
+
+  it("is set aside, for when the last good snapshot is gone", function ()
     begin()
     stop()
     sh("mkdir %s/replay-new; touch %s/replay-new/left", dir, dir)
     local last = start().replay_differs_to
     cluster:await_log(1, "are set aside in")
-    for _ = 1, 3 do
-      call "propose"
-      snapshot()
-    end
+    go_on()
     stop()
+    sh("cd %s; rm $(ls replay-%d | grep snapshot)", dir, last)
     assert.equal(last, repair().replay_differs_to)
+    cluster:await_log(1, "the repair starts from the wrong state")
     stop()
     sh("mv %s %s.old", dir, dir)
     sh("mv %s.old/replay-%d %s", dir, last, dir)

@@ -32,7 +32,7 @@ describe("replica: the standing of a member", function ()
 
   local function start(hash_interval, limits, features)
     made = probe.cluster { members = count, hash_interval = hash_interval,
-      limits = limits }
+      limits = limits, traces = true }
     assert(made:init())
     for id = 1, count do
       made:set_version(id, 1, 1,
@@ -248,6 +248,144 @@ describe("replica: the standing of a member", function ()
     made:skew(id, last)
     harness.client(made, id, 2):query("runaway", "stale")
   end
+
+  describe("for readers", function ()
+    -- Returns the error code of each request, or "ok".
+    local function outcomes(id, requests)
+      local client, codes = harness.client(made, id, 3), {}
+      for _, request in ipairs(requests) do
+        client:send(request[1], request[2])
+      end
+      made:run(1e5)
+      for _, answer in ipairs(harness.answers(made)) do
+        codes[answer.id] = answer.code or "ok"
+      end
+      return table.concat(codes, " ")
+    end
+
+    local READS = {
+      { "query", { "x", "follower" } },
+      { "query", { "x", "stale" } },
+      { "query", { "x", "stale", { max_age_us = 1e6 } } },
+      { "check_read", { true, "follower" } },
+      { "backup", {} },
+    }
+
+    local function backup(id, params)
+      local client = harness.client(made, id, 4)
+      client:send("backup", params)
+      made:run(1e5)
+      return harness.answers(made)[1].result
+    end
+
+    it("is not_leader, while the leader is sound", function ()
+      start(NEVER)
+      restart(1, third)
+      assert.equal(("not_leader"):rep(#READS), (outcomes(third, READS)
+        :gsub(" ", "")))
+      assert.equal("ok ok ok ok ok", outcomes(second, READS))
+      assert.equal("ok", outcomes(third, { { "status", { "state_hash" } } }))
+      assert.matches("replay_differs", backup(third, { "stale" }).warning)
+      assert.is_nil(backup(second, {}).warning)
+      replace(third)
+      assert.equal("ok ok ok ok ok", outcomes(third, READS))
+    end)
+
+    it("is a warning in backups, if no member is sound", function ()
+      start(NEVER)
+      restart(1, 1, 2, 3)
+      for id = 1, 3 do
+        assert.equal("ok ok ok ok ok", outcomes(id, READS))
+        assert.matches("replay_differs", backup(id, {}).warning)
+      end
+    end)
+
+    it("allows stale reads without a leader", function ()
+      start(NEVER)
+      restart(1, third)
+      made:kill(leader)
+      made:kill(second)
+      run()
+      assert.equal("ok", outcomes(third, { READS[2] }))
+    end)
+
+    it("ends the queries that wait", function ()
+      start(NEVER)
+      local client = harness.client(made, third, 3)
+      client:send("query", { "x", "follower", { follow = "", wait_us = 1 } })
+      made:run(1e5)
+      local cursor = harness.answers(made)[1].result.cursor
+      client:send("query", { "x", "follower",
+        { follow = cursor, wait_us = 30e6 } })
+      client:send("query", { "x", "stale",
+        { index = 999, wait_us = 30e6 } })
+      made:run(1e5)
+      assert.equal(2, page(third).waiting_reads)
+      made:skew(third, last)
+      harness.client(made, third, 2):send("query", { "runaway", "stale" })
+      made:run(1e5)
+      local refused = 0
+      for _, answer in ipairs(harness.answers(made)) do
+        if answer.connection == 3 then
+          assert.equal("not_leader", answer.code)
+          refused = refused + 1
+        end
+      end
+      assert.equal(2, refused)
+    end)
+
+    it("ends a query that the machine got during the replay", function ()
+      start(NEVER)
+      made:kill(third)
+      made:skew(third, 1)
+      made:cut(third, leader, true)
+      made:start(third)
+      made:run(1e4)
+      made:hold_machine(third, true)
+      made:cut(third, leader, false)
+      run(5e5)
+      harness.client(made, third, 3):send("query", { "x", "stale" })
+      made:run(1e4)
+      assert.is_nil(page(third).replay_differs_from)
+      made:hold_machine(third, false)
+      made:run(1e4)
+      assert.equal("not_leader", harness.answers(made)[1].code)
+    end)
+  end)
+
+  it("keeps the log for a repair, until the disk is full", function ()
+    count = 1
+    start(NEVER, { segment_bytes = 8192, batch_bytes = 2048, entry_bytes = 1500,
+      snapshot_bytes = 4000, retained_entries = 1 })
+    restart(1, 1)
+    local client = harness.client(made, 1, 2)
+    local function write(times)
+      for _ = 1, times do
+        client:apply(("x"):rep(1000))
+        made:run(1e5)
+      end
+    end
+    write(60)
+    assert.truthy(client:order("read_log", { 1 }).result)
+    made:set_capacity(1, 250000) -- enough for three snapshots
+    write(10)
+    made:run(5e6)
+    assert.equal("not_found", client:order("read_log", { 1 }).code)
+    assert.truthy(client:apply "x".result)
+  end)
+
+  it("says once that it gives up the repair for lack of space", function ()
+    count = 1
+    start(NEVER, { segment_bytes = 8192, batch_bytes = 2048,
+      entry_bytes = 1500 })
+    restart(1, 1)
+    made:set_capacity(1, 20000)
+    for _ = 1, 30 do
+      harness.client(made, 1, 2):apply(("x"):rep(1000))
+      made:run(1e5)
+    end
+    assert.equal(1, select(2, made:traces():gsub("disk space is short", "")))
+  end)
 
   it("is found by a rebuild", function ()
     start(NEVER)

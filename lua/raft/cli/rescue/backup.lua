@@ -54,6 +54,9 @@ function command.run(console, given, context)
   if not ok then
     return context:fail(info, code)
   end
+  if info.warning then
+    console.err(("luaraft backup: warning: %s\n"):format(info.warning))
+  end
   local has_stdout = given.verify or not output.is_stdout(given.file)
   local print_text = has_stdout and console.out or console.err
   print_text(command.describe(info))
