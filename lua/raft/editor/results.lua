@@ -99,6 +99,7 @@
 ---@field backup string? the file with the state before the upgrade
 ---@field backup_index integer? the last entry that the backup covers
 ---@field backup_error string? why the upgrade went on without a backup
+---@field backup_warning string? the member knows that the saved state is wrong
 ---@field emptied string[]? the machine's fields that have lost their contents
 ---@field losses table[]? as in a raft.upgrade.Report
 ---@field library_semantics integer? as in a raft.upgrade.Report

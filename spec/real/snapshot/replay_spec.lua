@@ -144,6 +144,11 @@ describe("real: a replay", function ()
       cluster.dir)
     assert.equal(0, code, err)
     assert.matches("warning: this backup may lack acknowledged commands", err)
+    sh("sed 's/cache/memo/' %s > %s/new.lua", MACHINE, cluster.dir)
+    code, _, err = cluster:luaraft("upgrade %s/new.lua --dir %s", cluster.dir,
+      dir)
+    assert.equal(0, code, err)
+    assert.matches("may lack acknowledged commands", err)
   end)
 
   it("sends readers and backups to a sound member", function ()
