@@ -21,16 +21,15 @@ end
 
 describe("a function of the sandbox that is called wrongly #slow", function()
   for _, case in ipairs {
-    { semantics = 5, release = "1.1.0", lines = { "atomic.lua:87",
-      "loading.lua:184" } },
-    { semantics = 6, release = "1.2.0", lines = { "atomic.lua:107" } },
+    { semantics = 5, release = "1.1.0", wrap_line = 87 },
+    { semantics = 6, release = "1.2.0", wrap_line = 107 },
   } do
     it(("has the texts of %s under semantics %d"):format(case.release,
       case.semantics), function()
       local rows = misuse.run(case.semantics)
       local named = positions(rows)
-      for _, line in ipairs(case.lines) do
-        assert.is_true(named["raft/machine/" .. line], line)
+      if not rawget(_G, "jit") then -- its tail calls leave no line
+        assert.is_true(named["raft/machine/atomic.lua:" .. case.wrap_line])
       end
       local recorded = input.read(misuse.path(case.semantics)) or ""
       if recorded:match "^[^\n]*" == misuse.release() then

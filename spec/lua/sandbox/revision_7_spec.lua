@@ -37,9 +37,12 @@ describe("revision 7 of the sandbox", function()
   end)
 
   it("hides the lines of the loader, and keeps the machine's own", function()
-    assert.same({ "", "", "", "" }, result(7, "return texts", [[
-      local texts = {}
-      for i = 1, 4 do texts[i] = select(2, pcall(error, "", i + 2)) end ]]))
+    local top = [[
+      local texts = ""
+      for level = 3, 9 do texts = texts .. select(2, pcall(error, "", level))
+      end ]]
+    assert.matches("raft/machine/", result(6, "return texts", top))
+    assert.not_matches("raft/", result(7, "return texts", top))
     assert.matches("^lua_%w+:%d+: own$", result(7, "error 'own'"))
     assert.equal("my/raft/sandbox.lua:1: x",
       result(7, "error('my/raft/sandbox.lua:1: x', 0)"))
