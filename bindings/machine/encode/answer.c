@@ -6,36 +6,41 @@
 
 #include "bindings/machine/common/halt.h"
 #include "bindings/machine/common/slots.h"
-#include "bindings/machine/encode/copy.h"
+#include "bindings/machine/encode/measure.h"
 
-/* Appends the encoding of the value on top of the stack to the request's output
-** buffer. Raises an error if the value cannot be encoded, and halts the machine
-** if memory runs out. */
-void machine_encode_top (lua_State *L, struct machine_job *job) {
-  struct raft_detail detail;
-  struct raft_buffer *bytes = &job->request->bytes;
-  int status;
-  detail.text[0] = '\0';
-  job->offset = bytes->size;
-  status = machine_encode_value (L, &job->self->heap, -1, bytes, &detail);
+_Static_assert (MACHINE_RESULT_MAX == MACHINE_SMALL_BYTES,
+                "machine_encode_small encodes exactly the answers that fit");
+
+/* Raises an error if the value could not be encoded, and halts the machine if
+** memory has run out. */
+static void check_encoded (lua_State *L, struct machine_job *job, int status,
+                           const struct raft_detail *detail) {
   if (status == RAFT_ENOMEM) {
     machine_halt (job->self, RAFT_ENOMEM, raft_error_text (status));
   }
   if (status != RAFT_OK) {
     (void)luaL_error (L, "the machine's answer cannot be encoded: %s",
-                      detail.text);
+                      detail->text);
   }
 }
 
-/* Appends the message of the last Lua error to the request's buffer, as an
-** encoded string. */
+void machine_encode_top (lua_State *L, struct machine_job *job) {
+  struct raft_buffer *bytes = &job->request->bytes;
+  struct raft_detail detail;
+  detail.text[0] = '\0';
+  job->offset = bytes->size;
+  check_encoded (L, job, machine_encode_value (L, -1, bytes, &detail), &detail);
+}
+
 void machine_encode_answer (lua_State *L, struct machine_job *job) {
   struct raft_buffer *bytes = &job->request->bytes;
-  size_t size;
-  machine_encode_top (L, job);
-  size = bytes->size - job->offset;
+  struct raft_detail detail;
+  uint64_t size;
+  detail.text[0] = '\0';
+  job->offset = bytes->size;
+  check_encoded (L, job, machine_encode_small (L, -1, bytes, &size, &detail),
+                 &detail);
   if (size > MACHINE_RESULT_MAX) {
-    bytes->size = job->offset;
     (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
                       (int)size, (int)MACHINE_RESULT_MAX);
   }
