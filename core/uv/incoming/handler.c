@@ -17,7 +17,8 @@ void incoming_start_http (struct real_connection *connection) {
   bool has_tls = connection->stream.tls != NULL;
   connection->handler = server->http_handler;
   connection->stream.on_bytes = on_http_bytes;
-  if (!has_tls) {
+  if (!has_tls) { /* the handler uses the socket itself */
+    connection->stream.is_lent = true;
     (void)real_stream_pause (&connection->stream, true);
   }
   if (connection->handler != NULL

@@ -76,7 +76,8 @@ struct real_stream {
   ** accepted none of our data for 5 s. If set, it is up to the owner to close a
   ** connection whose peer does not read. */
   bool may_stop_reading;
-  /* For real_stream_unread, which detects a peer that has stopped reading.
+  bool is_lent; /* other code writes to the socket, so 'accepted' is too low */
+  /* For real_stream_is_stuck, which detects a peer that has stopped reading.
   ** 'taken_at' is when the peer was last seen to make progress or to have
   ** nothing waiting. 'taken' is how many bytes its host had acknowledged by
   ** then. */
@@ -184,11 +185,11 @@ size_t real_stream_unsent (const struct real_stream *stream);
 uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting);
 
-/* Returns how long outgoing data has been waiting without the peer accepting
-** any of it. Only this function checks for progress. After it has seen some,
-** it returns 0 for ten seconds without checking, so the result may be too
-** short. */
-raft_time real_stream_unread (struct real_stream *stream, raft_time now);
+/* Returns whether outgoing data has been waiting for 'limit_us' without the
+** peer accepting any of it. Only this function checks for progress, so call it
+** regularly. It may notice a stuck peer a third of the limit late. */
+bool real_stream_is_stuck (struct real_stream *stream, raft_time now,
+                           raft_time limit_us);
 
 /* Calls 'on_end', unless the stream is being closed. */
 void real_stream_end (struct real_stream *stream, int status);
