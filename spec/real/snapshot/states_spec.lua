@@ -114,7 +114,8 @@ describe("real: states of members", function()
     end)
     assert.equal(1, cluster:exit_code(wrong))
     local first, last = cluster:log_of(wrong):match("the state differs from"
-      .. " that of a majority, since one of the entries (%d+) to (%d+): start"
+      .. " that of a majority, since one of the entries (%d+) to (%d+): if"
+      .. " luaraft lint finds a fault, upgrade first; then start"
       .. " this member once with luaraft serve %-%-replace%-state")
     assert.is_true(tonumber(first) > status.state_compared_index)
     assert.is_true(tonumber(last) >= status.last)

@@ -84,7 +84,8 @@ function diverged.hint(given, words)
   for _, word in ipairs(words) do
     typed[#typed + 1] = word ~= "--replace-state" and shell.typed(word) or nil
   end
-  return ("If the machine takes snapshots, this gets the leader's state:\n"
+  return ("If the code is at fault, upgrade first, while this member is down.\n"
+    .. "If the machine takes snapshots, this then gets the leader's state:\n"
     .. "  luaraft %s --replace-state\n"
     .. "Otherwise remove the cause, and allow a replay of the log:\n"
     .. "  rm %s\n"):format(table.concat(typed, " "),
