@@ -63,7 +63,7 @@ void replica_admin_read_log (struct replica *replica,
   uint64_t first;
   uint32_t count;
   if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 1
-      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &first) != RAFT_OK) {
+      || wire_cursor_whole (&cursor, RAFT_INDEX_MAX, &first) != RAFT_OK) {
     replica_answer_error (replica, caller, RAFT_EMALFORMED,
                           "read_log: expected [index]");
   } else if (export->is_busy

@@ -124,7 +124,7 @@ void replica_admin_open_snapshot (struct replica *replica,
   raft_index highest, index;
   uint32_t count;
   if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 1
-      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &highest) != RAFT_OK) {
+      || wire_cursor_whole (&cursor, RAFT_INDEX_MAX, &highest) != RAFT_OK) {
     replica_answer_error (replica, caller, RAFT_EMALFORMED,
                           "open_snapshot: expected [index]");
     return;
@@ -149,8 +149,8 @@ void replica_backup_read (struct replica *replica,
   uint64_t index, offset;
   uint32_t count;
   if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 2
-      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &index) != RAFT_OK
-      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &offset) != RAFT_OK
+      || wire_cursor_whole (&cursor, RAFT_INDEX_MAX, &index) != RAFT_OK
+      || wire_cursor_whole (&cursor, RAFT_INDEX_MAX, &offset) != RAFT_OK
       || index == 0) {
     replica_answer_error (replica, caller, RAFT_EMALFORMED,
                           "backup_read: expected [index, offset]");

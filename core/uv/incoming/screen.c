@@ -21,10 +21,10 @@ static struct head head_of (const uint8_t *data, size_t size) {
   struct head head = { .type = WIRE_REQUEST };
   uint32_t count;
   if (wire_cursor_array (&cursor, &count) == RAFT_OK
-      && wire_cursor_unsigned (&cursor, WIRE_NOTIFICATION, &head.type)
+      && wire_cursor_whole (&cursor, WIRE_NOTIFICATION, &head.type)
            == RAFT_OK
       && head.type == WIRE_REQUEST
-      && wire_cursor_unsigned (&cursor, UINT32_MAX, &head.id) == RAFT_OK
+      && wire_cursor_whole (&cursor, UINT32_MAX, &head.id) == RAFT_OK
       && wire_cursor_string (&cursor, &head.method) == RAFT_OK) {
     head.rest = (struct wire_view){ data + cursor.at, size - cursor.at };
   }

@@ -176,7 +176,7 @@ describe("wire_propose", function ()
     assert.matches("got first 0, sequence 1", message_of(1, 1, 0))
     assert.matches("got first 0, sequence 0", message_of(1, 0, 0))
     assert.matches("got first 3, sequence 2", message_of(1, 2, 3))
-    assert.matches("session must be a number from 0, below 2^53",
+    assert.matches("session must be an integer from 0, below 2^53",
       message_of("0020000000000000", 1, 1), 1, true)
     assert.matches("sequence must be", message_of(1, "0020000000000000", 1))
     assert.matches("first must be", message_of(1, 1, "ffffffffffffffff"))
