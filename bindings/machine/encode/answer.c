@@ -5,6 +5,7 @@
 #include "bindings/machine/encode/answer.h"
 
 #include "bindings/machine/common/halt.h"
+#include "bindings/machine/common/since.h"
 #include "bindings/machine/common/slots.h"
 #include "bindings/machine/encode/measure.h"
 
@@ -41,8 +42,11 @@ void machine_encode_answer (lua_State *L, struct machine_job *job) {
   check_encoded (L, job, machine_encode_small (L, -1, bytes, &size, &detail),
                  &detail);
   if (size > MACHINE_RESULT_MAX) {
-    (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
-                      (int)size, (int)MACHINE_RESULT_MAX);
+    bool wraps = job->self->semantics < SINCE_LONG_ANSWER_SIZE;
+    (void)raft_fail (&detail, 0, "the answer has %lld bytes, the limit is %zu",
+                     wraps ? (int32_t)size : (long long)size,
+                     MACHINE_RESULT_MAX);
+    (void)luaL_error (L, "%s", detail.text);
   }
 }
 
