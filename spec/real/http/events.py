@@ -85,6 +85,28 @@ def slow():
             last["data"]["message"].split(":")[0], block(response) == {}]
 
 
+def stalled():
+    """Both have more data than they accept, but less than the member's socket
+    holds. One reads slowly. Returns how many streams remain."""
+    def count():
+        connection = http.client.HTTPConnection(address, timeout=60)
+        connection.request("GET", "/status?timeout=1min")
+        return json.load(connection.getresponse()).get("waiting_reads", 0)
+
+    signal.alarm(60)
+    _silent, reading = stream(buffer=4096), stream(buffer=4096)
+    put("stalled", "x" * 40000)
+    while count() < 2:
+        time.sleep(0.01)
+    left = 40  # reads after the first stream has gone
+    while left > 0:
+        put("stalled", "x" * 2000)
+        reading.read(2000)
+        time.sleep(0.05)
+        left -= left < 40 or max(count() for _ in range(5)) < 2
+    return max(count() for _ in range(5))
+
+
 def stop():
     response = stream()
     block(response)
@@ -124,4 +146,5 @@ def stopping():
 
 
 print(json.dumps({"follow": follow, "crowd": crowd, "slow": slow,
-                  "stop": stop, "stopping": stopping}[case]()))
+                  "stalled": stalled, "stop": stop,
+                  "stopping": stopping}[case]()))

@@ -82,6 +82,36 @@ describe("a backup", function ()
     assert.same({ true, "after" }, { client:query { "get", "x" } })
   end)
 
+  it("becomes a cluster whose members can get the leader's state", function ()
+    local new = Cluster.new { steady = true }
+    finally(function () new:close() end)
+    for id = 1, 3 do
+      Cluster.sh("rm -r " .. new:dir_of(id))
+      assert(backup.restore { file = file, dir = new:dir_of(id), id = id,
+        members = new.addresses })
+    end
+    new:start_all()
+    new:ready()
+    assert(new:client {}:propose { "set", "x", "restored" })
+    new:ready()
+    for id = 2, 3 do
+      new:kill(id)
+      new:wait_end(id)
+    end
+    Cluster.sh("rm " .. new:dir_of(2) .. "/snapshot-*")
+    new:start(2)
+    new:start(3, nil, { replace_state = true })
+    for id = 2, 3 do
+      new:wait("a new state", function ()
+        assert(new:is_running(id), new:log_of(id))
+        return (new:status(id) or {}).snapshots_installed == 1
+      end)
+    end
+    local all = new:settle()
+    assert.same({ all[1].state_hash, all[1].state_hash },
+      { all[2].state_hash, all[3].state_hash })
+  end)
+
   it("restores to a different cluster than a later backup does", function ()
     local later, ids = write(old.dir .. "/later", read(file)), {}
     assert(backup.save { file = later, to = old.addresses })

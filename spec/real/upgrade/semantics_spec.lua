@@ -85,6 +85,23 @@ describe("the newest semantics #once", function ()
     assert.not_matches("semantics", status "--long")
   end)
 
+  it("are not taken away by an upgrade without a warning", function ()
+    local cluster = new_cluster { machine = "raft.kv" }
+    cluster:start_all()
+    local newest = semantics_of(cluster)
+    local admin = raft.admin(cluster:dir_of((cluster:ready())))
+    local _, now = assert(request.send(admin, "version", {}, 60e6))
+    local _, code = assert(raft.core.decode(now.code))
+    code.semantics = 5
+    assert(request.send(admin, "upgrade",
+      { { code = select(2, raft.core.encode(code)) } }, 60e6))
+    for id = 1, 3 do
+      cluster:await_log(id, ("version 2 of the machine lowers the semantics"
+        .. " from %d to 5"):format(newest))
+      assert.not_matches("version 1 of the machine lowers", cluster:log_of(id))
+    end
+  end)
+
   it("answer questions until the last member brings them", function ()
     local cluster = new_cluster({}, SERVICE:format "")
     cluster:start(1)

@@ -153,7 +153,8 @@ describe("replica: the standing of a member", function ()
     start(NEVER)
     restart(1, second, third)
     local term = page(leader).term
-    harness.client(made, leader, 2):order("transfer", { second })
+    assert.matches("member " .. second .. " does not lead while its replay",
+      harness.client(made, leader, 2):order("transfer", { second }).message)
     run()
     assert.equal(term, page(leader).term)
     made:kill(leader)
