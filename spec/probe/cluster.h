@@ -89,6 +89,7 @@ struct cluster_member {
   bool is_spoiled;
   bool is_restoring;      /* it has got a part of a snapshot */
   raft_time query_us;     /* how long it reports that a query took */
+  raft_time query_idle_us; /* and how much of that it used no CPU */
   uint64_t image_hash;    /* state hash that snapshots report; 0: none */
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* error code with which commands fail; 0: none */

@@ -128,6 +128,7 @@ static void perform_query (struct cluster_member *member,
   struct wire_value value;
   member->queries++;
   request->took_us = member->query_us;
+  request->idle_us = member->query_idle_us;
   answer_one (member, entry, false, &request->bytes, &request->results[0]);
   if (member->is_restoring) {
     request->results[0].status = RAFT_EAPPLY_FAILED; /* it has half a state */
@@ -505,6 +506,7 @@ static int cluster_l_set_copy_us (lua_State *L) {
 
 static int cluster_l_set_query_us (lua_State *L) {
   cluster_member_at (L, 2)->query_us = (raft_time)luaL_checknumber (L, 3);
+  cluster_member_at (L, 2)->query_idle_us = (raft_time)luaL_optnumber (L, 4, 0);
   return 0;
 }
 

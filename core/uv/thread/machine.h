@@ -14,6 +14,13 @@
 #include "port/machine.h"
 #include "uv/thread/worker.h"
 
+/* How much CPU time a thread had used at some moment. */
+struct real_cpu_sample {
+  pthread_t thread;
+  uint64_t at_ns;
+  uint64_t used_ns;
+};
+
 struct real_apply {
   struct port_machine port; /* must be first */
   struct real_worker worker;
@@ -22,6 +29,7 @@ struct real_apply {
   ** field. */
   struct raft_durations took;
   raft_time batch_us;       /* duration of the current batch */
+  struct real_cpu_sample cpu; /* shortly before the running query */
   /* The job of real_apply_report, and its result. */
   struct machine_request report_job;
   struct machine_report report;

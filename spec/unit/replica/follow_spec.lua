@@ -70,6 +70,24 @@ describe("replica: a followed query", function ()
     assert.equal(1, ended()[1].answer)
   end)
 
+  it("pays for its work, and not for a pause of the process", function ()
+    -- Returns whether a change arrives within 1 s after a rerun of 4 s.
+    local function is_prompt(idle_us)
+      open()
+      send(leader, first_cursor())
+      made:set_query_us(leader, 4 * SECOND, idle_us)
+      propose()
+      made:run(2 * MS)
+      made:set_query_us(leader, 0)
+      send(leader, ended()[1].cursor)
+      propose()
+      made:run(SECOND)
+      return #ended() == 1
+    end
+    assert.is_false(is_prompt(0))
+    assert.is_true(is_prompt(4 * SECOND))
+  end)
+
   it("takes turns in a quarter of the time, if all answers change", function ()
     local cursor, count = first_cursor(), 0
     made:set_query_us(leader, MS)

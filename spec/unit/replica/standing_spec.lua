@@ -153,9 +153,10 @@ describe("replica: the standing of a member", function ()
     start(NEVER)
     restart(1, second, third)
     local term = page(leader).term
-    assert.matches("member " .. second .. " does not lead while its replay",
-      harness.client(made, leader, 2):order("transfer", { second }).message)
+    harness.client(made, leader, 2):order("transfer", { second })
     run()
+    assert.matches("member " .. second .. " does not lead while its replay",
+      harness.answers(made)[1].message)
     assert.equal(term, page(leader).term)
     made:kill(leader)
     run()
