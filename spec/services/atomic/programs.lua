@@ -88,6 +88,7 @@ local FORMS = {
     "...", "( ... )", "say ( )", "say ( $VALUES )", "not $VALUE", "- # list",
     "$VALUE and $VALUE or $VALUE", "$TEXT .. 1 + 2 == $NAME", "map . x",
     "{ x = $VALUE ; [ 'y' ] = $VALUE , $VALUES }", "( 'x' ) : rep ( 2 )",
+    "{ [ $KEY ] = $VALUE }", "say { 1 , [ $KEY ] = $VALUE }",
     "function ( ... ) $BLOCK end" },
 }
 

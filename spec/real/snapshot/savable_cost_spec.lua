@@ -1,0 +1,53 @@
+-- SPDX-License-Identifier: MIT
+--
+-- raft.atomic searches the state for keys that no snapshot can store, but not
+-- for ordinary work. No result shows a search, so this spec compares CPU times.
+
+local Rig = require "spec.services.rig"
+
+local SOURCE = [[
+require "raft.atomic"
+local CACHE, MEMO = {}, {}
+function S:init()
+  self.all, self.list = {}, {}
+  for i = 1, 1e5 do self.list[i] = { i } end
+end
+function S.command:search(x) self.deep = x end
+function S.command:scratch(x)
+  local seen = {}
+  seen[x] = 1
+  self.n = { seen[x] }
+end
+function S.command:made(x) self.n = { ({ [x] = 1 })[x] } end
+function S.command:gone(x) self.all[x] = 1 self.all[x] = nil end
+function S.command:cache(x) CACHE[x] = 1 end
+function S.command:memo(x) MEMO[#MEMO + 1] = { [x] = 1 } end
+function S.command:share() self.n = { self.list } end
+function S.command:shift() table.insert(self.list, #self.list, {}) end
+function S.command:refused(x) self.all[x] = 1 end
+function S.command:ignore() self.n = {} end
+]]
+
+describe("an atomic service with a large state", function()
+  it("is not searched for each command", function()
+    local rig, deep = assert(Rig.new(SOURCE)), {}
+    for _ = 1, 50 do
+      deep = { deep }
+    end
+    local function seconds(count, name, argument)
+      local began = os.clock()
+      for _ = 1, count do
+        local _, message = rig:run(name, argument)
+        assert.equal(name == "refused", message ~= nil, message)
+      end
+      return os.clock() - began
+    end
+    local limit = 5 * seconds(5, "search", deep)
+    for _, name in ipairs { "refused", "gone", "scratch", "made", "cache",
+                            "memo", "share", "shift" } do
+      assert.is_true(seconds(100, name, {}) < limit, name)
+    end
+    assert.is_true(seconds(100, "ignore", deep) < limit)
+    rig.machine:close()
+  end)
+end)
