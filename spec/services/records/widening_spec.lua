@@ -28,21 +28,25 @@ describe("an upgrade", function()
   it("checks no record if the schema only accepts more", function()
     assert.is_false(is_checked(
       [[a = integer { max = 9, examples = { 1 } },
-        b = optional(args.list(args.object { c = args.enum { "{,=}", 2.5 } }))]],
+        b = optional(args.list(args.object { c = args.enum { "{,=", 2.5 } }))]],
       [[a = optional(args.number { min = -0.5 }), d = optional(integer()),
         b = optional(args.any()), e = args.nullable(optional(integer(), 1))]]))
   end)
 
-  it("checks the records for a new default or a lower bound", function()
-    assert.is_true(is_checked("a = integer()", "a = integer { max = 9 }"))
-    assert.is_true(is_checked("a = integer()",
-      "a = integer(), b = optional(integer(), 0)"))
-  end)
-
-  it("checks the records if a signature has rounded a choice", function()
-    assert.is_true(is_checked("a = args.enum { 1, 2 ^ 60 }",
-      "a = args.enum { 1, 2, 2 ^ 60 }"))
-  end)
+  for _, case in ipairs {
+    { "a new default", "optional(integer())", "optional(integer(), 0)" },
+    { "a number that must be whole", "args.number()", "integer()" },
+    { "a default that a client may have cleared",
+      "args.nullable(optional(integer(), 0))", "optional(integer(), 0)" },
+    { "a default that was null",
+      'optional(optional(args.any(), 0), require("raft").null)', "args.any()" },
+    { "a choice that the signature may have rounded",
+      "args.enum { 1, 2 ^ 60 }", "args.enum { 1, 2, 2 ^ 60 }" },
+  } do
+    it("checks the records for " .. case[1], function()
+      assert.is_true(is_checked("a = " .. case[2], "a = " .. case[3]))
+    end)
+  end
 
   it("checks the records of a wider schema if migrate writes", function()
     assert.is_true(is_checked("a = integer()", "a = optional(integer())",
@@ -130,7 +134,9 @@ describe("a schema that is taken for a wider one", function()
     elseif plan.kind == "choice" then
       return random:pick(plan.options)
     elseif plan.kind == "list" then
-      return random:list(0, 3, function() return new_value(random, plan.item) end)
+      return random:list(0, 3, function()
+        return new_value(random, plan.item)
+      end)
     elseif plan.kind == "map" or plan.kind == "object" then
       local value = {}
       for _, name in ipairs(NAMES) do
@@ -187,7 +193,7 @@ describe("a schema that is taken for a wider one", function()
   end
 
   it("accepts each record of the old one as it is #slow", function()
-    local rig, random = assert(Rig.new(SOURCE)), helper.random(1)
+    local rig, random = assert(Rig.new(SOURCE)), helper.random()
     local wider = 0
     for round = 1, helper.full and 40000 or 4000 do
       local old = { kind = "object", fields = { a = new_plan(random, 1) } }
