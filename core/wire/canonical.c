@@ -27,6 +27,7 @@ struct check {
   struct check_level levels[WIRE_VALUE_DEPTH];
   size_t start;           /* offset of the current value */
   const char *rule;       /* the violated rule */
+  bool has_wide_integer;  /* see wire_cursor_canonical */
 };
 
 static int check_fail (struct check *check, const char *rule) {
@@ -91,7 +92,11 @@ static bool container_is_canonical (const struct check *check,
 
 static int check_form (struct check *check, const struct wire_value *value) {
   switch (value->type) {
+    case WIRE_UNSIGNED: /* has only one encoding */
+      check->has_wide_integer = true;
+      return RAFT_OK;
     case WIRE_INTEGER:
+      check->has_wide_integer |= shortest_integer (value->integer) == 9;
       return integer_is_canonical (check, value)
                ? RAFT_OK
                : check_fail (check, "a number is not in its shortest form");
@@ -112,7 +117,7 @@ static int check_form (struct check *check, const struct wire_value *value) {
                : check_fail (check, "a container whose header is not the "
                                     "shortest");
     default:
-      return RAFT_OK; /* nil, boolean and unsigned have one encoding */
+      return RAFT_OK; /* nil and booleans have one encoding */
   }
 }
 
@@ -193,17 +198,30 @@ static int check_step (struct check *check) {
   return status;
 }
 
-static int check_whole (struct check *check) {
+/* Checks the value at the cursor. */
+static int check_value (struct check *check, struct wire_cursor cursor) {
   int status;
+  check->cursor = cursor;
+  check->depth = 0;
+  check->has_wide_integer = false;
   do {
     status = check_step (check);
     while (check->depth > 0 && check->levels[check->depth - 1].missing == 0) {
       check->depth--;
     }
   } while (status == RAFT_OK && check->depth > 0);
-  if (status == RAFT_OK && check->cursor.at != check->cursor.size) {
-    check->start = check->cursor.at;
-    status = check_fail (check, "bytes after the value");
+  return status;
+}
+
+int wire_cursor_canonical (struct wire_cursor *cursor, struct wire_view *value,
+                           bool *has_wide_integer) {
+  struct check check;
+  int status = check_value (&check, *cursor);
+  if (status == RAFT_OK) {
+    *value = (struct wire_view){ cursor->data + cursor->at,
+                                 check.cursor.at - cursor->at };
+    *has_wide_integer = check.has_wide_integer;
+    *cursor = check.cursor;
   }
   return status;
 }
@@ -211,14 +229,11 @@ static int check_whole (struct check *check) {
 int wire_value_check_canonical (const void *data, size_t size,
                                 struct raft_detail *detail) {
   struct check check;
-  int status;
-  check.cursor.data = data;
-  check.cursor.size = size;
-  check.cursor.at = 0;
-  check.depth = 0;
-  check.start = 0;
-  check.rule = "";
-  status = check_whole (&check);
+  int status = check_value (&check, (struct wire_cursor){ data, size, 0 });
+  if (status == RAFT_OK && check.cursor.at != size) {
+    check.start = check.cursor.at;
+    status = check_fail (&check, "bytes after the value");
+  }
   if (status != RAFT_OK) {
     (void)raft_fail (detail, status, "value: at byte %llu: %s",
                      (unsigned long long)check.start, check.rule);
