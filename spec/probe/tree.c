@@ -63,6 +63,29 @@ static int set (lua_State *L) {
   return 2;
 }
 
+/* build (keys, nth) replaces the tree by one of these ascending keys, each with
+** itself as its value. Returns false if the nth allocation has failed. */
+static int build (lua_State *L) {
+  struct run *run = lua_touserdata (L, 1);
+  struct tree_builder builder = { .tree = &run->tree };
+  tree_clear (&run->tree);
+  run->arena.fail_at = run->arena.calls + (uint64_t)luaL_checkinteger (L, 3);
+  run->arena.fail_count = 1;
+  for (int at = 1; at <= (int)lua_rawlen (L, 2); at++) {
+    lua_rawgeti (L, 2, at);
+    if (tree_builder_add (&builder, view_at (L, -1), view_at (L, -1))
+        != RAFT_OK) {
+      tree_clear (&run->tree);
+      lua_pushboolean (L, false);
+      return 1;
+    }
+    lua_pop (L, 1);
+  }
+  tree_builder_finish (&builder);
+  lua_pushboolean (L, true);
+  return 1;
+}
+
 static int find (lua_State *L) {
   struct run *run = lua_touserdata (L, 1);
   return push_record (L, tree_find (&run->tree, view_at (L, 2)));
@@ -127,7 +150,7 @@ static int new_tree (lua_State *L) {
   static const luaL_Reg methods[] = {
     { "set", set }, { "find", find }, { "after", after }, { "freeze", freeze },
     { "read", read_next }, { "status", status }, { "__gc", release },
-    { NULL, NULL }
+    { "build", build }, { NULL, NULL }
   };
   struct run *run = memset (lua_newuserdata (L, sizeof *run), 0, sizeof *run);
   raft_arena_init (&run->arena);

@@ -86,3 +86,36 @@ describe("the tree of a compact map", function()
     end
   end
 end)
+
+describe("a tree that is built from ascending keys", function()
+  local key_of, NEVER = SHAPES[1][2], 1e9
+  local function keys_of(size)
+    local keys, twin = {}, {}
+    for n = 1, size do
+      keys[n], twin[key_of(n)] = key_of(n), key_of(n)
+    end
+    return keys, twin
+  end
+
+  -- A level is added at the 31st, 961st and 29,791st key.
+  it("is balanced, and can be searched and changed", function()
+    for _, size in ipairs { 0, 1, 30, 31, 32, 46, 62, 960, 961, 962, 992, 1500,
+      29791 } do
+      local tree, keys, twin = probe.tree(), keys_of(size)
+      assert.is_true(tree:build(keys, NEVER))
+      assert.equal(size, (tree:status()))
+      round(tree, twin, math.min(size, 100), function(step)
+        return keys[size + 1 - step], nil
+      end)
+    end
+  end)
+
+  it("leaks nothing, whichever allocation fails", function()
+    local tree, keys, nth = probe.tree(), keys_of(962), 1
+    while not tree:build(keys, nth) do
+      assert.same({ 0, 0, 0, 0 }, { tree:status() })
+      nth = nth + 1
+    end
+    assert.is_true(nth > #keys)
+  end)
+end)
