@@ -14,11 +14,12 @@ local first_library = {}
 
 local codes = {} -- by commit
 
-local function read_code(commit)
+--- Returns the decoded code that a data directory of a fixture runs.
+function first_library.read_code(commit, name)
   local dir = os.tmpname()
   shell.run("rm %s && mkdir %s && tar xzmf %s -C %s", dir, dir,
     "spec/fixture/services/" .. commit .. ".tar.gz", dir)
-  local _, directory = assert(inspect.open(dir .. "/services/data"))
+  local _, directory = assert(inspect.open(dir .. "/" .. name .. "/data"))
   local machine = player.new(directory, directory.snapshots[1].index,
     { unversioned = true, sandbox = true, machine = "raft.kv" }).machine
   local bytes = machine:code()
@@ -31,7 +32,7 @@ end
 --- As Rig.new, for a service S whose handlers are in 'source'.
 function first_library.rig(source, options, commit)
   commit = commit or "c24d013f"
-  codes[commit] = codes[commit] or read_code(commit)
+  codes[commit] = codes[commit] or first_library.read_code(commit, "services")
   local code = codes[commit]
   code.sources["raft.services"] = code.sources["raft.services"]
     or code.sources[""]
