@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- upgrade.lua [KEYS] - compares an upgrade's real and predicted pause.
+-- prediction.lua [KEYS] - compares an upgrade's real and predicted pause.
 --
 -- Commands wait while an upgrade converts the state, and a dry run of the
 -- upgrade predicts this pause. The machine keeps its keys in a plain table, and

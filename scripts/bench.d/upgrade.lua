@@ -1,0 +1,124 @@
+-- SPDX-License-Identifier: MIT
+--
+-- upgrade.lua [RECORDS...] - the longest wait of a client during an upgrade.
+--
+-- Three members hold a collection with a schema and three indexes. One command
+-- and one query are always in flight while luaraft upgrade runs, with its
+-- default backup. The members share this computer's processors.
+
+local Cluster = require("cluster")
+local arguments = require("lib.arguments")
+local input = require("raft.support.input")
+local load = require("lib.load")
+local shell = require("raft.support.shell")
+
+local SIZES = {}
+for at = 2, #arg do
+  SIZES[at - 1] = arguments.count(arg[at], "records")
+end
+if #SIZES == 0 then
+  SIZES = { 100000, 1000000 }
+end
+
+local BATCH = 500 -- records of one command
+local PATH = arg[1] .. "/shop.lua"
+local SOURCE = [[
+require "raft.atomic"
+local args = require "raft.arguments"
+local S = require("raft.service").new()
+require("raft.records").define(S, "orders", {
+  schema = { account = args.string(), item = args.string(),
+    price = args.integer(), quantity = args.integer { min = 1, max = 1000 },
+    state = args.enum { "open", "sold" }, code = args.string(),
+    %s
+  },
+  indexes = { account = { "account", "-id" }, price = { "item", "price" },
+    code = { "code", unique = true } } })
+function S.command:fill(first, last)
+  for id = first, last do
+    self.orders:put { account = "user" .. id * 7919 %% 1000,
+      item = "item" .. id * 31 %% 5003, price = id * 48271 %% 100003,
+      quantity = 1, state = "open", code = "c" .. id * 48271 %% 2147483647 }
+  end
+end
+function S.command:sell(id) self.orders:update(id, { state = "sold" }) end
+function S.question:get(id) return self.orders:get(id) end
+return S]]
+local UPGRADES = {
+  { "only code", "-- a comment" },
+  { "a new optional field", "note = args.optional(args.string())" },
+}
+
+local function write_version(line)
+  local file = assert(io.open(PATH, "w"))
+  assert(file:write(SOURCE:format(line)))
+  assert(file:close())
+end
+
+-- Returns the longest wait of a command, and that of a query, in seconds.
+local function longest_waits(client, size, is_done)
+  local longest = { propose = 0, query = 0 }
+  local function send(method, name)
+    local sent_at = Cluster.now()
+    client[method](client, { name, math.random(size) }, function(ok, message)
+      assert(ok, message)
+      longest[method] = math.max(longest[method], Cluster.now() - sent_at)
+      if not is_done() then
+        send(method, name)
+      end
+    end)
+  end
+  send("propose", "sell")
+  send("query", "get")
+  client:run()
+  return longest.propose, longest.query
+end
+
+-- Starts an upgrade, and returns a function that tells whether it has ended.
+local function start_upgrade(cluster)
+  local ended = cluster.dir .. "/ended"
+  os.remove(ended)
+  assert(shell.run("(%s upgrade %s --dir %s/%d --timeout 10min > %s.log 2>&1;"
+    .. " echo $? > %s) &", cluster.command, PATH, cluster.dir,
+    cluster:wait_leader(), ended, ended))
+  return function()
+    local code = tonumber(input.read(ended) or "")
+    if code and code ~= 0 then
+      error(input.read(ended .. ".log"))
+    end
+    return code == 0
+  end
+end
+
+local function measure(size)
+  write_version("")
+  local cluster = load.cluster { dir = arg[1] .. "/" .. size, machine = PATH,
+    flags = { "--memory", "4GiB", "--machine-options",
+      '{"service.bytes":"2GiB"}' } }
+  local client, fills = cluster:client("10min"), {}
+  for first = 1, size, BATCH do
+    fills[#fills + 1] = { "fill", first, math.min(first + BATCH - 1, size) }
+  end
+  load.send(client, fills, 1)
+  cluster:settle()
+  local function row(title, is_done)
+    local began = Cluster.now()
+    local command, query = longest_waits(client, size, is_done)
+    print(("  %8d  %-20s %10.0f %8.0f %7.1f"):format(size, title,
+      command * 1000, query * 1000, Cluster.now() - began))
+  end
+  local ends = Cluster.now() + 3
+  row("none", function() return Cluster.now() > ends end)
+  for _, upgrade in ipairs(UPGRADES) do
+    write_version(upgrade[2])
+    row(upgrade[1], start_upgrade(cluster))
+  end
+  client:close()
+  cluster:stop()
+end
+
+print("the longest wait during an upgrade, 3 members")
+print("   records  upgrade              command ms query ms takes s")
+for _, size in ipairs(SIZES) do
+  measure(size)
+end
