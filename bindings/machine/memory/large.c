@@ -63,6 +63,10 @@ static void add_block (struct large_blocks *blocks, struct large_head *head) {
   }
   list->first = head;
   blocks->pages += pages_of (head);
+  blocks->bytes += head->size;
+  if (blocks->bytes > blocks->peak_bytes) {
+    blocks->peak_bytes = blocks->bytes;
+  }
 }
 
 static struct large_head *remove_block (struct large_blocks *blocks,
@@ -77,6 +81,7 @@ static struct large_head *remove_block (struct large_blocks *blocks,
     head->next->previous = head->previous;
   }
   blocks->pages -= pages_of (head);
+  blocks->bytes -= head->size;
   return head;
 }
 

@@ -30,6 +30,7 @@ struct large_blocks {
   struct large_list giant; /* kept apart so that searching them is fast */
   struct large_head *kept; /* see machine_large_keep */
   size_t pages; /* pages that machine_large_unshare writes to after a fork */
+  size_t bytes, peak_bytes; /* total size of the blocks: now, and at most */
 };
 
 RAFT_HIDDEN_BEGIN
