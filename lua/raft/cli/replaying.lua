@@ -2,12 +2,9 @@
 --
 -- replaying.lua - shows on stderr how far a command has replayed a log.
 
-local core = require "raft.core"
+local progress = require "raft.support.progress"
 
 local replaying = {}
-
-local TERMINAL_US = 500 * 1000
-local LINE_US = 10 * 1000 * 1000 -- between lines, which a file gets too
 
 --- Makes the function for the option on_progress.
 ---@param console raft.cli.Console
@@ -15,22 +12,13 @@ local LINE_US = 10 * 1000 * 1000 -- between lines, which a file gets too
 ---@param advice string? ends the first line
 ---@return fun(index: integer, last: integer) on_progress
 ---@return fun() clear must be called before anything else is printed
+---@return fun(format: string, ...: any) report for steps other than the replay
 function replaying.new(console, command, advice)
-  local show = console.progress or function(_) end
-  local line_at, next_at = core.now() + LINE_US, core.now() + TERMINAL_US
+  local report, clear = progress.new(console, command, advice)
   local function on_progress(index, last)
-    local now = core.now()
-    if now >= line_at then
-      show(nil)
-      console.err(("luaraft %s: at entry %.0f of %.0f%s\n"):format(command,
-        index, last, advice or ""))
-      line_at, advice = now + LINE_US, nil
-    elseif now >= next_at then
-      next_at = now + TERMINAL_US
-      show(("entry %.0f of %.0f"):format(index, last))
-    end
+    report("at entry %.0f of %.0f", index, last)
   end
-  return on_progress, show
+  return on_progress, clear, report
 end
 
 return replaying
