@@ -124,6 +124,36 @@ describe("a timer of the new init", function()
   end)
 end)
 
+describe("a collection that the new version changes", function()
+  local function defined(definition, init)
+    return ([[require("raft.records").define(S, "issues", { %s })
+      function S:init() self.issues:put { mail = "a" } %s end]])
+      :format(definition, init or "")
+  end
+  local INDEX = 'indexes = { mail = { "mail" } }'
+  local PUT = 'self.issues:put { mail = "b" }'
+
+  it("gets no warning for its definition", function()
+    for _, pair in ipairs { { "", INDEX }, { INDEX, "" },
+      { INDEX, 'indexes = { mail = { "-mail", unique = true } }' },
+      { "", [[schema = { mail = require("raft.arguments").string(),
+        n = require("raft.arguments").optional(
+          require("raft.arguments").integer(), 1) }]] } } do
+      local with, without = upgrade(Rig.new(defined(pair[1])), defined(pair[2]))
+      assert.same({ {}, {} }, { with, without })
+    end
+  end)
+
+  it("is named if only the new init puts a record", function()
+    local with, without = upgrade(Rig.new(defined ""), defined(INDEX, PUT))
+    assert.same({ kept_fields = { "issues" } }, with)
+    assert.same(with, without)
+    with, without = upgrade(Rig.new(defined ""),
+      defined(INDEX, PUT) .. migrate(PUT))
+    assert.same({ {}, {} }, { with, without })
+  end)
+end)
+
 describe("migrate", function()
   it("has the time of the upgrade", function()
     local rig = Rig.new(BASE)

@@ -95,6 +95,38 @@ local function inside(value, key)
   end
 end
 
+-- Converts a new instance of the old code, to see what the upgrade adds to it.
+---@param codes { old: string, new: string }
+---@return table<string, string>? fields
+local function convert_first(codes)
+  return (bare.read({}, { code = codes.old }, function(machine)
+    return machine:prepare { code = codes.new, number = 2, index = 1,
+      time = core.wall() } and machine:switch() and emptied.fields(machine)
+  end))
+end
+
+-- Returns the records of a field in order, encoded, if it is a collection.
+---@param bytes string?
+---@return string?
+local function records_of(bytes)
+  local value, list = version.decode(bytes), {}
+  if not value.last_tag or not is_record(value.rows) then
+    return nil
+  end
+  for i, row in ipairs(sorted_keys(value.rows, {})) do
+    list[i] = value.rows[row]
+  end
+  return version.encode(list)
+end
+
+-- Returns whether the two inits put different records into a collection, and a
+-- conversion leaves those of the old one.
+local function keeps_records(name, first, codes)
+  local old = records_of(first.old[name])
+  return old ~= records_of(first.new[name])
+    and old == records_of(inside(convert_first(codes), name))
+end
+
 -- Adds the paths at which the two inits differ, and the state ignores that.
 ---@param paths string[]
 ---@param path string
@@ -117,10 +149,15 @@ end
 
 ---@param name string
 ---@param first { old: table, new: table } the fields that the two inits make
+---@param codes { old: string, new: string }
 ---@param state raft.upgrade.Fields?
 ---@return string[] paths
-local function paths_of(name, first, state)
-  local paths = {}
+local function paths_of(name, first, codes, state)
+  local paths, records = {}, records_of(first.new[name])
+  -- An upgrade applies the definition of a collection, but adds no records.
+  if records and not keeps_records(name, first, codes) then
+    return paths
+  end
   local at = { old = decode(first.old[name]), new = decode(first.new[name]) }
   if state and state.old and state.new then
     at.has_state = true
@@ -128,21 +165,30 @@ local function paths_of(name, first, state)
   elseif at.old == nil then
     return paths -- the upgrade adds this field
   end
+  if records then
+    for _, which in ipairs { "old", "new", "before", "after" } do
+      at[which] = inside(at[which], "rows")
+    end
+  end
   add_paths(paths, name, at)
-  return #paths > PATHS_MAX and { name } or paths
+  if #paths > PATHS_MAX or records and paths[1] then
+    return { name }
+  end
+  return paths
 end
 
 ---@param first { old: table, new: table }
+---@param codes { old: string, new: string }
 ---@param has_new_options boolean
 ---@param state raft.upgrade.Fields?
 ---@return string[] paths
-local function kept_fields(first, has_new_options, state)
+local function kept_fields(first, codes, has_new_options, state)
   local kept = {}
   for _, name in ipairs(sorted_keys(first.old, first.new)) do
     -- With the same options, a field that init omits is one that nobody reads.
     if name ~= private.FIELD and first.old[name] ~= first.new[name]
        and (first.new[name] or has_new_options) then
-      for _, path in ipairs(paths_of(name, first, state)) do
+      for _, path in ipairs(paths_of(name, first, codes, state)) do
         kept[#kept + 1] = path
       end
     end
@@ -171,16 +217,6 @@ local function left_fields(first, state)
 end
 
 -- ---- timers -----------------------------------------------------------------
-
--- Converts a new instance of the old code, to see which timers migrate sets.
----@param codes { old: string, new: string }
----@return table<string, string>? fields
-local function convert_first(codes)
-  return (bare.read({}, { code = codes.old }, function(machine)
-    return machine:prepare { code = codes.new, number = 2, index = 1,
-      time = core.wall() } and machine:switch() and emptied.fields(machine)
-  end))
-end
 
 -- Lists the kinds of the timers that the new init sets, and that the converted
 -- state lacks. A timer of both inits may simply have run.
@@ -226,7 +262,8 @@ function settings.note(result, given, codes, state)
     return
   end
   result.dropped_timers = dropped_timers(first, codes, state and state.new)
-  local kept = kept_fields(first, not is_same(old.options, new.options), state)
+  local kept = kept_fields(first, codes, not is_same(old.options, new.options),
+    state)
   if kept[1] then
     result.kept_fields = kept
   end
