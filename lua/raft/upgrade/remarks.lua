@@ -6,21 +6,29 @@
 
 local emptied = require "raft.upgrade.emptied"
 local keep = require "raft.upgrade.keep"
+local settings = require "raft.upgrade.settings"
 local version = require "raft.upgrade.version"
 
 local remarks = {}
 
 --- Reads a state that is about to be converted.
 ---@param machine raft.core.Machine
+---@param old_code string? what the machine runs now
 ---@return fun(code: string): table[] compare returns notes as a watcher takes
 --- them, once the machine runs 'code'
-function remarks.before(machine)
+function remarks.before(machine, old_code)
   local old, shape = emptied.fields(machine), machine:shape()
   return function(code)
     local losses = shape and machine:shape(shape)
     local texts = keep.loss_texts { losses = losses and version.decode(losses) }
-    local names = emptied.between(old, emptied.fields(machine))
-    for _, name in ipairs(names or {}) do
+    local fields, found = { old = old, new = emptied.fields(machine) }, {}
+    if old_code then
+      settings.note(found, {}, { old = old_code, new = code }, fields)
+    end
+    for _, text in ipairs(settings.warnings(found)) do
+      texts[#texts + 1] = text
+    end
+    for _, name in ipairs(emptied.between(old, fields.new) or {}) do
       texts[#texts + 1] = ("the upgrade empties or removes the field %s")
         :format(name)
     end

@@ -84,7 +84,7 @@ local function apply(self, entry)
   playing.machine:watch() -- the player may have opened another one
   self.questions:ask(playing, entry.time)
   local compare = playing.proposed and player.is_switch(entry)
-    and remarks.before(playing.machine)
+    and remarks.before(playing.machine, playing.stored and playing.stored.code)
   report.time = entry.time
   local result = playing:apply(entry)
   if compare then

@@ -33,9 +33,12 @@ local function is_active(cluster, hash)
   return false
 end
 
--- Converts a copy of the state, which no command changes meanwhile. The copy
--- has the values of the state, but not its shared tables and metatables.
-local function dry_run(versions, record)
+--- Converts a copy of the state, which no command changes meanwhile. The copy
+--- has the values of the state, but not its shared tables and metatables.
+---@param versions ScenarioVersions
+---@param record UpgradeRecord with 'before'
+---@return table[]? remarks
+function upgrades.dry_run(versions, record)
   local before, code = record.before, versions.codes[record.hash]
   local status, first = before.status, assert(versions.machine)
   local old = { number = math.max(status.machine_version or 1, 1),
@@ -45,7 +48,7 @@ local function dry_run(versions, record)
     if not machine:restore { IMAGE_VALUE, before.state } then
       return nil
     end
-    local compare = require("raft.upgrade.remarks").before(machine)
+    local compare = require("raft.upgrade.remarks").before(machine, old.code)
     if machine:prepare { code = code, index = status.last + 1,
       number = old.number + 1, time = before.time } and machine:switch() then
       return compare(code)
@@ -77,7 +80,7 @@ function upgrades.conclude(result, cluster)
       record.succeeded = 1 -- only the answer was lost
     end
     if record.succeeded > 0 and record.before and result.watched then
-      warnings.merge(result.watched, dry_run(versions, record))
+      warnings.merge(result.watched, upgrades.dry_run(versions, record))
     end
     -- A check may have ended the run in the very upgrade.
     if record.succeeded > 0 or not result.violation then
