@@ -16,6 +16,7 @@ local keys = require "raft.client.keys"
 local member = require "raft.unit.member"
 local quantity = require "raft.support.quantity"
 local scenario_machine = require "raft.scenario.machine"
+local upgrades = require "raft.scenario.result.upgrades"
 local user_line = require "raft.support.user_line"
 
 ---@class raft.Unit
@@ -280,7 +281,8 @@ end
 local UPGRADE = { machine_options = { "any" } }
 
 --- Changes the machine's code, as admin:upgrade does. If that fails, it raises
---- an error, and the old code goes on.
+--- an error, and the old code goes on. It prints the warnings of a real upgrade
+--- as remarks. `allow = { "migrate" }` hides them.
 ---@param machine string a Lua file or a module
 ---@param given raft.unit.UpgradeOptions?
 function Unit:upgrade(machine, given)
@@ -288,6 +290,8 @@ function Unit:upgrade(machine, given)
   local path = arguments.machine(where, machine, self.folder)
   local o = arguments.options(where, given, UPGRADE)
   arguments.value(where .. ": option machine_options", o.machine_options)
+  local versions = member_of(self, where).cluster.versions
+  versions.records[path] = nil -- only a first upgrade would keep the old state
   local ok, message = run(self, where, function(own)
     local is_done, why = own.cluster:upgrade(path, o)
     if is_done then
@@ -298,6 +302,8 @@ function Unit:upgrade(machine, given)
   end)
   if not ok then
     user_line.raise(where .. ": " .. message)
+  elseif versions.records[path].before then
+    self.findings:remark(upgrades.dry_run(versions, versions.records[path]))
   end
 end
 

@@ -53,6 +53,16 @@ local function describe(warning, is_known)
     :format(with_traceback(text, warning.traceback), warning.kind)
 end
 
+--- Writes the remarks among some notes to stderr.
+---@param notes table[]?
+function Findings:remark(notes)
+  for _, note in ipairs(notes or {}) do
+    if note.is_guess and not self.is_allowed[note.kind] then
+      warnings.write_remarks { note }
+    end
+  end
+end
+
 --- Describes the mistakes that the machine has made since the last call.
 ---@param failure string? what has ended the run, if anything
 ---@return string? text
@@ -72,11 +82,7 @@ function Findings:mistakes(failure)
     end
     self.counts[warning.key] = warning.count
   end
-  for _, note in ipairs(notes) do
-    if note.is_guess and not self.is_allowed[note.kind] then
-      warnings.write_remarks { note }
-    end
-  end
+  self:remark(notes)
   if texts[1] then
     return table.concat(texts, "\n")
   end

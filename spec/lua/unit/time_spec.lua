@@ -168,7 +168,7 @@ end)
 
 describe("unit:upgrade", function()
   it("runs migrate with new options, and keeps the timers", function()
-    local clock = clock_with { "after", "10s" }
+    local clock = clock_with({ "after", "10s" }, { allow = { "migrate" } })
     assert(clock:query({ "events", "none", "0-0" }, { wait = "6s" }))
     clock:upgrade(files.service(CLOCK .. [[
       function S:init(options) self.factor = options.factor end
@@ -180,6 +180,24 @@ describe("unit:upgrade", function()
     assert.same({ rung = 41, factor = 10 }, clock:state())
     clock:restart()
     assert.same({ rung = 41, factor = 10 }, clock:state())
+  end)
+
+  it("remarks on what a real upgrade warns of, and passes", function()
+    local stderr = require "raft.support.warnings"
+    local once, written = stderr.once, {}
+    finally(function() stderr.once = once end)
+    function stderr.once(text) written[#written + 1] = text end
+    local old = files.service(CLOCK)
+    local new = files.service(CLOCK .. [[
+      function S:init() self.rung = 0 self:after("1h", "ring") end]])
+    raft.unit(old, { allow = { "migrate" } }):upgrade(new)
+    local clock = raft.unit(new, { strict = true })
+    clock:advance "1h"
+    clock:upgrade(old)
+    assert.same({}, written)
+    clock:upgrade(new)
+    assert.equal(1, #written)
+    assert.matches("only the new init sets these timers.*: ring%.", written[1])
   end)
 
   it("raises an error if migrate fails, and the old code goes on", function()
