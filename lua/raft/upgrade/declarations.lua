@@ -1,0 +1,207 @@
+-- SPDX-License-Identifier: MIT
+--
+-- declarations.lua - compares the handlers of two versions of a service, and
+-- finds what may break a client that was written for the old version.
+--
+-- Calls give their arguments by position, so a renamed parameter breaks none.
+-- A new field in an answer breaks no client either.
+
+local bare = require "raft.machine.bare"
+local printable = require "raft.support.printable"
+local version = require "raft.upgrade.version"
+local widening = require "raft.records.widening"
+
+local declarations = {}
+
+local NOUNS = { command = "command", question = "query" }
+
+---@class raft.upgrade.Incompatible
+---@field kind "removed"|"reordered"|"required"|"narrower"|"answer" the kind of
+--- change
+---@field noun "command"|"query" what the handler serves
+---@field handler string the handler's name
+---@field text string what has changed
+
+---@alias raft.upgrade.AddFinding fun(kind: string, format: string, ...: any)
+
+-- ---- types ------------------------------------------------------------------
+
+-- Returns a type without what compare_types checks itself.
+local function outline(wanted)
+  return { kind = wanted.kind, expected = wanted.expected, min = wanted.min,
+    max = wanted.max, pattern = wanted.pattern, choices = wanted.choices,
+    item = wanted.item and { kind = "any" }, fields = {}, names = {} }
+end
+
+-- Of the types that hold microseconds, only a duration accepts "30s".
+local function accepts(receiver, sender)
+  if sender.kind == "duration" and receiver.kind == "number" then
+    return false
+  end
+  return widening.keeps_records({ outline(sender) }, { outline(receiver) })
+end
+
+---@class raft.upgrade.Comparison
+---@field add raft.upgrade.AddFinding
+---@field is_answer boolean? the new code sends the value, and a client gets it
+
+local compare_types
+
+-- Compares a parameter, a field or an answer. Either type may be missing.
+---@param how raft.upgrade.Comparison
+---@param path string
+---@param old raft.arguments.Type?
+---@param new raft.arguments.Type?
+local function compare_slots(how, path, old, new)
+  local was_required = old and not old.is_optional
+  local is_required = new and not new.is_optional
+  if old and not new then
+    how.add(how.is_answer and "answer" or "removed", "%s is removed", path)
+  elseif how.is_answer and was_required and not is_required then
+    how.add("answer", "%s may now be missing", path)
+  elseif not how.is_answer and is_required and not was_required then
+    how.add("required", "%s is %s required", path, old and "now" or "new and")
+  end
+  if old and new then
+    compare_types(how, path, old, new)
+  end
+end
+
+function compare_types(how, path, old, new)
+  local sender, receiver = old, new
+  if how.is_answer then
+    sender, receiver = new, old
+  end
+  if not accepts(receiver, sender)
+     or sender.is_nullable and not receiver.is_nullable then
+    how.add(how.is_answer and "answer" or "narrower",
+      "%s was %s, and is now %s", path, old.expected, new.expected)
+  end
+  if old.kind ~= new.kind then
+    return
+  elseif old.key then
+    compare_types(how, "a key of " .. path, old.key, new.key)
+  end
+  if old.item then
+    compare_types(how, path .. "[]", old.item, new.item)
+  end
+  for _, name in ipairs(old.names or {}) do
+    compare_slots(how, path .. "." .. name, old.fields[name], new.fields[name])
+  end
+  for _, name in ipairs(new.names or {}) do
+    if not old.fields[name] then
+      compare_slots(how, path .. "." .. name, nil, new.fields[name])
+    end
+  end
+end
+
+-- ---- handlers ---------------------------------------------------------------
+
+-- Adds a finding if a name has another position, and returns whether so.
+local function compare_order(add, old, new)
+  for i, name in ipairs(old) do
+    for j, other in ipairs(new) do
+      if name == other and name ~= "_" and new[i] ~= name and old[j] ~= name
+      then
+        add("reordered", "the parameters (%s) become (%s)",
+          table.concat(old, ", "), table.concat(new, ", "))
+        return true
+      end
+    end
+  end
+  return false
+end
+
+---@param add raft.upgrade.AddFinding
+---@param old raft.machine.Handler
+---@param new raft.machine.Handler
+local function compare_handlers(add, old, new)
+  local are_declared = old.types and new.types
+  local is_reordered = are_declared
+    and compare_order(add, old.parameters, new.parameters)
+    or compare_order(add, old.written or old.parameters,
+      new.written or new.parameters)
+  if are_declared and not is_reordered then
+    for i = 1, math.max(#old.types, #new.types) do
+      compare_slots({ add = add }, new.parameters[i] or old.parameters[i],
+        old.types[i], new.types[i])
+    end
+  elseif new.types and not old.types then
+    add("narrower", "it took any arguments, and now has a declaration")
+  end
+  if old.answer and new.answer then
+    compare_slots({ add = add, is_answer = true }, "answer", old.answer,
+      new.answer)
+  elseif old.answer then
+    add("answer", "its answer is no longer declared")
+  end
+end
+
+-- Without the sandbox, the log lacks the code.
+---@param code string
+---@return raft.machine.Description?
+local function describe(code)
+  local decoded = version.decode(code)
+  if not decoded.sandbox or not decoded.sources["raft.service"] then
+    return nil
+  end
+  return (bare.read({ commands = true }, { code = code }, bare.describe))
+end
+
+--- Lists the changes that may break a client of the old version.
+---@param codes { old: string, new: string }
+---@return raft.upgrade.Incompatible[]? findings nil: one of the versions is not
+--- a service in the sandbox
+function declarations.compare(codes)
+  local old, new, findings = describe(codes.old), describe(codes.new), {}
+  if not old or not new then
+    return nil
+  end
+  for _, noun in ipairs { "command", "question" } do
+    local by_name = {}
+    for _, handler in ipairs(new[noun]) do
+      by_name[handler.name] = handler
+    end
+    for _, handler in ipairs(old[noun]) do
+      local name = handler.name
+      local function add(kind, format, ...)
+        findings[#findings + 1] = { kind = kind, noun = NOUNS[noun],
+          handler = name, text = format:format(...) }
+      end
+      if by_name[name] then
+        compare_handlers(add, handler, by_name[name])
+      elseif new.closed and new.closed[name] == noun then
+        add("removed", "callers.allow lets nobody call it")
+      else
+        add("removed", "it is removed")
+      end
+    end
+  end
+  return findings
+end
+
+--- Returns the lines of a dry run.
+---@param findings raft.upgrade.Incompatible[]?
+---@return string
+function declarations.text(findings)
+  local lines = {}
+  for i, one in ipairs(findings or {}) do
+    lines[i] = printable.line(("incompatible: %s %s: %s"):format(one.noun,
+      one.handler, one.text)) .. "\n"
+  end
+  return table.concat(lines)
+end
+
+--- Returns why the flag --compatible fails a dry run, if it does.
+---@param findings raft.upgrade.Incompatible[]?
+---@return string? reason
+function declarations.failure(findings)
+  if not findings then
+    return "--compatible needs two versions that are services in the sandbox"
+  elseif findings[1] then
+    return ("incompatible changes: %d"):format(#findings)
+  end
+  return nil
+end
+
+return declarations
