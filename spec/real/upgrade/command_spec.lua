@@ -244,6 +244,28 @@ describe("a real member #long", function ()
       (select(2, dry_run ""))) -- no command is to blame
   end)
 
+  it("fails for swapped parameters only with --compatible #once", function ()
+    local source = [[local S = require("raft.service").new()
+      function S.command:transfer(from, to) end
+      return S]]
+    local path = workshop.write(source, cluster.dir .. "/bank.lua")
+    local function dry_run(words)
+      return cluster:luaraft("upgrade %s --dir %s --dry-run %s", path, dir,
+        words)
+    end
+    start { machine = path }
+    propose { "transfer" }
+    assert.equal(0, (dry_run "--compatible"))
+    workshop.write(source:gsub("from, to", "to, from"), path)
+    local code, out = dry_run "--strict"
+    assert.equal(0, code)
+    assert.matches("^incompatible: command transfer: the parameters", out)
+    code, out = dry_run "--compatible --json"
+    assert.equal(1, code)
+    assert.matches('"incompatible":%[{"handler":"transfer","kind":"reordered"',
+      out)
+  end)
+
   it("says what differs, and which settings an upgrade loses", function ()
     local path = workshop.write([[local S = require("raft.service").new()
       function S:init(options) self.ttl = options.ttl end
