@@ -29,6 +29,7 @@ local PAST_THE_END = math.floor(2 ^ 50)
 ---@field tls string?
 ---@field parts { first: integer, last: integer, path: string }[] files with
 --- entries, in the order of the log
+---@field on_copy fun(piece: string)? gets each piece of a snapshot
 local Log = {}
 Log.__index = Log
 
@@ -82,6 +83,9 @@ local function copy_snapshot(self, highest)
   write(("%s/snapshot-%016.0f"):format(self.dir, opened.index), function()
     local part = still_there(ask(self, "backup_read", { opened.index, offset }))
     offset = offset + #part
+    if self.on_copy then
+      self.on_copy(part)
+    end
     return part ~= "" and part or nil
   end)
   table.insert(self.snapshots, 1, opened)
