@@ -57,6 +57,20 @@ describe("a backup", function ()
       (select(2, Cluster.sh("ls -l " .. file))))
   end)
 
+  it("reports progress while a member is silent #once", function ()
+    local id, steps = saved.member, {}
+    old:kill(id, "STOP")
+    finally(function () old:kill(id, "CONT") end)
+    assert(backup.save { file = old.dir .. "/late", to = old.addresses[id],
+      on_step = function (format, ...)
+        steps[#steps + 1] = format:format(...)
+        if #steps == 1 then
+          old:kill(id, "CONT")
+        end
+      end })
+    assert.equal("waiting for the snapshot of " .. old.addresses[id], steps[1])
+  end)
+
   it("becomes another cluster beside the running one", function ()
     local new = Cluster.new {} -- the backup contains the machine's code
     finally(function () new:close() end)

@@ -6,6 +6,7 @@ local flags = require "raft.cli.flags"
 local json = require "raft.support.json"
 local output = require "raft.support.output"
 local parsers = require "raft.cli.parsers"
+local progress = require "raft.support.progress"
 local target = require "raft.cli.target"
 
 ---@class raft.cli.command.backup: raft.cli.Command
@@ -47,9 +48,11 @@ function command.run(console, given, context)
   if given.verify then
     ok, info, code = context.raft.backup.verify(given.file)
   else
+    local report, clear = progress.new(console, "backup")
     ok, info, code = context.raft.backup.save { file = given.file,
       to = given.to, tls = given.tls, dir = given.dir, stale = given.stale,
-      timeout = given.timeout }
+      timeout = given.timeout, on_step = report }
+    clear()
   end
   if not ok then
     return context:fail(info, code)

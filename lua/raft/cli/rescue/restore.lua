@@ -5,6 +5,7 @@
 local backup = require "raft.cli.rescue.backup"
 local flags = require "raft.cli.flags"
 local parsers = require "raft.cli.parsers"
+local progress = require "raft.support.progress"
 
 ---@class raft.cli.command.restore: raft.cli.Command
 local command = {
@@ -21,9 +22,12 @@ local command = {
 
 ---@type raft.cli.Run
 function command.run(console, given, context)
+  local report, clear = progress.new(console, "restore")
   local ok, info, code = context.raft.backup.restore { file = given.file,
     dir = given.dir, id = given.id, members = parsers.by_id(given.members),
-    name = given.name }
+    name = given.name, on_step = report,
+    on_write = progress.announcer(console, "restore", "writing") }
+  clear()
   if not ok then
     return context:fail(info, code)
   end
