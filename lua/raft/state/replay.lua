@@ -13,6 +13,8 @@ local bare = require "raft.machine.bare"
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
+local progress = require "raft.support.progress"
+local text = require "raft.state.text"
 local version = require "raft.upgrade.version"
 
 local replay = {}
@@ -83,6 +85,13 @@ local function check_version(stored, options)
     .. " where those files are not", "exists")
 end
 
+-- Reading a snapshot leaves copies of it as garbage.
+local function free_copies(bytes)
+  if bytes >= progress.LONG_BYTES then
+    collectgarbage()
+  end
+end
+
 local function start_at(self, o, start, last)
   local source = self.source
   if source.copy_from then
@@ -90,17 +99,22 @@ local function start_at(self, o, start, last)
   end
   local options = { machine = o.machine, options = o.machine_options,
     sandbox = o.sandbox ~= false, memory = o.memory, unversioned = true }
+  local file = source.directory.held
+  if not file or file.index ~= start then
+    file = start > 0 and source.directory.survey:snapshot(start) or {}
+  end
+  local bytes, time_us = file.size or 0, file.time
+  if o.on_load then
+    o.on_load(bytes)
+  end
   local versions, first = find_versions(self, start, last)
+  free_copies(bytes)
   for i = 1, math.max(#versions, 1) do
     check_version(versions[i], options)
   end
   self.player = player.new(source.directory, start, options, first)
-  local held = source.directory.held
-  if held and held.index == start then
-    self.time_us = held.time
-  elseif start > 0 then
-    self.time_us = source.directory.survey:snapshot(start).time
-  end
+  self.time_us, source.directory.held, file.contents = time_us, nil, nil
+  free_copies(bytes)
   local vm = self.player.machine:status().vm
   if versions[1] and versions[#versions].vm ~= vm and last > start then
     table.insert(self.remarks, ("the code ran on %s and is replayed on %s,"
@@ -176,15 +190,19 @@ end
 
 --- Calls each invariant, with limits of its own.
 ---@param self raft.state.Replay
+---@param on_step fun(format: string, ...: any)?
 ---@return raft.state.Invariant[]
 ---@return integer broken how many do not hold
-function replay.check(self)
+function replay.check(self, on_step)
   local answer = replay.look(self, version.encode { invariant = "list" })
   local list, broken = assert(answer.invariants), 0
   need(list[1], ("expected a service that calls service.invariant, but the code"
     .. " at entry %.0f has no invariant"):format(self.player.index),
     "not_found")
   for i, one in ipairs(list) do
+    if on_step then
+      on_step("checking invariant %d of %d", i, #list)
+    end
     local bytes, message = self.player.machine:look(version.encode {
       invariant = i, time_us = self.time_us })
     if bytes then
@@ -213,6 +231,23 @@ function replay.value_of(answer)
     return core.null
   end
   return value
+end
+
+--- Prints a value page by page, so that it need not fit into memory twice.
+---@param self raft.state.Replay
+---@param o raft.state.Options checked, with 'print'
+---@param first raft.state.Answer has the first page
+---@return integer cut how many tables were cut
+function replay.print(self, o, first)
+  local cut = first.cut or 0
+  local function rest(number)
+    local answer = replay.look(self, version.encode { rest = number })
+    cut = cut + answer.cut
+    return replay.value_of(answer)
+  end
+  local write = o.shown == "records" and text.print_lines or text.print
+  write({ out = assert(o.print), rest = rest }, replay.value_of(first))
+  return cut
 end
 
 ---@param self raft.state.Replay

@@ -10,6 +10,7 @@ local core = require "raft.core"
 local inspect = require "raft.inspect"
 local output = require "raft.support.output"
 local player = require "raft.upgrade.player"
+local progress = require "raft.support.progress"
 local remote_log = require "raft.admin.remote_log"
 local request = require "raft.admin.request"
 local shell = require "raft.support.shell"
@@ -92,6 +93,7 @@ local function open_cluster(self, o)
   local at = find_member(o)
   local status = need(current_status(self, at, o.tls))
   local log = remote_log.open(at, o.tls, make_folder(self), status)
+  log.on_copy = progress.counter(o.on_step, "copied")
   self.directory, self.member, self.starts = log, status.id, log:starts(status)
   self.present, self.last = log.log.last, log.log.last
   self.committed = self.last -- a member sends only what it has applied
@@ -155,7 +157,7 @@ end
 
 -- ---- a backup ---------------------------------------------------------------
 
-local function copy_file(file, path)
+local function copy_file(file, path, on_copy)
   local from, problem = io.stdin, nil
   if file ~= "-" then
     from = need(io.open(file, "rb"),
@@ -164,6 +166,7 @@ local function copy_file(file, path)
   local ok, message = output.write(path, "own", function()
     local part
     part, problem = from:read(PART_BYTES)
+    on_copy(part or "")
     return part
   end)
   if from ~= io.stdin then
@@ -177,7 +180,7 @@ end
 local function open_backup(self, o)
   local folder = make_folder(self)
   local path = folder .. "/backup"
-  copy_file(o.backup, path)
+  copy_file(o.backup, path, progress.counter(o.on_step, "copied"))
   local ok, info, code = backup.verify(path)
   if not ok then
     ---@cast info string

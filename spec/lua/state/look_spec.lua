@@ -41,6 +41,17 @@ local function look(at, limit)
   return text.line(select(2, assert(core.decode(answer.bytes)))), answer
 end
 
+local function printed(value, print)
+  local parts, pages = {}, 1
+  local printer = { out = function (piece) parts[#parts + 1] = piece end }
+  function printer.rest(number)
+    pages = pages + 1
+    return version.decode(ask(nil, { rest = number }).bytes)
+  end
+  (print or text.print)(printer, value)
+  return table.concat(parts), pages
+end
+
 local function apply(entry)
   index = index + 1
   entry.index, entry.time = index, 1e15 + index * 1e6
@@ -149,9 +160,9 @@ describe("the JSON of a state", function ()
 
   it("is indented where a line would be long", function ()
     local value = { short = { 1, 2 }, long = ("x"):rep(60) }
-    assert.equal('{\n  "long": "' .. value.long .. '",\n  "short": [1, 2]\n}',
-      text.indented(value))
-    assert.same({ true, value }, { json.decode(text.indented(value)) })
+    assert.equal('{\n  "long": "' .. value.long .. '",\n  "short": [1, 2]\n}\n',
+      (printed(value)))
+    assert.same({ true, value }, { json.decode((printed(value))) })
   end)
 end)
 
@@ -268,5 +279,82 @@ describe("a small part of a large state", function ()
       assert.is_true(#(ask(at, {}).bytes or "") < 50)
       assert.is_true(machine:status().instructions <= 2000, at)
     end
+  end)
+end)
+
+describe("a large value #slow", function ()
+  local LONG = 'local long = ("x"):rep(1000) '
+
+  -- Compares the pages with the text of the value as a whole.
+  local function assert_paged(at, limit)
+    local whole = shown.of(core, version.decode(ask(at, {}).bytes),
+      { limit = limit })
+    local got, pages = printed(version.decode(ask(at, { as_shown = true,
+      limit = limit }).bytes))
+    assert.is_true(pages > 2)
+    assert.is_true(got == printed(whole))
+  end
+
+  it("is printed in pages, with the same text", function ()
+    holding("state", LONG .. [[local state = { list = {}, holed = {}, nest = {},
+        map = require("raft.ordered").compact() }
+      for i = 1, 250 do
+        state.list[i], state.holed[i] = { long, { i } }, long
+        state.map["k" .. i], state.nest[i % 5 + 1] = { a = long }, {}
+      end
+      for i = 0, 499 do state.nest[i % 5 + 1][i] = long end
+      state.holed[249] = nil]])
+    assert_paged()
+    assert_paged(nil, 100)
+  end)
+
+  it("has its cycles marked on later pages too", function ()
+    holding("{ ring }", LONG .. [[local ring = {}
+      for i = 1, 250 do ring[i] = long end
+      ring[251] = ring]])
+    assert.matches('x",\n    {"$cycle": 1}\n  ]\n]\n$',
+      printed(version.decode(ask(nil, { as_shown = true }).bytes)):sub(-40))
+  end)
+
+  it("is refused if its tables have exponentially many places", function ()
+    holding("t", "local t = {} for _ = 1, 50 do t = { t, t } end")
+    assert.matches("too many places", (select(2, machine:look(
+      version.encode { steps = {}, as_shown = true }))))
+  end)
+
+  local function fill(key, memory)
+    open(LONG .. [[local S = require("raft.service").new()
+      require("raft.records").define(S, "notes", { key = ]] .. key .. [[ })
+      function S.command:fill(first)
+        for id = first, first + 99 do
+          self.notes:put { id = id, group = id % 3, text = long .. id }
+        end
+      end
+      return S]], { memory = memory })
+    for first = 1, memory and 4000 or 400, 100 do
+      assert.equal("ok", apply { command = { "fill", first } }.status)
+    end
+  end
+
+  it("may be a collection, whose key has one or more fields", function ()
+    fill "nil"
+    assert_paged "notes"
+    machine:close()
+    fill '{ "group", "id" }'
+    assert_paged()
+    assert.matches('^{"%[0%]":{"%[3%]":{.*},"$more":132},"$more":2}$',
+      (look("notes", 1)))
+    assert.equal("4", (look "notes.1.4.id"))
+    assert.equal("notes has no key 3; its keys: 0, 1, 2", (look "notes.3.4"))
+  end)
+
+  it("needs no memory for a second copy", function ()
+    fill("nil", 8 * 2 ^ 20)
+    local first = version.decode(ask("notes", { records = true }).bytes)
+    local lines = printed(first, text.print_lines)
+    assert.equal(4000, select(2, lines:gsub('{"group":%d,"id":%d+,"text":"x+'
+      .. '%d+"}\n', "")))
+    assert.matches('x4000"\n    }\n  ]\n}\n$', printed(version.decode(
+      ask(nil, { as_shown = true }).bytes)):sub(-40))
   end)
 end)

@@ -112,6 +112,33 @@ describe("luaraft state", function ()
     Cluster.sh("rm -r " .. folder)
   end)
 
+  it("shows progress with much data, as backup and restore do", function ()
+    serve { machine = "raft.kv" }
+    for i = 1, 3 do
+      propose { "set", "k" .. i, ("x"):rep(200000) }
+    end
+    local progress, core = require "raft.support.progress", raft.core
+    local bytes, now, ahead = progress.LONG_BYTES, core.now, 0
+    finally(function () progress.LONG_BYTES, core.now = bytes, now end)
+    progress.LONG_BYTES = 500000
+    function core.now()
+      ahead = ahead + 10 * 1000 * 1000
+      return now() + ahead
+    end
+    local file = folder .. "/backup"
+    local code, out, err = command_line.run({ "backup", file, "--dir", dir },
+      raft)
+    assert.same({ 0, true }, { code, (json.decode(out)) })
+    assert.matches("luaraft backup: received 1 MiB\n", err)
+    code, out, err = command_line.run({ "restore", file, "--dir", dir .. "2",
+      "--id", "1", "--members", "1=127.0.0.1:7101" }, raft)
+    assert.same({ 0, true, "luaraft restore: writing 1 MiB\n" },
+      { code, (json.decode(out)), err })
+    code, out, err = run("--backup", file)
+    assert.same({ 0, 200000 }, { code, #select(2, json.decode(out)).k3 })
+    assert.matches("copied 1 MiB\n.*loading 1 MiB\n.*printed 1 MiB\n", err)
+  end)
+
   it("shows raft.kv while it runs, stopped, and in a backup", function ()
     serve { machine = "raft.kv" }
     propose { "set", "tea", { price = 3 } }

@@ -7,7 +7,6 @@ local json = require "raft.support.json"
 local names = require "raft.cert.names"
 local state = require "raft.state"
 local state_path = require "raft.state.path"
-local state_text = require "raft.state.text"
 local version = require "raft.upgrade.version"
 
 ---@type table<string, fun(session: raft.dev.Session, argument: string)>
@@ -71,12 +70,13 @@ function words.state(session, path)
   if problem then
     return session.terminal:fail("error: %s", problem)
   end
+  local parts = {}
   local ok, result = state.read { dir = member.dir, path = wanted,
-    shown = "cut" }
+    shown = "cut", print = function(text) parts[#parts + 1] = text end }
   if not ok then
     return session.terminal:fail("error: %s", result)
   end
-  session.terminal:say("%s", state_text.indented(result.value))
+  session.terminal:say("%s", table.concat(parts):sub(1, -2))
 end
 
 function words.status(session)
