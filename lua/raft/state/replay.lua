@@ -103,7 +103,7 @@ local function start_at(self, o, start, last)
   if not file or file.index ~= start then
     file = start > 0 and source.directory.survey:snapshot(start) or {}
   end
-  local bytes, time_us = file.size or 0, file.time
+  local bytes = file.size or 0
   if o.on_load then
     o.on_load(bytes)
   end
@@ -112,8 +112,11 @@ local function start_at(self, o, start, last)
   for i = 1, math.max(#versions, 1) do
     check_version(versions[i], options)
   end
-  self.player = player.new(source.directory, start, options, first)
-  self.time_us, source.directory.held, file.contents = time_us, nil, nil
+  self.player = player.new(source.directory, start, options, first, function()
+    source.directory.held, file.contents = nil, nil
+    free_copies(bytes)
+  end)
+  self.time_us = file.time
   free_copies(bytes)
   local vm = self.player.machine:status().vm
   if versions[1] and versions[#versions].vm ~= vm and last > start then
