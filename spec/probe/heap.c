@@ -18,6 +18,7 @@ static lua_Integer chunks_left;
 #define machine_heap_resize scarce_heap_resize
 #define machine_heap_abandon scarce_heap_abandon
 #define machine_heap_clear scarce_heap_clear
+#define machine_heap_trim scarce_heap_trim
 #define machine_heap_share scarce_heap_share
 #define machine_heap_unshare scarce_heap_unshare
 #define machine_heap_keep scarce_heap_keep
@@ -27,6 +28,7 @@ static lua_Integer chunks_left;
 #undef machine_heap_resize
 #undef machine_heap_abandon
 #undef machine_heap_clear
+#undef machine_heap_trim
 #undef machine_heap_share
 #undef machine_heap_unshare
 #undef machine_heap_keep

@@ -62,6 +62,9 @@ void *machine_heap_resize (struct machine_heap *heap, void *block,
 /* Returns all chunks to the system. The caller must have freed all blocks. */
 void machine_heap_clear (struct machine_heap *heap);
 
+/* Returns the chunks that hold no block to the system. */
+void machine_heap_trim (struct machine_heap *heap);
+
 /* Lets a forked child release its mapping of the large chunks, so that the
 ** parent's writes to them no longer copy pages. Neither the heap nor its blocks
 ** may be used afterwards. */

@@ -1,0 +1,86 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Upgrades under load of a cluster in which some members share the trees of
+-- compact maps between versions, while those of 1.2.0 encode and rebuild them.
+-- An upgrade succeeds only if the members report equal hashes.
+
+local Cluster = require "spec.real.cluster"
+local earlier = require "spec.support.earlier"
+local ledger = require "spec.real.upgrade.ledger"
+local raft = require "raft"
+local workshop = require "spec.support.workshop"
+
+local RELEASE_1_2_0 = "3da71b98"
+
+-- A service that does what ledger.load expects. Its account is too high until
+-- an upgrade counts it, which all members must do alike.
+local SOURCE = [[
+local service = require "raft.service"
+local S = service.new()
+local VERSION = %d
+require("raft.records").define(S, "answers", { indexes = { by = { "sent" } } })
+service.account(S, "skewed", function() return 0 end)
+function S.command:note(sent)
+  service.add_bytes(self, "skewed", 1)
+  local answer = { sent, VERSION, self.index, self.answers:count() + 1 }
+  self.answers:put { sent = sent, answer = answer }
+  return answer
+end
+function S.question:from(first)
+  local list = {}
+  for id = first, math.min(first + 999, self.answers:count()) do
+    list[#list + 1] = self.answers:get(id).answer
+  end
+  return list
+end
+local apply, query = S.apply, S.query
+function S:apply(sent, entry)
+  self.index = entry.index
+  return apply(self, { "note", sent }, entry)
+end
+function S:query(first, view) return query(self, { "from", first }, view) end
+%s
+return S]]
+local MIGRATE = "function S:migrate(image) self:restore(image) %s end"
+local TOUCH = "self.answers:update(1, { sent = -1 })"
+
+describe("members of 1.2.0 and of this build #full #once", function ()
+  for old_id, leader in ipairs { "1.2.0", "this build" } do
+    it("upgrade under load while " .. leader .. " leads", function ()
+      local old = earlier.build(RELEASE_1_2_0)
+      local cluster = Cluster.new { steady = true }
+      finally(function () cluster:close() end)
+      local function write(number, more)
+        return workshop.write(SOURCE:format(number, more),
+          cluster.dir .. "/ledger.lua")
+      end
+      local member, starts = { machine = write(1, "") }, { 0 }
+      old:start(cluster, old_id, member)
+      cluster:start(3 - old_id, nil, member)
+      cluster:start(3, nil, member)
+      ledger.await(cluster, 1)
+      cluster:wait("member 1 to lead", function ()
+        raft.admin(cluster:dir_of((cluster:ready()))):transfer(1)
+        return cluster:ready() == 1
+      end)
+      local load = ledger.load(cluster)
+      local function upgrade(more, closes_first)
+        load:advance(200)
+        local ok, result = ledger.upgrade(cluster, { close_first = closes_first,
+          machine = write(#starts + 1, more), backup = false })
+        if ok then
+          starts[#starts + 1] = result.index
+        end
+        return ok, result
+      end
+      assert(upgrade "")
+      assert(upgrade(MIGRATE:format ""))
+      assert.matches("late", (select(2,
+        upgrade(MIGRATE:format "self.answers:delete(1) error 'late'"))))
+      assert(upgrade(MIGRATE:format(TOUCH), true))
+      assert.equal(1, (cluster:leader()))
+      load:advance(200)
+      load:check(starts)
+    end)
+  end
+end)
