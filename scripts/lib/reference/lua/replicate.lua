@@ -41,7 +41,8 @@ The following modules have no functions. A machine requires one for its effect.
 - `raft.compact_migrate` lets 'migrate' get
   [compact maps](docs/upgrade.md#large-compact-maps) in place of plain tables.
 - `raft.ticks` asks for [ticks and waiting queries](docs/machines.md#ticks).
-- `raft.semantics_3` to `raft.semantics_7` ask for a
+- `raft.semantics_3`, `raft.semantics_4`, `raft.semantics_5`,
+  `raft.semantics_6` and `raft.semantics_7` ask for a
   [revision of the sandbox](docs/update.md#semantics).]] },
   { heading = "Names of machines", text = [[
 These names are for the option 'machine', and not for 'require'.
