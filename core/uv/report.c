@@ -78,8 +78,9 @@ static void log_news (struct real_server *server,
 
 /* ---- asking -------------------------------------------------------------- */
 
-static void on_report (struct machine_request *request) {
-  struct real_server *server = request->owner;
+static void on_report (struct machine_request *request);
+
+static void take_report (struct real_server *server) {
   struct real_report *report = &server->report;
   const struct machine_report *made = &server->apply.report;
   if (replica_is_spoiled (server->replica)) {
@@ -96,6 +97,16 @@ static void on_report (struct machine_request *request) {
   report->is_fresh = report->is_of_present;
   report->rests_until
     = real_server_now (server) + REST_FACTOR * server->apply.report_us;
+}
+
+static void on_report (struct machine_request *request) {
+  struct real_server *server = request->owner;
+  struct machine_request *held = server->report.held;
+  server->report.held = NULL;
+  take_report (server);
+  if (held != NULL) {
+    held->done (held);
+  }
 }
 
 /* Returns whether the member has replayed its log. Until then it may run an
@@ -118,6 +129,22 @@ static void call_sweep (struct real_server *server, void *argument) {
   report->is_of_present = has_caught_up (server);
   server->apply.report_us = 0;
   real_apply_report (&server->apply, on_report);
+}
+
+void real_report_complete (struct real_server *server,
+                           struct machine_request *request) {
+  struct real_report *report = &server->report;
+  report->is_fresh = false;
+  if (request->operation != MACHINE_SWITCH || request->status != RAFT_OK
+      || server->state != REAL_STATE_SERVING
+      || server->apply.machine->report == NULL) {
+    request->done (request);
+    return;
+  }
+  report->held = request;
+  if (!report->is_pending) { /* a pending one follows the switch */
+    call_sweep (server, NULL);
+  }
 }
 
 void real_report_sweep (struct real_server *server) {

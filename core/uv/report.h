@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "port/report.h"
 
+struct machine_request;
 struct real_server;
 
 struct real_report {
@@ -19,6 +20,7 @@ struct real_report {
   ** about today's limits. 0: not known yet. */
   raft_index present;
   bool is_of_present;           /* the pending report will be of such a state */
+  struct machine_request *held; /* is done once the pending report is */
   raft_time rests_until;        /* no report begins before this time */
   struct raft_detail advice;    /* the last one logged about the limit bytes */
 };
@@ -27,6 +29,11 @@ RAFT_HIDDEN_BEGIN
 
 /* Begins a report, if one is due. */
 void real_report_sweep (struct real_server *server);
+/* Completes a request that the machine has performed. The switch to another
+** version first waits for a report, so that the status of a member never pairs
+** a version with the usage and the limits of the one before. */
+void real_report_complete (struct real_server *server,
+                           struct machine_request *request);
 
 RAFT_HIDDEN_END
 
