@@ -106,6 +106,7 @@
 ---@field dropped_options string[]? as in a raft.upgrade.Report
 ---@field dropped_events table[]? as in a raft.upgrade.Report
 ---@field dropped_timers string[]? as in a raft.upgrade.Report
+---@field full raft.upgrade.Full? as in a raft.upgrade.Report
 ---@field kept_fields string[]? as in a raft.upgrade.Report
 ---@field left_fields string[]? as in a raft.upgrade.Report
 ---@field shared_differences string[]? as in a raft.upgrade.Report
