@@ -68,6 +68,9 @@
 ---@field digest fun(self): string?, string?, string?
 ---@field snapshot fun(self): true?, string?, string?
 ---@field view fun(self, view: "state"|"fields"): string?, string
+---@field fields fun(self, like: table?): table<string, string>?
+---@field costs fun(self): { plain: table, checked: table? }?
+---@field usage fun(self): integer?, integer?
 ---@field look fun(self, question: string): string?, string?, string?
 ---@field pull fun(self): string?, string?, string?
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
@@ -75,6 +78,7 @@
 ---@field warnings fun(self): string[]?
 ---@field watch fun(self, is_brief: boolean?)
 ---@field check_invariants fun(self, which: "all"|"paced"|"none")
+---@field examine fun(self)
 ---@field forget fun(self)
 ---@field notes fun(self): table[]
 ---@field broken fun(self): string?

@@ -27,6 +27,10 @@ void machine_marshal_push_results (lua_State *L,
 /* Stores the request's signals in the table on top of the stack. */
 void machine_marshal_set_signals (lua_State *L,
                                   const struct machine_request *request);
+/* Pushes the bytes that a service counts and their limit, as far as the report
+** has them. Returns how many values that is. */
+int machine_marshal_push_usage (lua_State *L,
+                                const struct machine_report *report);
 
 RAFT_HIDDEN_END
 

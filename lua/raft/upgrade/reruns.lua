@@ -3,7 +3,7 @@
 -- reruns.lua - finds the failed timers that an upgrade runs again. It reads the
 -- state, since a service may have its own question "timers.failed".
 
-local core = require "raft.core"
+local encoded = require "raft.upgrade.encoded"
 local private = require "raft.machine.private"
 local timers = require "raft.service.timers"
 local version = require "raft.upgrade.version"
@@ -20,22 +20,22 @@ local NAMED_MAX = 10
 local function read(machine, name)
   local answer = version.decode((machine:look(version.encode { fields = true,
     steps = private.timers_path(name) })))
-  return answer.bytes and (select(2, core.decode(answer.bytes)))
+  return encoded.read(answer.bytes)
 end
 
 ---@param machine raft.core.Machine has just converted its state
 ---@return raft.upgrade.Reruns? reruns nil: there are none
 function reruns.find(machine)
   local due = read(machine, "retry") and read(machine, "due") or {}
-  local places, named = {}, {}
-  for place, timer in pairs(due) do
+  local places, failed, named = {}, {}, {}
+  for place, timer in encoded.pairs(due) do
     if timers.has_lua_error(place, timer) then
-      places[#places + 1] = place
+      places[#places + 1], failed[place] = place, timer
     end
   end
   table.sort(places)
   for i = 1, math.min(#places, NAMED_MAX) do
-    named[i] = timers.describe_failed(due[places[i]])
+    named[i] = timers.describe_failed(failed[places[i]])
   end
   return places[1] and { count = #places, timers = named }
 end
