@@ -9,6 +9,7 @@ local bare = require "raft.machine.bare"
 local census = require "raft.upgrade.census"
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
+local encoded = require "raft.upgrade.encoded"
 local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
 local semantics = require "raft.machine.semantics"
@@ -36,9 +37,7 @@ local function is_record(value)
   return true
 end
 
-local function is_same(one, other)
-  return version.encode { one } == version.encode { other }
-end
+local is_same = encoded.is_same
 
 local function sorted_keys(one, other)
   local keys = {}
@@ -161,7 +160,8 @@ local function paths_of(name, first, codes, state)
   local at = { old = decode(first.old[name]), new = decode(first.new[name]) }
   if state and state.old and state.new then
     at.has_state = true
-    at.before, at.after = decode(state.old[name]), decode(state.new[name])
+    at.before, at.after = encoded.read(state.old[name]),
+      encoded.read(state.new[name])
   elseif at.old == nil then
     return paths -- the upgrade adds this field
   end
