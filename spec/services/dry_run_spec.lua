@@ -200,31 +200,45 @@ describe("a costly invariant in a dry run #long", function()
       commands[i] = { index = i, time = rig.time,
         bytes = version.encode { i == 2 and "rare" or "add" } }
     end
-    local warnings = trial.run({ machine = rig.machine, index = COMMANDS },
-      is_small and player.save(rig.machine), commands, error, function(index)
+    local warnings, skipped = trial.run(
+      { machine = rig.machine, index = COMMANDS },
+      is_small and player.save(rig.machine), commands, error,
+      { on_step = tostring, on_progress = function(index)
         shown[index] = true
-      end)
+      end })
     assert.equal(COMMANDS, #shown)
-    return warnings[1].text
+    return warnings[1] and warnings[1].text, skipped
   end
 
   it("is mostly skipped, but checked after the last command", function()
-    assert.matches('"add"}: n is 999', try("self.n < 999", "true"))
+    assert.matches('"add"}: n is 999', (try("self.n < 999", "true")))
+  end)
+
+  it("is named, and not forced if that would take too long", function()
+    local costly_us = trial.COSTLY_US
+    finally(function() trial.COSTLY_US = costly_us end)
+    trial.COSTLY_US = 0
+    local text, skipped = try("self.n ~= 999 and not self.has_rung", "true")
+    assert.same({ nil, 1, "costly" }, { text, #skipped, skipped[1].name })
+  end)
+
+  it("is checked on the converted state", function()
+    assert.matches("after a restore: n is 0", (try("self.n > 0", "true")))
   end)
 
   it("says that an earlier command may have broken it", function()
-    assert.matches("%(an earlier", try("self.n < 700", "true"))
+    assert.matches("%(an earlier", (try("self.n < 700", "true")))
   end)
 
   it("is checked after the timers #full", function()
-    assert.matches("a tick: n is 0", try("not self.has_rung", "true"))
+    assert.matches("a tick: n is 0", (try("not self.has_rung", "true")))
   end)
 
   it("is checked for each name, on separate states #full", function()
-    assert.matches('"rare"', try("not self.is_rare", "true", true))
+    assert.matches('"rare"', (try("not self.is_rare", "true", true)))
   end)
 
   it("lets a cheap one be checked after each command", function()
-    assert.matches('"cheap" is broken', try("true", "self.n ~= 950"))
+    assert.matches('"cheap" is broken', (try("true", "self.n ~= 950")))
   end)
 end)

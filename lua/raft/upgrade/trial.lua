@@ -9,6 +9,7 @@
 --
 -- All invariants are checked on the converted state, at the end of a group of
 -- commands, and after the timers. In between, costly ones are mostly skipped.
+-- Very costly ones may be checked only on the converted state.
 
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
@@ -20,6 +21,7 @@ local trial = {}
 local RESTORED_BYTES = 32 * 1024 * 1024 -- in all, besides the first restore
 -- The least time between two ticks doubles from 1 ms, so they cover 12 days.
 local TICKS = 30
+trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
 
 ---@class raft.upgrade.Command
 ---@field index integer
@@ -45,6 +47,7 @@ local TICKS = 30
 ---@field counts table<string, integer> of the machine's notes, by key
 ---@field is_halted boolean?
 ---@field is_old boolean? it runs the old code, whose invariants do not matter
+---@field forced integer how often costly invariants were checked out of turn
 ---@field on_entry fun() reports the progress
 
 ---@param command raft.upgrade.Command
@@ -102,7 +105,34 @@ local function begin(one, pieces, commands, on_progress)
   end
   one.machine:watch()
   return { machine = one.machine, pieces = pieces, index = one.index + 2,
-    time = math.max(time, core.wall()), counts = {}, on_entry = on_entry }
+    time = math.max(time, core.wall()), counts = {}, forced = 0,
+    on_entry = on_entry }
+end
+
+-- Lists the invariants that have overdrawn their budget of CPU time.
+---@param machine raft.core.Machine
+---@return { name: string, cpu_us: integer }[]
+local function costly_invariants(machine)
+  local list = {}
+  for _, note in ipairs(machine:notes()) do
+    if note.kind == "costly" then
+      list[#list + 1] = { name = printable.line(note.text),
+        cpu_us = note.cpu_us }
+    end
+  end
+  return list
+end
+
+-- Returns whether there is time to check the costly invariants once more.
+---@param self raft.upgrade.Trial
+---@return boolean
+local function may_force(self)
+  local cpu_us = 0
+  for _, invariant in ipairs(costly_invariants(self.machine)) do
+    cpu_us = cpu_us + invariant.cpu_us
+  end
+  self.forced = self.forced + 1
+  return self.forced * cpu_us <= trial.COSTLY_US
 end
 
 -- Applies an entry. Returns the Lua errors that it has raised, as notes of
@@ -116,7 +146,8 @@ local function apply(self, entry, checks_all)
   if self.is_old then
     self.machine:check_invariants "none"
   else
-    self.machine:check_invariants(checks_all and "all" or "paced")
+    self.machine:check_invariants(
+      checks_all and may_force(self) and "all" or "paced")
   end
   self.on_entry()
   self.index, self.time = self.index + 1, self.time + 1 + (entry.elapsed or 0)
@@ -139,7 +170,7 @@ local function apply(self, entry, checks_all)
 end
 
 ---@param self raft.upgrade.Trial
----@param invariants "all"|"none"
+---@param invariants "paced"|"none"
 local function reset(self, invariants)
   if self.pieces then
     self.machine:check_invariants(invariants)
@@ -222,21 +253,26 @@ end
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
 ---@param open_old fun(): raft.upgrade.Player, string[]? returns the old code
 --- with the present state, and its snapshot
----@param on_progress fun(index: integer, last: integer)?
+---@param given table has 'on_step', and may have 'on_progress'
 ---@return raft.upgrade.Warning[]
-function trial.run(new, pieces, commands, open_old, on_progress)
+---@return { name: string, cpu_us: integer }[]? costly_invariants
+function trial.run(new, pieces, commands, open_old, given)
   local groups, errors, is_expected = groups_of(commands, pieces), {}, {}
   local function note_error(note, command)
     errors[#errors + 1] = { note = note, command = command }
   end
-  local self = begin(new, pieces, commands, on_progress)
-  -- The new code must restore its own snapshot. That checks the invariants too,
-  -- so no command is blamed for one that the conversion has broken.
-  reset(self, "all")
+  local self = begin(new, pieces, commands, given.on_progress)
+  -- No command is to be blamed for an invariant that the conversion has broken.
+  -- The first paced check skips none.
+  given.on_step "checking the invariants on the converted state"
+  new.machine:check_invariants "paced"
+  new.machine:examine()
+  given.on_step "trying the commands on the converted state"
   try_commands(self, groups, note_error)
   local has_failed = errors[1] ~= nil
   if not self.is_halted then
-    reset(self, "none")
+    given.on_step "restoring the converted state, and trying its timers"
+    reset(self, "paced") -- the new code must restore its own snapshot
     try_timers(self, note_error)
   end
   for _, note in ipairs(new.machine:notes()) do
@@ -249,17 +285,19 @@ function trial.run(new, pieces, commands, open_old, on_progress)
   if broken then
     note_error { key = "invariant", count = 1, text = "invariant " .. broken }
   end
+  local costly = costly_invariants(new.machine)
   new.machine:close()
   if has_failed then
+    given.on_step "trying the commands with the old code"
     local old, old_pieces = open_old()
-    local again = begin(old, old_pieces, commands, on_progress)
+    local again = begin(old, old_pieces, commands, given.on_progress)
     again.is_old = true
     try_commands(again, groups, function(_, command)
       is_expected[command.index] = true
     end)
     old.machine:close()
   end
-  return warnings_of(errors, is_expected)
+  return warnings_of(errors, is_expected), costly[1] and costly
 end
 
 return trial

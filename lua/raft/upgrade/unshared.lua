@@ -18,6 +18,8 @@ local version = require "raft.upgrade.version"
 
 local unshared = {}
 
+local FACTS_MAX = 100 -- a shape with so many facts may lack some
+
 -- Returns whether the user's own code gets an image with shared tables.
 ---@param codes { old: string, new: string }
 local function is_at_risk(codes)
@@ -33,6 +35,20 @@ local function is_at_risk(codes)
     local status = machine:status()
     return status.has_migrate or status.has_own_restore
   end)
+end
+
+--- Returns false if no table of a state has several places.
+---@param machine raft.core.Machine
+---@param bytes string? its shape (machine/links/shape.lua)
+---@return boolean
+function unshared.may_share(machine, bytes)
+  local facts = version.decode(bytes)
+  for _, fact in ipairs(facts) do
+    if fact.first or fact.constant then
+      return true
+    end
+  end
+  return not bytes or #facts >= FACTS_MAX or machine:status().has_own_restore
 end
 
 -- Lists the first difference in each field. Those in the library's own field
@@ -71,7 +87,8 @@ local function compare(load, code, real)
   local ok, message = one.machine:prepare { code = code, unshared = true,
     number = one.stored.number + 1, index = entry.index, time = entry.time,
     closes_first = true }
-  local apart = ok and one.machine:switch() and emptied.fields(one.machine)
+  local apart = ok and one.machine:switch()
+    and emptied.fields(one.machine, real.new)
   one.machine:close()
   return differences(real.new,
     player.need(apart, message or "the result cannot be read"))

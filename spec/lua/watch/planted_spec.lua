@@ -121,7 +121,7 @@ describe("a lending library", function()
 
   it("has a dry run name it too", function()
     local found = trial.run({ machine = upgraded(NO_RESTORE), index = 9 }, nil,
-      {}, error)
+      {}, error, { on_step = tostring })
     assert.matches("has not called self:restore", found[1].text)
   end)
 
