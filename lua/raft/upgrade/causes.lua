@@ -37,9 +37,9 @@ local TEXTS = {
 
 ---@class raft.upgrade.Cause
 ---@field kind string see docs/upgrade.md#how-long-an-upgrade-takes
----@field field string? of the machine
+---@field field string? the machine's field that has the data
 ---@field index string? the name of an index
----@field count integer? of the records, or of the values in plain tables
+---@field count integer? how many records, or values in plain tables
 
 ---@class raft.upgrade.Conversion
 ---@field fields raft.upgrade.Fields

@@ -17,7 +17,7 @@ local PAUSE_US = 10 * 1000
 
 ---@class raft.upgrade.Full
 ---@field before integer the bytes that the service counts before the upgrade
----@field after integer
+---@field after integer those bytes after the upgrade
 ---@field limit integer the option 'bytes' of the new version
 
 ---@param usage raft.upgrade.Usage

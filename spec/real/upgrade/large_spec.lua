@@ -34,7 +34,7 @@ end
 local function items(made)
   return "function S:init() self.items = " .. made .. [[ end
     function S.command:fill(first, last)
-      for id = first, last do self.items[id] = { id, 2, 3, 4, 5, 6, "seven" } end
+      for id = first, last do self.items[id] = { id, 2, 3, 4, 5, 6, "7th" } end
     end
   ]]
 end
