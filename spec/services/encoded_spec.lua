@@ -97,6 +97,16 @@ describe("the findings on a large state", function()
       .. "users: 6001 %-> 6002", census.text(counts))
   end)
 
+  it("include the timers of an init that sets thousands", function()
+    local source = "function S.timer:sweep() end function S:init() %s end"
+    local rig, found = Rig.new(source:format ""), {}
+    local codes = { old = rig.machine:code() }
+    codes.new = rig:upgrade(
+      source:format 'for id = 1, 3000 do self:after("1h", "sweep", id) end')
+    settings.note(found, {}, codes)
+    assert.same({ dropped_timers = { "sweep" } }, found)
+  end)
+
   it("make no table for a record #long", function()
     local growth = select(3, examine(16000, 1)) - select(3, examine(6000, 1))
     assert.is_true(growth < 10000 * 200, growth)

@@ -12,11 +12,14 @@ local ordered = require "raft.ordered"
 local encoded = {}
 
 encoded.LARGE_BYTES = 64 * 1024 -- a smaller table is decoded
+local SEARCHES_MAX = 4 -- after that, a table of the keys is worth its memory
 
 ---@class raft.upgrade.Span the bytes of one value
 ---@field bytes string
 ---@field first integer
 ---@field last integer
+---@field searches integer? for a key, so far
+---@field firsts table<any, integer>? where each value begins, by its key
 
 local SPAN = {} -- the key of a view's raft.upgrade.Span
 local View = {}
@@ -58,13 +61,33 @@ local function places(span)
   end
 end
 
-function View:__index(wanted)
-  local span = span_of(self)
-  for key, first, last in places(span) do
-    if key == wanted then
-      return read(span.bytes, first, last)
+-- Returns where the value of a key begins, or nil.
+---@param span raft.upgrade.Span
+local function find(span, wanted)
+  span.searches = (span.searches or 0) + 1
+  if span.searches <= SEARCHES_MAX then
+    for key, first in places(span) do
+      if key == wanted then
+        return first
+      end
+    end
+    return nil
+  elseif not span.firsts then
+    span.firsts = {}
+    for key, first in places(span) do
+      span.firsts[key] = first
     end
   end
+  return span.firsts[wanted]
+end
+
+function View:__index(key)
+  local span = span_of(self)
+  local first = find(span, key)
+  local value = first
+    and read(span.bytes, first, core.machine_skip(span.bytes, first) - 1)
+  rawset(self, key, value)
+  return value
 end
 
 --- Returns the value of an encoding, or a view of it.

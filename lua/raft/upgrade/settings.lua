@@ -231,7 +231,7 @@ local function dropped_timers(first, codes, converted)
   end
   local now = census.library_of(converted or convert_first(codes)) or old
   local kinds = {}
-  for id, place in pairs(new.timers.places) do
+  for id, place in encoded.pairs(new.timers.places) do
     if not old.timers.places[id] and not now.timers.places[id] then
       kinds[new.timers.due[place][1]] = true
     end
