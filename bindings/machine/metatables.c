@@ -18,47 +18,10 @@
 ** average at most this many metatables are searched per command. */
 #define METATABLES_PER_COMMAND 1024
 
-/* In the registry: the __mode of each metatable that a query has used. */
-#define MODES_KEY "raft.modes"
-
 void machine_push_refused (lua_State *L) {
   lua_pushliteral (L, "__close");
   lua_pushliteral (L, "__gc");
   lua_pushliteral (L, "__mode");
-}
-
-void machine_note_mode (lua_State *L, struct lua_machine *self, int index) {
-  int top = lua_gettop (L);
-  lua_pushliteral (L, "__mode");
-  if (self->journal.units > 0) {
-    machine_journal_note_field (L, self, index, top + 1);
-  } else {
-    lua_getfield (L, LUA_REGISTRYINDEX, MODES_KEY);
-    if (lua_isnil (L, -1)) {
-      lua_newtable (L);
-      lua_pushvalue (L, -1);
-      lua_setfield (L, LUA_REGISTRYINDEX, MODES_KEY);
-    }
-    lua_pushvalue (L, index);
-    lua_pushvalue (L, top + 1);
-    lua_rawget (L, index);
-    lua_rawset (L, -3);
-  }
-  lua_settop (L, top);
-}
-
-static void put_modes_back (lua_State *L) {
-  lua_getfield (L, LUA_REGISTRYINDEX, MODES_KEY);
-  if (lua_istable (L, -1)) {
-    for (lua_pushnil (L); lua_next (L, -2) != 0;) {
-      lua_pushliteral (L, "__mode");
-      lua_insert (L, -2);
-      lua_rawset (L, -3);
-    }
-    lua_pushnil (L);
-    lua_setfield (L, LUA_REGISTRYINDEX, MODES_KEY);
-  }
-  lua_pop (L, 1);
 }
 
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
@@ -66,9 +29,6 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
   int metatable = lua_gettop (L) + 1;
   bool is_found = false;
   size_t count = 0;
-  if (self->job->request->operation == MACHINE_QUERY) {
-    put_modes_back (L);
-  }
   if (self->checks_to_skip > 0) {
     self->checks_to_skip--;
     return;

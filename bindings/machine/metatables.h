@@ -15,10 +15,6 @@ RAFT_HIDDEN_BEGIN
 
 /* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields. */
 void machine_push_refused (lua_State *L);
-/* A query is about to remove __mode from the metatable at the positive 'index'.
-** The rollback of the query puts the field back, or else the next
-** machine_check_metatables does. */
-void machine_note_mode (lua_State *L, struct lua_machine *self, int index);
 /* Raises an error if a metatable has a field that the sandbox forbids (__gc,
 ** __mode or __close), and removes the field. If the machine has very many
 ** metatables, some calls skip the search to save time. 'names' is the stack

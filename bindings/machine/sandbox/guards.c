@@ -106,11 +106,14 @@ static bool push_field (lua_State *L, int table, int name) {
   return binding_raw_get (L, table);
 }
 
-/* A query runs on one member. What it does to a metatable must not last. */
+/* A query runs on one member, so raft.atomic rolls back what it does to a
+** metatable. Without a rollback the query's table may last, and must not become
+** weak. */
 static bool is_passing (lua_State *L) {
   const struct lua_machine *self = lua_touserdata (L, SETTING_MACHINE);
   return lua_tointeger (L, REVISION) >= SINCE_QUERY_KEEPS_MODE
-         && self->job->request->operation == MACHINE_QUERY;
+         && self->job->request->operation == MACHINE_QUERY
+         && self->units.limit > 0;
 }
 
 static void admit_metatable (lua_State *L) {
@@ -121,10 +124,11 @@ static void admit_metatable (lua_State *L) {
                && lua_tointeger (L, REVISION) >= SINCE_IGNORED_MODE) {
       /* In a command this takes no steps, since a restart decides whether a
       ** member's metatable still has the field. */
-      if (is_passing (L)) {
-        machine_note_mode (L, lua_touserdata (L, SETTING_MACHINE), 2);
-      }
       lua_pushvalue (L, REFUSED (i));
+      if (is_passing (L)) {
+        machine_journal_note_field (L, lua_touserdata (L, SETTING_MACHINE), 2,
+                                    lua_gettop (L));
+      }
       lua_pushnil (L);
       lua_rawset (L, 2);
     } else {

@@ -68,29 +68,52 @@ describe("revision 7 of the sandbox", function()
       "local _ = loadstring or load\n"))
   end)
 
+  it("lets no atomic query remove __mode for good", function()
+    local function modes(semantics)
+      local machine = assert(workshop.open(ATOMIC .. [[
+        local weak = { __mode = "k" }
+        local function use(_, fails)
+          setmetatable({}, weak)
+          local is_weak = getmetatable(setmetatable({}, weak)).__mode
+          assert(not fails)
+          return is_weak or "strong"
+        end
+        return { new = function() return { query = use,
+          apply = function() return weak.__mode or "gone" end } end }]],
+        { semantics = semantics }))
+      local seen = { (select(2, machine:query(false))) }
+      seen[2] = machine:apply { {} }[1].value
+      assert.equal("apply_failed", machine:query(true))
+      seen[3] = machine:apply { {} }[1].value
+      machine:close()
+      return seen
+    end
+    assert.same({ "strong", "k", "k" }, modes(7))
+    assert.same({ "strong", "gone", "gone" }, modes(6))
+  end)
+
   for _, top in ipairs { "", ATOMIC } do
-    it("lets no query remove __mode for good: " .. top, function()
-      local function modes(semantics)
-        local machine = assert(workshop.open(top .. [[
-          local weak = { __mode = "k" }
-          local function use(_, fails)
-            setmetatable({}, weak)
-            local is_weak = getmetatable(setmetatable({}, weak)).__mode
-            assert(not fails)
-            return is_weak or "strong"
-          end
-          return { new = function() return { query = use,
-            apply = function() return weak.__mode or "gone" end } end }]],
-          { semantics = semantics }))
-        local seen = { (select(2, machine:query(false))) }
-        seen[2] = machine:apply { {} }[1].value
-        assert.equal("apply_failed", machine:query(true))
-        seen[3] = machine:apply { {} }[1].value
-        machine:close()
-        return seen
+    it("lets no query make a table weak: " .. top, function()
+      local machine = assert(workshop.open(top .. [[
+        local meta, cache = {}, nil
+        local function weak()
+          meta.__mode = "v"
+          return setmetatable({}, meta)
+        end
+        local function query() cache = weak() return true end
+        local function apply()
+          cache = cache or weak()
+          cache.entry = {}
+          for _ = 1, 100000 do local _ = {} end
+          return cache.entry ~= nil
+        end
+        return { new = function() return { query = query, apply = apply } end }
+        ]], { semantics = 7 }))
+      finally(function() machine:close() end)
+      for _ = 1, 2 do -- the second query finds the metatable in use
+        assert.same({ "ok", true }, { machine:query(1) })
+        assert.is_true(machine:apply { {} }[1].value)
       end
-      assert.same({ "strong", "k", "k" }, modes(7))
-      assert.same({ "strong", "gone", "gone" }, modes(6))
     end)
   end
 
