@@ -36,6 +36,8 @@ local PART_BYTES = 1024 * 1024
 ---@field committed integer entries up to this one are known to be committed
 ---@field is_stale boolean? the member runs, but no leader has confirmed that it
 --- has every command that was acknowledged
+---@field differs_from integer? the member runs, and its replay has differed
+--- from this entry on
 
 ---@param self raft.state.Source
 ---@return string
@@ -48,7 +50,7 @@ end
 
 -- Returns the status of a member once its disk has every command that was
 -- acknowledged before this call, or else after a short time.
----@param self raft.state.Source gets 'is_stale'
+---@param self raft.state.Source gets 'is_stale' and 'differs_from'
 ---@param at string as for request.at
 ---@param tls string?
 ---@return table? status
@@ -66,6 +68,7 @@ local function current_status(self, at, tls)
     wanted = wanted or status.applied
     if status.stable >= wanted or core.now() > ends then
       self.is_stale = not is_confirmed or status.stable < wanted
+      self.differs_from = status.replay_differs_from
       return status
     end
     core.poll({}, {}, PAUSE_US)

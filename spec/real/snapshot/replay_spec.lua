@@ -175,6 +175,8 @@ describe("real: a replay", function ()
     local _, why, code = raft.backup.save { dir = dir, file = info.file }
     assert.equal("not_leader", code)
     assert.matches("replay_differs", why)
+    local _, _, remarks = cluster:luaraft("state --dir %s", dir)
+    assert.matches("member 1 has the trouble replay_differs", remarks)
   end)
 
   it("is set aside, for when the last good snapshot is gone", function ()
