@@ -10,6 +10,7 @@ local request = require "raft.admin.request"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
+local NEWEST = require("raft.machine.semantics").NEWEST
 local PRINTS = workshop.around "print('got', command) return command"
 local SERVICE = [[
   local raft = require "raft"
@@ -75,13 +76,13 @@ describe("the newest semantics #once", function ()
       return (select(2, cluster:luaraft("status --to %s %s",
         cluster.addresses[1], flag)))
     end
-    local CURE = "version 1 has semantics 2; luaraft upgrade brings 6"
+    local CURE = "version 1 has semantics 2; luaraft upgrade brings " .. NEWEST
     cluster:await_log(1, CURE)
     assert.matches(CURE, status "")
     assert.matches(CURE .. ".*raft.is_empty.*keeps floats", status "--long")
     assert(raft.admin(cluster:dir_of(1))
       :upgrade { machine = "raft.kv", backup = false })
-    assert.equal(6, semantics_of(cluster))
+    assert.equal(NEWEST, semantics_of(cluster))
     assert.not_matches("semantics", status "--long")
   end)
 
@@ -111,7 +112,7 @@ describe("the newest semantics #once", function ()
     client:close()
     assert.is_true(select(2, cluster:ready()).machine_version_deferred)
     cluster:start(3)
-    assert.equal(6, semantics_of(cluster))
+    assert.equal(NEWEST, semantics_of(cluster))
   end)
 
   it("are not awaited by a timer of init", function ()
@@ -187,6 +188,8 @@ describe("the newest semantics #once", function ()
     { id = 2, release = "1.0.0", commit = "93dc9ac4", semantics = 4 },
     { id = 1, release = "1.1.0", commit = "6fdb346d", semantics = 5 },
     { id = 2, release = "1.1.0", commit = "6fdb346d", semantics = 5 },
+    { id = 1, release = "1.2.0", commit = "3da71b98", semantics = 6 },
+    { id = 2, release = "1.2.0", commit = "3da71b98", semantics = 6 },
   } do
     it(("are %d while member %d runs %s #full"):format(case.semantics, case.id,
       case.release), function ()
@@ -215,7 +218,7 @@ describe("the newest semantics #once", function ()
       old:start(cluster, old_id)
       assert.equal(case.semantics, upgrade(3))
       start()
-      assert.equal(6, upgrade(4))
+      assert.equal(NEWEST, upgrade(4))
     end)
   end
 
