@@ -103,6 +103,31 @@ describe("an atomic service", function()
     assert_refused(rig, BAD_KEY, "store")
   end)
 
+  -- On a member that has run neither method, the handler fills the cache.
+  for _, fill in ipairs { "CACHE.set = { [1.5] = 1 }",
+    "CACHE.set = {} CACHE.set[true] = 1" } do
+    it("checks a cache that migrate or restore fills: " .. fill, function()
+      local rest = ([[
+        local restore = service.new().restore
+        local function cached()
+          if not CACHE.set then %s end
+          return CACHE.set
+        end
+        function S:restore(image) restore(self, image) cached() end
+        function S:migrate() cached() end
+        function S.command:store() self.set = cached() end
+        function S.command:count() self.n = 1 return true end]]):format(fill)
+      local fresh, restored = open({}, rest), open({}, rest)
+      local migrated = open {}
+      assert(restored:restore(fresh))
+      migrated:upgrade(TOP .. rest, nil, semantics.NEWEST)
+      for _, rig in ipairs { fresh, restored, migrated } do
+        assert(rig:run "count")
+        assert_refused(rig, BAD_KEY, "store")
+      end
+    end)
+  end
+
   it("checks a cache once the state holds it", function()
     local bodies = { put = "CONSTANT[x] = 1", unset = "CONSTANT[x] = nil",
       store = "self.constant = CONSTANT" }
