@@ -49,6 +49,11 @@ describe("lua_modules", function()
     assert.matches("'lib' is not beside", answer { machine = path })
   end)
 
+  it("does not give way to a script above the machine", function()
+    project:put("lib.lua", "return 'a script'")
+    assert.equal("installed", answer { machine = main(nil, "src/main.lua") })
+  end)
+
   it("gives way to the source of the project's own package", function()
     local path = main("local lib = require 'shop.rules'\n", "src/shop/main.lua")
     project:put(SHARE .. "shop/rules.lua", "return 'old copy'")

@@ -44,6 +44,7 @@ describe("a huge answer", function ()
       ["times(500, times(1000, TEXT))"] = 3 + 500 * (3 + 1e9),
       ["times(20000, { [TEXT] = true })"] = 3 + 2e4 * (1e6 + 2),
       ["times(20000, { [TEXT] = 1, 1 })"] = 3 + 2e4 * (1e6 + 4),
+      ["times(20000, { [0] = 1, [2] = TEXT })"] = 3 + 2e4 * (1e6 + 4),
       ["times(20000, ordered.compact { TEXT })"] = 3 + 2e4 * (1e6 + 1),
       ["times(20000, times(20000, 1))"] = 3 + 2e4 * (3 + 2e4),
     } do

@@ -48,6 +48,18 @@ describe("revision 7 of the sandbox", function()
       result(7, "error('my/raft/sandbox.lua:1: x', 0)"))
   end)
 
+  it("keeps the errors of preloaded modules", function()
+    local top = [[require "package"
+      function package.preload.blames() error("wrong", 2) end
+      function package.preload.again() local _ = require "again" end
+      local _, blames = pcall(require, "blames")
+      local _, again = pcall(require, "again") ]]
+    for semantics = 6, 7 do
+      assert.equal("wrong", result(semantics, "return blames", top))
+      assert.matches("requires itself", result(semantics, "return again", top))
+    end
+  end)
+
   it("has a debug.traceback that returns its message", function()
     local body = [[
       return { select(2, xpcall(error, debug.traceback, "why", 0)),

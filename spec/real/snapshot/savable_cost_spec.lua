@@ -49,5 +49,16 @@ describe("an atomic service with a large state", function()
     end
     assert.is_true(seconds(100, "ignore", deep) < limit)
     rig.machine:close()
+
+    -- The library's restore has tables with such keys too.
+    local saved, least = assert(Rig.new(SOURCE)), math.huge
+    rig = assert(Rig.new(SOURCE))
+    for _ = 1, 3 do
+      assert(rig:restore(saved))
+      least = math.min(least, seconds(1, "ignore"))
+    end
+    assert.is_true(least < limit / 100)
+    saved.machine:close()
+    rig.machine:close()
   end)
 end)
