@@ -73,7 +73,7 @@ describe("sandbox: no way out", function()
     { "return load('x = 1')()", "tried to set 'x'" },
     { "return coroutine.wrap(function() return debug.getinfo(1) end)()",
       "debug.getinfo is not in the sandbox" },
-    { "return xpcall(error, debug.traceback)", "debug.traceback is not in" },
+    { "return xpcall(error, debug.getlocal)", "debug.getlocal is not in" },
     { "return load(string.dump(function() end))", "bytecode is not" },
     { "return os.setlocale('de_DE')", "os.setlocale is not in the sandbox" },
     { "return assert(pcall(os.setlocale, 'C'))", "os.setlocale is not in the" },

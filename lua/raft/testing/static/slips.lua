@@ -210,7 +210,7 @@ end
 --- Returns the warnings about the files of a machine, as notes for
 --- testing/warnings.lua.
 ---@param handle raft.core.Machine in the sandbox
----@param machine string the path or module name of its main file
+---@param machine string? the path or module name of its main file
 ---@return table[]
 function slips.find(handle, machine)
   local files, is_service, unread = files_of(handle)
@@ -227,7 +227,7 @@ function slips.find(handle, machine)
     check_powers(file.syntax.tokens, warn)
   end
   local stored = version.decode(handle:code())
-  for _, text in ipairs(rocks.doubles(stored, machine)) do
+  for _, text in ipairs(machine and rocks.doubles(stored, machine) or {}) do
     notes[#notes + 1] = { kind = "module", text = text, file = stored.name,
       line = 1, count = 0, is_guess = true, key = "module " .. text }
   end
