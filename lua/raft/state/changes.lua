@@ -4,9 +4,11 @@
 --
 -- After each entry that reaches the machine, the value is encoded and compared
 -- with the previous one. So an entry costs the size of that value, and not that
--- of the state.
+-- of the state. If the changes are cut anyway, large maps are not copied
+-- (large.lua).
 
 local core = require "raft.core"
+local large = require "raft.state.large"
 local private = require "raft.machine.private"
 local replay = require "raft.state.replay"
 local shown = require "raft.state.shown"
@@ -51,15 +53,16 @@ end
 -- Gives the values of a change their shown form.
 ---@return integer cut how many tables were cut
 local function show(change, before, after, all)
+  local hidden = large.fill(core, change, before.large, after.large)
   local old, new, cuts, limit = change.before, change.after, {}, nil
   if not all then
     limit = SHOWN_KEYS
   end
   change.command, cuts[1] = shown.of(core, change.command, { limit = limit })
   change.before, cuts[2] = shown.of(core, old, { limit = limit, other = new,
-    is_shown = before.is_shown })
+    is_shown = before.is_shown, hidden = hidden })
   change.after, cuts[3] = shown.of(core, new, { limit = limit, other = old,
-    is_shown = after.is_shown })
+    is_shown = after.is_shown, hidden = hidden })
   return cuts[1] + cuts[2] + cuts[3]
 end
 
@@ -72,11 +75,13 @@ end
 ---@return integer count of the changes
 ---@return integer cut how many tables were cut
 function changes.each(run, o, steps, last, fn)
-  local question = version.encode { steps = steps, fields = o.fields }
+  local follows = o.shown and o.shown ~= "all"
+  local question = version.encode { steps = steps, fields = o.fields,
+    follows = follows }
   local stable = question
   if not steps[1] or steps[1][1] == private.FIELD then
     stable = version.encode { steps = steps, fields = o.fields,
-      is_stable = true }
+      follows = follows, is_stable = true }
   end
   local before, stored = replay.look(run, question), run.player.stored
   local compared, count, cut = replay.look(run, stable).bytes, 0, 0
@@ -89,7 +94,9 @@ function changes.each(run, o, steps, last, fn)
     if after.bytes ~= compared then
       compared, count = after.bytes, count + 1
       if stable ~= question then
+        local maps = after.large -- a second look finds no differences
         after = replay.look(run, question)
+        after.large = maps
       end
       local change = describe(run, entry, result, client)
       change.before = replay.value_of(before)

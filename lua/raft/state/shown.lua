@@ -252,7 +252,9 @@ local function weight_if_flat(value, limit)
 end
 
 local function copy_table(walk, value, limit, other, depth)
-  local weight = not other and weight_if_flat(value, math.min(limit, FLAT_KEYS))
+  local hidden = walk.hidden[value]
+  local weight = not (other or hidden)
+    and weight_if_flat(value, math.min(limit, FLAT_KEYS))
   if weight then
     walk.weight = walk.weight + weight
     return value
@@ -264,7 +266,7 @@ local function copy_table(walk, value, limit, other, depth)
     at.most, at.limit = limit, math.min(limit, INNER_KEYS)
   end
   local made, copied = copy_pairs(walk, at)
-  local left = (at.most and count or at.position) - copied
+  local left = (at.most and count or at.position) - copied + (hidden or 0)
   if left > 0 then
     made[shown.MORE], walk.cut = left, walk.cut + 1
   elseif copied == 0 and (getmetatable(value) == "raft.map"
@@ -305,9 +307,11 @@ end
 --- is cut, only keys are shown whose values differ in 'other'.
 ---@field is_shown boolean? the value has the shown form, and is only to be cut
 ---@field has_pages boolean? returns only the first page
+---@field hidden table<table, integer>? how many keys a table already lacks
 
 local function new_walk(host, how, depths)
   return { host = host, is_shown = how.is_shown, has_pages = how.has_pages,
+    hidden = how.hidden or {},
     depths = depths, cut = 0, seen = {}, places = PLACES, weight = 0 }
 end
 
