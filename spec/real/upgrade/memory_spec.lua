@@ -17,19 +17,26 @@ local SOURCE = [[
   end
   function M:snapshot() return self.all end
   function M:restore(all) self.all = all end
+  %s
   return M]]
+local COPYING = [[
+  function M:migrate(all)
+    for at, text in pairs(all) do self.all[at] = text end
+  end]]
 
 describe("a member after upgrades #once", function()
   for _, case in ipairs {
     { "a plain table of short strings", "{}", 400 },
     { "a plain table of long strings", "{}", 4000 },
     { "a compact map", 'require("raft.ordered").compact {}', 400 },
+    { "a compact map that migrate gets as a plain table",
+      'require("raft.ordered").compact {}', 400, COPYING },
   } do
     it("holds its state once: " .. case[1], function()
       local cluster = Cluster.new { count = 1, member = {} }
       finally(function() cluster:close() end)
       local function write(number)
-        return workshop.write(SOURCE:format(number, case[2]),
+        return workshop.write(SOURCE:format(number, case[2], case[4] or ""),
           cluster.dir .. "/machine.lua")
       end
       local function resident_bytes()
