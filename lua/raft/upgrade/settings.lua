@@ -10,8 +10,10 @@ local census = require "raft.upgrade.census"
 local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local encoded = require "raft.upgrade.encoded"
+local files = require "raft.machine.files"
 local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
+local rocks = require "raft.machine.rocks"
 local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
 
@@ -251,6 +253,12 @@ function settings.note(result, given, codes, state)
   local old, new = version.decode(codes.old), version.decode(codes.new)
   if new.installed and new.semantics < semantics.SINCE.rocks then
     result.library_semantics = new.semantics
+  end
+  local file = new.installed and given.machine
+    and files.find(given.machine, package.path)
+  local doubles = file and rocks.doubles(new, file)
+  if doubles and doubles[1] then
+    result.module_doubles = doubles
   end
   local dropped = settings.dropped(old, new)
   if dropped[1] and given.machine_options ~= nil then

@@ -6,6 +6,7 @@ local Project = require "spec.lua.libraries.project"
 local probe = require "raft.probe"
 local settings = require "raft.upgrade.settings"
 local slips = require "raft.testing.static.slips"
+local upgrading = require "raft.cli.change.upgrade.report"
 local version = require "raft.upgrade.version"
 local workshop = require "spec.support.workshop"
 
@@ -77,6 +78,25 @@ describe("lua_modules", function()
     assert.equal("installed", answer { machine = path })
     assert.matches("lib comes from lua_modules, and differs from .*src/lib.lua",
       remarks()[1].text)
+  end)
+
+  it("is named by an upgrade too, in a remark", function()
+    local given, result = { machine = main(nil, "machines/main.lua") }, {}
+    project:put("src/lib.lua", "return 'edited'")
+    local code = version.collect(given, {})
+    settings.note(result, given, { old = code, new = code })
+    local printed = ""
+    local function print(text) printed = printed .. text end
+    upgrading.warn({ err = print }, result)
+    assert.matches("^luaraft upgrade: remark: the module lib comes", printed)
+    for key, value in pairs { machine = "m", version = 1, last = 1, bytes = 0,
+      commands = 0, differing = 0, failing = 0, differences = {},
+      pause_us = 0 } do
+      result[key] = value
+    end
+    printed = ""
+    assert.equal(0, upgrading.show({ out = print }, result, { strict = true }))
+    assert.matches("^remark: the module lib comes .*src/lib.lua", printed)
   end)
 
   it("is stored in the version, also for members of 1.1.0", function()
