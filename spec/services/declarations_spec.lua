@@ -108,6 +108,20 @@ describe("the comparison of declarations #long", function()
   it("knows that a number cannot be written as a duration", function()
     assert.matches("^narrower", compare(declared(typed "{ x = duration() }"),
       declared(typed "{ x = number() }")))
+    assert.equal("", compare(declared(typed "answer(number())"),
+      declared(typed "answer(duration())")))
+  end)
+
+  it("lets an optional parameter take null, unless that meant more", function()
+    local function between(old, new)
+      return compare(declared(typed("{ x = " .. old .. " }")),
+        declared(typed("{ x = " .. new .. " }")))
+    end
+    assert.equal("", between("nullable(any())", "optional(any())"))
+    assert.matches("^narrower",
+      between("nullable(any())", "optional(any(), 1)"))
+    assert.matches("^narrower",
+      between("optional(nullable(any()))", "optional(any())"))
   end)
 
   it("lets an answer gain a field, but not lose one", function()

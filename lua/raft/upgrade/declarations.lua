@@ -33,9 +33,17 @@ local function outline(wanted)
     item = wanted.item and { kind = "any" }, fields = {}, names = {} }
 end
 
--- Of the types that hold microseconds, only a duration accepts "30s".
-local function accepts(receiver, sender)
-  if sender.kind == "duration" and receiver.kind == "number" then
+-- Of the types that hold microseconds, only a duration accepts "30s". An
+-- optional parameter takes null for nothing, which loses a meaning only if the
+-- client could also send nothing.
+local function accepts(receiver, sender, is_answer)
+  local takes_null = receiver.is_nullable or not is_answer
+    and receiver.is_optional and receiver.default == nil
+    and not sender.is_optional
+  if sender.is_nullable and not takes_null then
+    return false
+  elseif sender.kind == "duration" and receiver.kind == "number"
+     and not is_answer then
     return false
   end
   return widening.keeps_records({ outline(sender) }, { outline(receiver) })
@@ -72,8 +80,7 @@ function compare_types(how, path, old, new)
   if how.is_answer then
     sender, receiver = new, old
   end
-  if not accepts(receiver, sender)
-     or sender.is_nullable and not receiver.is_nullable then
+  if not accepts(receiver, sender, how.is_answer) then
     how.add(how.is_answer and "answer" or "narrower",
       "%s was %s, and is now %s", path, old.expected, new.expected)
   end
