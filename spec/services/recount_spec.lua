@@ -105,6 +105,16 @@ describe("a built-in service", function ()
       return rig:ask "bytes"
     end
 
+    if part == "queue" then
+      it("counts its jobs if migrate changes which are free", function ()
+        local rig = Rig.of(assert(workshop.open(FILE:format(part, ""))))
+        assert(rig:apply { command = command })
+        local bytes = rig:ask "bytes"
+        rig:run("skew", account)
+        assert.equal(bytes, upgrade(rig, "self.free_jobs = service.compact()"))
+      end)
+    end
+
     it("counts its " .. field .. " only if migrate changes them", function ()
       local rig = Rig.of(assert(workshop.open(FILE:format(part, ""))))
       assert(rig:apply { command = command })
