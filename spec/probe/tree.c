@@ -5,6 +5,7 @@
 
 #include "bindings/compat.h"
 #include "bindings/machine/compact/node.h"
+#include "bindings/machine/compact/range.h"
 
 struct run {
   struct raft_arena arena;
@@ -97,6 +98,14 @@ static int after (lua_State *L) {
   return push_record (L, tree_after (&run->tree, key.data ? &key : NULL));
 }
 
+/* count (low, high) */
+static int count (lua_State *L) {
+  struct run *run = lua_touserdata (L, 1);
+  struct tree_range range = { view_at (L, 2), view_at (L, 3), false };
+  lua_pushinteger (L, tree_range_count (&run->tree, &range));
+  return 1;
+}
+
 /* freeze (): replaces the copy of the tree that read () iterates over with a
 ** fresh copy. */
 static int freeze (lua_State *L) {
@@ -150,7 +159,7 @@ static int new_tree (lua_State *L) {
   static const luaL_Reg methods[] = {
     { "set", set }, { "find", find }, { "after", after }, { "freeze", freeze },
     { "read", read_next }, { "status", status }, { "__gc", release },
-    { "build", build }, { NULL, NULL }
+    { "build", build }, { "count", count }, { NULL, NULL }
   };
   struct run *run = memset (lua_newuserdata (L, sizeof *run), 0, sizeof *run);
   raft_arena_init (&run->arena);

@@ -7,6 +7,8 @@
 local helper = require "spec.support.helper"
 local probe = require "raft.probe"
 
+local AFTER_ALL = ("\255"):rep(40)
+
 local function expect(expected, actual) -- faster than assert.equal
   if expected ~= actual then
     assert.equal(expected, actual)
@@ -28,13 +30,16 @@ end
 -- 'twin', and returns the tree's height.
 local function round(tree, twin, steps, choose)
   local keys, values = sorted(twin)
+  local size = #keys
   tree:freeze()
   for step = 1, math.max(steps, #keys + 1) do
     if step <= steps then
       local key, value = choose(step)
       expect(twin[key], (tree:find(key)))
       expect(twin[key], (tree:set(key, value, step % 7 == 0)))
+      size = size + (value and 1 or 0) - (twin[key] and 1 or 0)
       twin[key] = value
+      expect(size, tree:count("", AFTER_ALL))
     end
     local value, key = tree:read()
     expect(keys[step], key)
@@ -43,6 +48,7 @@ local function round(tree, twin, steps, choose)
   keys = sorted(twin)
   for at = 0, #keys do
     expect(keys[at + 1], (select(2, tree:after(keys[at]))))
+    expect(at, tree:count("", keys[at + 1] or AFTER_ALL))
   end
   local count, height, leaked = tree:status()
   assert.same({ #keys, 0 }, { count, leaked })
