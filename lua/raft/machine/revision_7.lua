@@ -53,6 +53,9 @@ end
 ---@param made table the result of sandbox.new
 ---@param host table functions from bindings/machine/host.c
 function revision.apply(made, host)
+  local ordered = made.content[made.ordered]
+  ordered._count_range = made.in_c.count_range
+  ordered._read_page = made.in_c.read_page
   hide_lines(made, host)
   made.content[made.globals.debug].traceback = traceback
   if _VERSION == "Lua 5.1" then

@@ -82,6 +82,9 @@ local RECORDS = {
   { "all:get(1).n = 2", line = 3 },
   { "for r in all:range() do r.n = 2 end", line = 3 },
   { "all:first { reverse = true }.n = 2", line = 3 },
+  { "all:page().records[1].n = 2", line = 3 },
+  { 'all:by("n"):page().records[1].n = 2', line = 3 },
+  { 'local r = all:by("n"):page().records[1] r.n = 2 all:put(r)' },
   { "local r = all:get(1) r.n, r.x = 2, raft.null all:put(r)" },
   { "local r = all:get(1) r.n = 2 all:update(1, { n = r.n })" },
   { "local r = all:get(1) r.id, r.n = nil, 2 all:put(r)" },
@@ -124,7 +127,7 @@ for _, head in ipairs { "", 'require "raft.atomic" ' } do
     for _, case in ipairs(RECORDS) do
       it("of a record: " .. case[1], function ()
         local machine = watched.open(watched.service(head .. [[
-          require("raft.records").define(S, "all")
+          require("raft.records").define(S, "all", {indexes = {n = {"n"}}})
           function S.command:run() local all = self.all all:put { n = 1 }
           ]] .. case[1] .. " end"))
         assert.equal("ok", machine:propose("run").status)
