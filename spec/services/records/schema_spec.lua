@@ -78,6 +78,65 @@ describe("a schema", function()
     assert.equal(0, run("count", 7))
   end)
 
+  it("gives a put no default that the stored record lacks too", function()
+    unit = raft.unit(file [[{ n = args.optional(args.nullable(args.any()), 7),
+      m = args.optional(args.integer(), 8) }]])
+    assert.same({ id = 1, n = 7, m = 8 }, run("put", { id = 1 }))
+    run("update", 1, { n = 1, m = 1 })
+    assert.same({ id = 1, n = 7, m = 8 }, run("put", { id = 1 }))
+    run("update", 1, { n = null })
+    assert.same({ id = 1, m = 8 }, run("put", { id = 1 }))
+    assert.same({ id = 2, n = 7, m = 8 }, run("put", {}))
+  end)
+
+  it("gives ids within their bounds", function()
+    local function ids(bounds)
+      return file("{ n = args.integer(), id = args.integer " .. bounds .. " }")
+    end
+    unit = raft.unit(ids "{ min = 1000, max = 1001 }", { strict = true })
+    assert.equal(1000, run("put", { n = 1 }).id)
+    assert.equal(1001, run("put", { n = 1, id = null }).id)
+    assert.equal("full", select(3, unit:propose { "put", { n = 1 } }))
+    assert.equal(2, run("put", { n = 2, id = 1001 }).n)
+    unit:upgrade(ids "{ min = -5 }")
+    assert.equal(1002, run("put", { n = 1 }).id)
+  end)
+
+  it("removes the nested nulls of older records", function()
+    unit = raft.unit(file "nil")
+    run("put", { n = 1, o = { a = 1, b = null } })
+    unit:upgrade(file [[{ n = args.integer(), o = args.object {
+      a = args.integer(), b = args.optional(args.integer()) } }]])
+    assert.same({ a = 1 }, run("page").records[1].o)
+  end)
+
+  describe("that an older library has applied", function()
+    local UNCHECKED = CALLS .. [[local store = require "raft.records.store"
+    function S.command:force(record)
+      local schemas, items = self._service.limits.schemas, self.items
+      schemas.items = schemas.items:gsub("!$", "")
+      store.write(items, store.place(items, items.key, record), nil, record)
+    end]]
+
+    it("has its nested nulls removed by the next upgrade", function()
+      local schema = "{ n = args.integer(), o = args.list(args.any()) }"
+      unit = raft.unit(file(schema, UNCHECKED))
+      run("force", { id = 1, n = 1, o = { { a = 1, b = null } } })
+      unit:upgrade(file(schema))
+      assert.same({ { a = 1 } }, run("page").records[1].o)
+    end)
+
+    it("has its ids checked by a wider schema", function()
+      local schema = "{ n = args.integer(), id = args.integer { min = %d } }"
+      unit = raft.unit(file(schema:format(1000), UNCHECKED))
+      run("force", { id = 1, n = 1 })
+      unit:upgrade(file(schema:format(1000)))
+      assert.error_matches(function() unit:upgrade(file(schema:format(9))) end,
+        "{id = 1} does not fit the schema: items.id")
+      unit:upgrade(file(schema:format(1)))
+    end)
+  end)
+
   it("refuses an index on an unknown field", function()
     assert.error_matches(function() raft.unit(file(N, nil, "user.mail")) end,
       'a field of the schema, got "user.mail"')
