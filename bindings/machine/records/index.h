@@ -20,7 +20,8 @@
 enum records_upvalue {
   RECORDS_MACHINE = 1, RECORDS_ROWS, RECORDS_ENTRIES, RECORDS_KEY,
   RECORDS_INDEXES, RECORDS_LAST_ID, RECORDS_TAG, RECORDS_READ,
-  RECORDS_DESCENDING, RECORDS_WHERE, RECORDS_IS_UNIQUE, RECORDS_IS_NUMBERED
+  RECORDS_DESCENDING, RECORDS_WHERE, RECORDS_IS_UNIQUE, RECORDS_IS_NUMBERED,
+  RECORDS_UPVALUES = RECORDS_IS_NUMBERED
 };
 
 struct records_index {
@@ -46,6 +47,14 @@ static inline void records_push (lua_State *L, int table,
                                  enum records_upvalue name) {
   lua_pushvalue (L, lua_upvalueindex ((int)name));
   lua_rawget (L, table);
+}
+
+static inline void records_push_integer (lua_State *L, int64_t integer) {
+#if LUA_VERSION_NUM >= 503
+  lua_pushinteger (L, integer);
+#else
+  lua_pushnumber (L, (lua_Number)integer);
+#endif
 }
 
 RAFT_HIDDEN_BEGIN

@@ -58,6 +58,7 @@ function revision.apply(made, host)
   ordered._read_page = made.in_c.read_page
   hide_lines(made, host)
   made.content[made.globals.debug].traceback = traceback
+  made.content[made.ordered]._compiled = made.in_c.compiled
   if _VERSION == "Lua 5.1" then
     note_loadstring(made)
   end

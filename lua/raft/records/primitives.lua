@@ -17,6 +17,19 @@
 --
 -- fill(rows, entries, index, after) adds some of the rows after a row to a new
 -- index. It returns the last row that is done, and the added bytes and pairs.
+--
+-- Revision 7 adds the next three. Making a function takes steps.
+--
+-- compile(type) returns a function, or nil if the type is too large. For a type
+-- of the kind "object", that function is check(call, keeps_nulls). It returns a
+-- copy of a call, whose arguments it has checked as the object's fields.
+--
+-- method(name, in_lua, shapes, running, counter, account, pair_bytes,
+-- default_bytes) returns the method "get", "put", "update" or "add". It
+-- declines by calling 'in_lua'. 'shapes' is nil, or the compiled schemas.
+--
+-- convert(store, after, shape) checks some of the rows after a row, and gives
+-- them their defaults. It returns what fill does.
 
 ---@type table
 local ordered = require "raft.ordered"
@@ -25,6 +38,11 @@ local ordered = require "raft.ordered"
 local primitives = {}
 if ordered._records then
   primitives = ordered._records()
+end
+if ordered._compiled then
+  for name, primitive in pairs(ordered._compiled()) do
+    primitives[name] = primitive
+  end
 end
 
 return primitives

@@ -42,6 +42,26 @@ describe("the market of docs/records.md", function()
       { market:query { "offers", "ann" } })
   end)
 
+  it("is told of a lost write to the result of each method", function()
+    local market = raft.unit(file_with("market.lua", [[
+      local READS = {
+        get = function(offers) return (offers:get(1)) end,
+        put = function(offers) return (offers:put(offers:get(1))) end,
+        update = function(offers) return (offers:update(1, {})) end,
+      }
+      function Market.command:cut(method, puts)
+        local offer = READS[method](self.offers)
+        offer.price = offer.price - 1
+        if puts then self.offers:put(offer) end
+      end]]), { strict = true })
+    assert(market:propose { "offer", "ann", "pear", 50 })
+    for _, method in ipairs { "get", "put", "update" } do
+      assert(market:propose { "cut", method, true })
+      assert.error_matches(function() market:propose { "cut", method } end,
+        "market.lua:%d+.*copy.price")
+    end
+  end)
+
   it("is told of a lost write, and of a wrong index", function()
     local market = raft.unit(file_with("market.lua", [[
       function Market.command:cut(price, puts)

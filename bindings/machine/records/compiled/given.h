@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT
+**
+** given.h - checks the fields of a write against a schema, and encodes them.
+**
+** This does what lua/raft/records/schema.lua does before a put or an update.
+** Functions that return false decline, and may leave values on the stack. */
+
+#ifndef RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_GIVEN_H
+#define RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_GIVEN_H
+
+#include "bindings/machine/records/plan.h"
+#include "bindings/machine/records/compiled/shape.h"
+
+#define GIVEN_STEPS_MAX 4096 /* for the check of one record */
+
+struct records_given {
+  lua_State *L;
+  struct lua_machine *self;
+  const struct records_shape *schema; /* NULL: any fields are allowed */
+  struct records_checker checker;
+  struct records_fields *fields; /* they point into 'space' */
+  int needed;                    /* fields that are still missing */
+  bool is_converted; /* a field is a table, or the check has changed one */
+  int64_t room;
+  struct raft_buffer out;
+  uint8_t space[FIELDS_BYTES];
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Empties 'fields'. The caller has set the members before that one. */
+void records_given_begin (struct records_given *given,
+                          struct records_fields *fields);
+/* Pops a value, and adds it under the name that precedes it on the stack. */
+bool records_given_add (struct records_given *given);
+/* Adds all fields of the table at this stack index. */
+bool records_given_read (struct records_given *given, int table);
+/* Adds the defaults that this table lacks, except those of nullable fields.
+** Afterwards, 'needed' counts the missing ones of those. */
+bool records_given_complete (struct records_given *given, int table);
+/* Adds these too, unless there is an 'old' record that also lacks them. */
+bool records_given_complete_nullable (struct records_given *given, int table,
+                                      const struct records_fields *old);
+/* Checks a stored record, and adds the defaults that it lacks, except those of
+** nullable fields. Declines a record that needs any other change. */
+bool records_given_convert (struct records_given *given,
+                            const struct records_fields *stored);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: MIT
+**
+** methods.h - the methods of a collection in C, from revision 7 on.
+** lua/raft/records/primitives.lua describes them. */
+
+#ifndef RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_METHODS_H
+#define RAFT_BINDINGS_MACHINE_RECORDS_COMPILED_METHODS_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* The primitives 'method' and 'convert'. Their upvalues are those of enum
+** records_upvalue. */
+int records_method (lua_State *L);
+int records_convert (lua_State *L);
+
+RAFT_HIDDEN_END
+
+#endif
