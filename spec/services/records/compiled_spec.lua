@@ -196,6 +196,7 @@ describe("compiled types and methods #slow", function()
         assert(pcall(...))
         return steps() - before
       end
+      args.command(S, "costs", { record = optional(args.object(F)) })
       function S.command:costs()
         local all = self.all
         local record = { a = 5.0, b = "b", c = 3, d = 1, g = { 1, raft.null },
@@ -203,13 +204,15 @@ describe("compiled types and methods #slow", function()
         return { cost(all.put, all, record), cost(all.get, all, 1.0),
           cost(all.update, all, 1, { f = raft.null, e = raft.null }),
           cost(all.put, all, { id = 1, a = 1, b = "b" }),
-          cost(all.add, all, 1, "a", 1.0) }
+          cost(all.add, all, 1, "a", 1.0),
+          cost(require("raft.arguments.declared").check, self, S.command.costs,
+            { "costs", record }) }
       end
       function S.command:odd_index()
         self.all.indexes.a.read[2] = false
         return cost(self.all.add, self.all, 1, "a", 0)
       end]], 7)
-    assert.same({ 202, 10, 151, 111, 78 }, rig:run "costs")
+    assert.same({ 202, 10, 151, 111, 78, 41 }, rig:run "costs")
     assert(rig:run "odd_index" > 2 * 78)
   end)
 
