@@ -36,10 +36,10 @@ local SAMPLES = {
   duration = function(R) return ({ 0, 9999, 10000, 1e6, "1s" })[R(5)] end,
   any = value,
 }
-local function sample(R, wanted, tenths)
+local function sample(R, wanted, is_partial)
   if R(80) == 1 then return value(R) end
-  if (wanted.is_optional or wanted.is_nullable) and R(2) == 1 then
-    return R(4) == 1 and raft.null or nil
+  if (wanted.is_optional or wanted.is_nullable) and R(4) == 1 then
+    return R(4) > 1 and raft.null or nil
   elseif SAMPLES[wanted.kind] then
     return SAMPLES[wanted.kind](R)
   end
@@ -47,11 +47,14 @@ local function sample(R, wanted, tenths)
   for at = 1, wanted.item and ({ 0, 1, 1, 1, 1, 1, 2, 2, 3 })[R(9)] or 0 do
     made[wanted.key and ({ "x", "y", "z" })[at] or at] = sample(R, wanted.item)
   end
+  local tenths = R(is_partial and 3 or 6)
   for name, field in pairs(wanted.fields or {}) do
-    if R(10) <= (tenths or 10) then made[name] = sample(R, field) end
+    if R(10) <= tenths or not (is_partial or field.is_optional) then
+      made[name] = sample(R, field)
+    end
   end
   if R(40) == 1 then ODD[R(#ODD)](made, R) end
-  return R(10) > 1 and made or setmetatable(made, METATABLES[R(#METATABLES)])
+  return R(5) > 1 and made or setmetatable(made, METATABLES[R(#METATABLES)])
 end
 ]]
 
@@ -113,7 +116,7 @@ function S.command:call(seed, fails)
     end
   elseif method == "update" then
     count = count + 1
-    list[count] = sample(R, RECORD, 2)
+    list[count] = sample(R, RECORD, true)
   elseif method == "add" then
     count = count + 2
     list[count - 1] = ({ "a", "a", "d", "i", "h", "c", "id", 1 })[R(8)]
@@ -252,7 +255,9 @@ describe("compiled types and methods #slow", function()
         for n = 1, 2100 do self.all:put { n = n } end
         return self.all:count()
       end
-      function S.question:stored() return self.all end]]
+      function S.question:stored()
+        return { self.all, require("raft.service.running").checked }
+      end]]
     local n = "n = args.integer(), "
     local in_lua = open(paths.IN_LUA .. source:format(n), 7)
     local in_c = open(source:format(n), 7)
@@ -261,6 +266,36 @@ describe("compiled types and methods #slow", function()
       source:format(n .. "m = args.optional(args.any(), 1)"))
     upgrade(in_lua, in_c,
       source:format "n = args.integer { max = 2099 }, m = args.any()")
+  end)
+
+  local SMALL = [[local args = require "raft.arguments"
+    require("raft.records").define(S, "all", { schema = {
+      n = args.optional(args.nullable(args.integer()), 7), %s } })
+    function S.command:put(record) return self.all:put(record) end
+    function S.question:checked()
+      return require("raft.service.running").checked.all
+    end
+    ]]
+
+  it("leave a field cleared, in Lua too", function()
+    for _, head in ipairs { "", paths.IN_LUA } do
+      local rig = open(head .. SMALL:format "", 7)
+      assert.same({ id = 1 }, rig:run("put", { n = require("raft").null }))
+      assert.same({ id = 1 }, rig:run("put", { id = 1 }))
+      assert.same({ id = 2, n = 7 }, rig:run("put", { id = 2 }))
+    end
+  end)
+
+  it("tell a dry run of a new default, and of a write in migrate", function()
+    local rig, m = open(SMALL:format "", 7), "m = args.optional(args.any(), 1)"
+    assert(rig:run("put", { n = 1 }))
+    rig:upgrade(SMALL:format(m), nil, 7)
+    assert.equal("default", rig:ask "checked")
+    rig:upgrade(SMALL:format(m) .. [[function S:migrate(image)
+      image.all:add(1, "n", 1)
+      self:restore(image)
+    end]], nil, 7)
+    assert.equal("migrate", rig:ask "checked")
   end)
 
   it("take any arguments, and decline for free", function()
