@@ -132,24 +132,43 @@ function KINDS.list(wanted, value)
   return copy
 end
 
+local function surplus(wanted, key)
+  return step_to(key) .. ": expected one of the fields "
+    .. table.concat(wanted.names, ", ")
+end
+
 -- A surplus field is reported first: it is often the missing one, misspelt.
+-- 'fields' is the user's table, which may have gained keys that 'names' lacks.
 function KINDS.object(wanted, value)
   if type(value) ~= "table" or value[1] ~= nil then
     return
   end
+  local unread = 0
   for key, field in pairs(value) do
-    if not wanted.fields[key] and field ~= null then
-      return nil, step_to(key) .. ": expected one of the fields "
-        .. table.concat(wanted.names, ", ")
+    if field ~= null then
+      if not wanted.fields[key] then
+        return nil, surplus(wanted, key)
+      end
+      unread = unread + 1
     end
   end
   local copy = {}
   for _, name in ipairs(wanted.names) do
-    local field, problem = check.value(wanted.fields[name], value[name])
+    local given = value[name]
+    local field, problem = check.value(wanted.fields[name], given)
     if problem then
       return nil, step_to(name) .. problem
+    elseif given ~= nil and given ~= null then
+      unread = unread - 1
     end
     copy[name] = field
+  end
+  if unread > 0 then
+    for key, field in pairs(value) do
+      if field ~= null and copy[key] == nil then
+        return nil, surplus(wanted, key)
+      end
+    end
   end
   return raft.map(copy)
 end
@@ -224,6 +243,30 @@ function check.value(wanted, value)
     problem = ": expected " .. wanted.expected .. ", got " .. check.show(value)
   end
   return checked, problem
+end
+
+local function is_recursive(wanted, is_outer)
+  if is_outer[wanted] then
+    return true
+  end
+  is_outer[wanted] = true
+  for _, inner in pairs(wanted.fields or { wanted.item }) do
+    if is_recursive(inner, is_outer) then
+      return true
+    end
+  end
+  is_outer[wanted] = nil
+  return false
+end
+
+--- Raises an error if a type contains itself, at any depth.
+---@param wanted raft.arguments.Type
+---@param where string for the message
+function check.forbid_recursion(wanted, where)
+  if is_recursive(wanted, {}) then
+    error("raft.arguments: " .. where .. ": a type cannot contain itself; use"
+      .. " args.any() for the nested values", 0)
+  end
 end
 
 --- Returns the checked value, or refuses the call.
