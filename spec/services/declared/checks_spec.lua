@@ -27,6 +27,30 @@ local function ask(rig, ...)
   return assert(value:match "^refused%(invalid%): (.*)", value)
 end
 
+describe("an object whose table of fields changes later", function()
+  local HEAD = [[local fields = { text = args.optional(args.string(), "x") }
+    local POST = args.object(fields) ]]
+
+  it("refuses a field that was added", function()
+    local rig = echo("POST", HEAD .. "fields.tag = args.string()")
+    assert.equal('{"text":"a"}', ask(rig, { text = "a", tag = core.null }))
+    for _, post in ipairs { { text = "a", tag = "b" }, { tag = "b" } } do
+      assert.equal("x.tag: expected one of the fields text", ask(rig, post))
+    end
+  end)
+
+  it("obeys a field that was replaced", function()
+    local rig = echo("POST", HEAD .. "fields.text = args.integer()")
+    assert.equal('{"text":1}', ask(rig, { text = 1 }))
+  end)
+
+  it("may be used twice in one type", function()
+    local rig = echo("args.object { a = POST, b = POST }", HEAD)
+    assert.equal('{"a":{"text":"x"},"b":{"text":"x"}}',
+      ask(rig, { a = {}, b = {} }))
+  end)
+end)
+
 describe("the declared type", function()
   it("duration has a default bound that self:at accepts", function()
     assert.is_true(open([[local LONGEST = args.duration().max
@@ -229,6 +253,12 @@ describe("a declaration", function()
     { 'function S.command.x() end args.command(S, "x", { a = args.list('
       .. 'args.object { id = args.whole { from = "y" } }) })',
       'command.x: expected a command as from, got "y"' },
+    { 'local f = {} local T = args.object(f) f.kids = args.list(T)'
+      .. ' function S.command.x() end args.command(S, "x", { a = T })',
+      "command.x: a type cannot contain itself" },
+    { 'local f = {} f.next = args.optional(args.object(f))'
+      .. ' require("raft.records").define(S, "x", { schema = f })',
+      "schema.next: a type cannot contain itself" },
     { "args.text { maximum = 1 }", ":4: .*one of the options" },
     { 'args.text { pattern = "a" }', ":4: .*examples" },
     { "args.whole { min = 2, max = 1 }", ":4: .*a max of at least min" },
