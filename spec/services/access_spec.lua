@@ -4,6 +4,7 @@
 
 local Commands = require "raft.testing.calls.commands"
 local SHOP = require("spec.services.bank").SHOP
+local core = require "raft.core"
 local files = require "spec.lua.unit.files"
 local lint = require "raft.lint"
 local raft = require "raft"
@@ -174,6 +175,66 @@ callers.allow(S, { acquire = rule, acquire_slot = rule, campaign = rule })]]
     assert.equal(1000, #propose("ann", "done_many", ids))
   end)
 
+  describe("lets a lessee's condition name", function()
+    local OWN_KEY = [[local function own_key(self, key)
+      return key:match "^(%w+)/" == self:caller()
+    end ]]
+    local function revoke(key)
+      return propose("bob", "lease.revoke", "1@1", { expect = { [key] = 0 } })
+    end
+    local function start(code)
+      open(OWN_KEY .. code)
+      propose("ann", "set", "ann/a", 1)
+      propose("ann", "set", "bob/a", 1)
+    end
+
+    for _, rule in ipairs { "true", '"bob"',
+                            "function(_, ttl) return ttl == 0 end" } do
+      it("only keys that it may get, under the rule " .. rule, function()
+        start('callers.allow(S, { set = "ann", get = own_key,'
+          .. ' ["lease.grant"] = ' .. rule .. " })")
+        assert.same({ "denied", "denied", "changed", false },
+          { revoke "ann/a", revoke "ann/b", revoke "bob/a", revoke "bob/b" })
+        local both = { "lease.revoke", "1@1",
+          { expect = { ["bob/b"] = 0, ["cy/b"] = 0 } } }
+        assert.equal("denied", propose("bob", "line.try", both))
+        assert.is_false(propose("bob", "lease.revoke", "1@1"))
+      end)
+    end
+
+    for _, row in ipairs { "transact", '["lease.revoke"]' } do
+      it("any key, with a row for " .. row, function()
+        start('callers.allow(S, { set = "ann", ["lease.grant"] = "bob", '
+          .. row .. ' = "bob" })')
+        assert.equal("changed", revoke "ann/a")
+      end)
+    end
+
+    it("no key that a user's own get may hide", function()
+      unit = raft.unit(machine(
+        'callers.allow(S, { get = true, ["lease.grant"] = "bob" })',
+        [[local Store = require "raft.services.store"
+          function Store.question:get() self:refuse "hidden" end ]]))
+      assert.equal("denied", revoke "ann/a")
+    end)
+  end)
+
+  it("finds the last of 2,000 names as quickly as the first", function()
+    local opened = assert(core.machine_open { instructions = 1e9,
+      machine = machine [[local names = {}
+        for i = 1, 2000 do names[i] = "user" .. i end
+        callers.allow(S, { acquire = names })]] })
+    local function cost(index, caller)
+      local results = assert(opened:apply { { index = index, time = index,
+        client = caller, command = { "release", "a", 1 } } })
+      assert.equal("ok", results[1].status)
+      return opened:status().instructions
+    end
+    cost(1, "user1") -- includes the loading
+    assert.is_true(cost(2, "user2000") - cost(3, "user1") <= 1000)
+    opened:close()
+  end)
+
   it("lets a user's own rows and handlers win", function()
     open [[function S.command:done_many() return "mine" end
 function S.question:purge() return "mine" end
@@ -196,6 +257,48 @@ end })]]
     assert.equal("denied", propose("ann", "pay", "x"))
     assert.equal("invalid", propose("boss", "pay", "x"))
   end)
+
+  -- An undeclared handler shares its arguments with the rule, so only the
+  -- rollback protects them.
+  for _, case in ipairs { { atomic = true }, { atomic = true, declared = true },
+                          { declared = true } } do
+    it(("hides a rule's writes from a handler that is %s, %s raft.atomic")
+      :format(case.declared and "declared" or "undeclared",
+        case.atomic and "with" or "without"), function()
+      local head = case.atomic and 'require "raft.atomic" ' or ""
+      unit = raft.unit(machine((case.declared and [[
+local POST = args.object { text = args.string(),
+  note = args.optional(args.string()), tags = args.list(args.integer()) }
+args.command(S, "post", { post = POST })
+args.question(S, "peek", { post = POST })]] or "") .. [[
+local function show(_, post)
+  return { post.text, post.note or "none", table.concat(post.tags, " "),
+    #post.tags, getmetatable(post.tags) or "none" }
+end
+S.command.post, S.question.peek = show, show
+local WRITES = {
+  function(post) post.text, post.note, post.tags = nil, "x", {} end,
+  function(post) rawset(post, "text", "x") end,
+  function(post) table.sort(post.tags) end,
+  function(post) table.remove(post.tags, 1) end,
+  function(post) for i = 1, 100 do table.insert(post.tags, 1, i) end end,
+  function(post) setmetatable(post.tags, {}) end,
+  function(post) raft.map(post.tags) end,
+  function(post) coroutine.wrap(function() post.text = "x" end)() end,
+}
+local function meddle(_, post)
+  WRITES[tonumber(post.text)](post)
+  return true
+end
+callers.allow(S, { post = meddle, peek = meddle })]], head))
+      for i = 1, 8 do
+        local post = { text = tostring(i), tags = { 3, 1, 2 } }
+        local shown = { post.text, "none", "3 1 2", 3, "none" }
+        assert.same(shown, propose("ann", "post", post))
+        assert.same(shown, query("ann", "peek", post))
+      end
+    end)
+  end
 
   it("ends a waiting query whose right is withdrawn", function()
     open [[function S.command:close() self.is_closed = true end

@@ -15,8 +15,17 @@ local rows = {}
 ---@field rule true|string|function
 ---@field finisher raft.services.Finisher? the rule is that of another command
 
---- By noun and name. A handler without a list is closed.
----@alias raft.callers.Rows table<string, table<string, raft.callers.Grant[]>>
+--- The grants of one handler. Later builds read the list of a stored version
+--- (machine/generator.lua). Its fields hold the same rules, for quick checks.
+---@class raft.callers.Row
+---@field [integer] raft.callers.Grant
+---@field is_public boolean? a rule is true
+---@field names table<string, true>
+---@field functions raft.callers.Grant[]
+---@field limit raft.services.Limit? the row is implied, and has this condition
+
+--- By noun and name. A handler without a row is closed.
+---@alias raft.callers.Rows table<string, table<string, raft.callers.Row>>
 
 --- The handlers that follow the rule of the command that waits.
 rows.OF_LINES = {
@@ -28,16 +37,32 @@ local function fail(key, text)
   error("callers.allow: " .. tostring(key) .. ": " .. text, 0)
 end
 
-local function grants_of(key, given)
+local function new_row()
+  return { names = {}, functions = {} }
+end
+
+local function add_grant(row, rule, finisher)
+  local grant = { rule = rule, finisher = finisher }
+  row[#row + 1] = grant
+  if rule == true then
+    row.is_public = true
+  elseif type(rule) == "string" then
+    row.names[rule] = true
+  else
+    table.insert(row.functions, grant)
+  end
+end
+
+local function row_of(key, given)
   if given == false then
-    return {}
+    given = {}
   elseif type(given) ~= "table" then
     given = { given }
   elseif ordered.count(given) ~= #given then
     fail(key, "expected a list, got a table with other keys")
   end
-  local grants = {}
-  for i, rule in ipairs(given) do
+  local row = new_row()
+  for _, rule in ipairs(given) do
     if type(rule) == "string" then
       if #rule > 63 or rule:find "%c" then
         fail(key, "expected a name of at most 63 bytes, got " .. rule)
@@ -45,9 +70,9 @@ local function grants_of(key, given)
     elseif rule ~= true and type(rule) ~= "function" then
       fail(key, "expected true, a name or a function, got " .. type(rule))
     end
-    grants[i] = { rule = rule }
+    add_grant(row, rule)
   end
-  return grants
+  return row
 end
 
 -- A user's handler ranks above a built-in one, so that a row never opens what a
@@ -85,17 +110,18 @@ end
 
 -- A user's handler may do anything, so it needs a row of its own.
 local function add_finishers(class, all)
-  local is_implied = {} -- by list of grants
+  local is_implied = {} -- by row
   for _, finisher in ipairs(standard.finishers) do
     local noun, name, start = finisher.noun, finisher.name, finisher.start
-    local grants = all[noun][name]
-    if all.command[start] and (not grants or is_implied[grants])
+    local row = all[noun][name]
+    if all.command[start] and (not row or is_implied[row])
        and class[noun][name] == finisher.handler
        and class.command[start] == finisher.part.command[start] then
-      grants = grants or {}
-      all[noun][name], is_implied[grants] = grants, true
+      row = row or new_row()
+      all[noun][name], is_implied[row] = row, true
+      row.limit = finisher.limit
       for _, grant in ipairs(all.command[start]) do
-        grants[#grants + 1] = { rule = grant.rule, finisher = finisher }
+        add_grant(row, grant.rule, finisher)
       end
     end
   end
@@ -115,7 +141,7 @@ function rows.read(class, tables)
       elseif all[noun][name] then
         fail(key, "expected one row for this handler, got two")
       end
-      all[noun][name] = grants_of(key, given[key])
+      all[noun][name] = row_of(key, given[key])
     end
   end
   add_finishers(class, all)
