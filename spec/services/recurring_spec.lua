@@ -108,3 +108,23 @@ describe("a recurring timer", function()
     end, "at the top of a file")
   end)
 end)
+
+describe("lint, on the period of a recurring timer", function()
+  it("remarks on what a bare number means #slow", function()
+    local report = assert(require("raft.lint").run { commands = 5,
+      machine = files.service(OFTEN .. [[
+        function S.timer:sweep() end
+        function S.timer:other() end
+        function S.command:ping() return true end
+        service.every(S, 24 * 60 * 60 * 1000, "sweep")
+        service.every(S, 30 * 60 * 1e6, "other")]]) })
+    assert.is_nil(report.finding)
+    local said = {}
+    for _, remark in ipairs(report.remarks) do
+      said[#said + 1] = remark.text:match "^service.every: (.*);"
+    end
+    assert.same({ "the period 86400000 counts as microseconds, so the timer"
+      .. " sweep runs every 86.4 seconds", "the period 1800000000 counts as"
+      .. " microseconds, so the timer other runs every 30 minutes" }, said)
+  end)
+end)
