@@ -63,6 +63,15 @@ describe("scripts/bench pgbench #once #full", function ()
   end)
 end)
 
+describe("scripts/bench records #once #full", function ()
+  it("gets the same answers from Tarantool in each row", function ()
+    local code, out = Cluster.sh "scripts/bench records 5000"
+    assert.equal(0, code, out)
+    assert.equal(9, select(2, out:gsub(" to %S+%)\n", "")), out)
+    assert.matches("a restart, ms +[1-9][%d.]+ +[1-9]", out)
+  end)
+end)
+
 describe("scripts/bench search #once #full", function ()
   it("prints the calls per second of two services", function ()
     local code, out = Cluster.sh "scripts/bench search 100ms"
