@@ -37,7 +37,8 @@ local SCRIPT = ([[
 \set d random(-5000, 5000)
 select pay(:a, :t, :b, :d)]]):format(ROWS.accounts, ROWS.tellers, ROWS.branches)
 
-assert(shell.run("scripts/setup bench >&2"))
+assert(shell.run("ls /usr/lib/postgresql/*/bin/pgbench > /dev/null 2>&1"
+  .. " || scripts/setup bench >&2"))
 local dir = arg[1]
 local cluster = load.cluster { dir = dir,
   machine = "scripts/bench.d/lib/bank.lua" }
@@ -84,10 +85,10 @@ local function start_postgres()
   end
 end
 
-local function ours()
+local function ours(name)
   local commands, random = {}, math.random
   for i = 1, TRANSACTIONS do
-    commands[i] = { "pay", random(ROWS.accounts), random(ROWS.tellers),
+    commands[i] = { name, random(ROWS.accounts), random(ROWS.tellers),
       random(ROWS.branches), random(-5000, 5000) }
   end
   local began = core.now()
@@ -110,11 +111,14 @@ for name, count in pairs(ROWS) do
 end
 sql(FUNCTION)
 sql("vacuum analyze")
-ours() -- both warm up
+ours "pay" -- both warm up
 theirs()
+print("transactions per second; the other is PostgreSQL "
+  .. sql("show server_version"):match "%S+")
 print(("%58s%10s%7s"):format("luaraft", "other", "ratio"))
-turns.compare("transactions per second; PostgreSQL "
-  .. sql("show server_version"):match "%S+", ours, theirs)
+turns.compare("with add", function() return ours "pay" end, theirs)
+turns.compare("without add: get, then update",
+  function() return ours "pay_without_add" end, theirs)
 stop_postgres()
 client:close()
 cluster:stop()

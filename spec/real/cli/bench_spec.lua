@@ -59,7 +59,9 @@ describe("scripts/bench pgbench #once #full", function ()
   it("prints both throughputs, and the version of PostgreSQL", function ()
     local code, out = Cluster.sh "scripts/bench pgbench"
     assert.equal(0, code, out)
-    assert.matches("PostgreSQL [%d.]+ +[1-9][%d.]+ +[1-9][%d.]+ ", out)
+    assert.matches("PostgreSQL [%d.]+\n", out)
+    assert.matches("with add +[1-9][%d.]+ +[1-9][%d.]+ ", out)
+    assert.matches("then update +[1-9][%d.]+ +[1-9][%d.]+ ", out)
   end)
 end)
 
