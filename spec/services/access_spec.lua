@@ -300,6 +300,21 @@ callers.allow(S, { post = meddle, peek = meddle })]], head))
     end)
   end
 
+  it("checks a command once for its rule and its handler", function()
+    open [[local atomic = require "raft.atomic"
+      for _, name in ipairs { "ruled", "open" } do
+        args.command(S, name, { list = args.list(args.integer()) })
+        S.command[name] = function() return atomic.steps() end
+      end
+      callers.allow(S, { ruled = function() return true end, open = true })]]
+    local function growth(name)
+      return propose("", name, { 1, 2, 3 }) - propose("", name, {})
+    end
+    assert.is_true(growth "open" > 0)
+    assert.equal(0, growth "ruled")
+    assert.equal("invalid", propose("", "ruled", { "a" }))
+  end)
+
   it("ends a waiting query whose right is withdrawn", function()
     open [[function S.command:close() self.is_closed = true end
 callers.allow(S, { close = true, set = true,
