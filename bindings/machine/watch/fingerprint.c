@@ -10,18 +10,18 @@
 
 #define STEP_BYTES 64
 
-struct walk {
+struct hashing {
   lua_State *L;
   int64_t steps; /* that are left; negative: the walk is given up */
   /* The tables that contain the current value. A snapshot has no more. */
   const void *path[WIRE_VALUE_DEPTH];
 };
 
-static uint64_t of_top (struct walk *walk, size_t depth);
+static uint64_t of_top (struct hashing *walk, size_t depth);
 
 /* The sum does not depend on the order of the pairs, which changes when Lua
 ** resizes the table. */
-static uint64_t of_table (struct walk *walk, size_t depth) {
+static uint64_t of_table (struct hashing *walk, size_t depth) {
   lua_State *L = walk->L;
   const void *table = lua_topointer (L, -1);
   uint64_t sum = 0;
@@ -48,7 +48,7 @@ static uint64_t of_table (struct walk *walk, size_t depth) {
   return sum;
 }
 
-static uint64_t of_string (struct walk *walk) {
+static uint64_t of_string (struct hashing *walk) {
   size_t size;
   const char *text = lua_tolstring (walk->L, -1, &size);
   walk->steps -= (int64_t)(size / STEP_BYTES);
@@ -73,7 +73,7 @@ static uint64_t of_object (lua_State *L) {
   return (uintptr_t)lua_topointer (L, -1);
 }
 
-static uint64_t of_top (struct walk *walk, size_t depth) {
+static uint64_t of_top (struct hashing *walk, size_t depth) {
   int type = lua_type (walk->L, -1);
   uint64_t value;
   walk->steps--;
@@ -88,7 +88,7 @@ static uint64_t of_top (struct walk *walk, size_t depth) {
 }
 
 int machine_fingerprint (lua_State *L) {
-  struct walk walk = { .L = L, .steps = (int64_t)luaL_checknumber (L, 2) };
+  struct hashing walk = { .L = L, .steps = (int64_t)luaL_checknumber (L, 2) };
   uint64_t fingerprint;
   lua_settop (L, 1);
   fingerprint = of_top (&walk, 0);
