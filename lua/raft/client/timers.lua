@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- timers.lua - the methods with which a client lists, retries and drops the
--- failed timers of a service (raft/service/firing.lua).
+-- failed timers of a service (raft/service/firing.lua), and lists its tasks.
 
 local options = require "raft.support.options"
 
@@ -12,8 +12,8 @@ local timers = {}
 --- requires it; default: all kinds
 ---@field key string|number|nil selects the timers with this key; default: all
 --- keys
----@field limit integer? only for client:failed_timers: the most timers to list;
---- default 1000
+---@field limit integer? only for client:failed_timers and client:tasks: the
+--- most timers to list; default 1000
 ---@field timeout string? the timeout of each request; default: the client's
 
 ---@class raft.client.FailedTimer
@@ -22,6 +22,13 @@ local timers = {}
 ---@field error string what its handler has raised or refused with
 ---@field index integer the entry in which it has failed last
 ---@field time integer the time of that entry, in microseconds since 1970
+
+---@class raft.client.Progress
+---@field kind string the task's kind
+---@field key string|number|nil the task's key
+---@field done integer how many records it has handled
+---@field error string? why it has stopped, if it has failed
+---@field record string? the record at which it has failed, such as "offers.17"
 
 local KIND, KEY, TIMEOUT = { "string" }, { "any" }, { "duration", min = 1 }
 local LIST = { kind = KIND, key = KEY, timeout = TIMEOUT,
@@ -34,23 +41,44 @@ local function request_options(o)
   return { timeout = o.timeout and ("%.0fus"):format(o.timeout) }
 end
 
-local function ask(client, selection, o)
-  local ok, page, code, detail = client:query({ "timers.failed", selection },
+local FAILED = { query = "timers.failed", field = "timers",
+  unsupported = "expected a service whose library keeps failed timers;"
+    .. " luaraft upgrade gives a service the installed library" }
+local TASKS = { query = "timers.tasks", field = "tasks",
+  unsupported = "expected a service that defines tasks with records.task" }
+
+local function ask(client, listing, selection, o)
+  local ok, page, code, detail = client:query({ listing.query, selection },
     request_options(o))
-  if ok and type(page) == "table" and type(page.timers) == "table" then
+  if ok and type(page) == "table" and type(page[listing.field]) == "table" then
     return true, page
   elseif ok or code == "apply_failed" then
-    return nil, "expected a service whose library keeps failed timers;"
-      .. " luaraft upgrade gives a service the installed library", "unsupported"
+    return nil, listing.unsupported, "unsupported"
   end
   return nil, page, code, detail
+end
+
+local function read_pages(client, listing, o)
+  local list, selection = {}, { kind = o.kind, key = o.key }
+  while selection and #list < o.limit do
+    local ok, page, code, detail = ask(client, listing, selection, o)
+    if not ok then
+      return nil, page, code, detail
+    end
+    local found = page[listing.field]
+    for i = 1, math.min(#found, o.limit - #list) do
+      list[#list + 1] = found[i]
+    end
+    selection = page.rest
+  end
+  return true, list
 end
 
 -- Sends a command until it has covered the selection, and adds up its counts.
 -- The question comes first, since another machine might act on the command.
 local function change(client, verb, o, sums)
   local selection = { kind = o.kind, key = o.key }
-  local ok, answer, code, detail = ask(client, selection, o)
+  local ok, answer, code, detail = ask(client, FAILED, selection, o)
   while ok and selection do
     ok, answer, code, detail = client:propose({ verb, selection },
       request_options(o))
@@ -79,18 +107,19 @@ end
 ---@return table? detail
 function timers.list(client, given)
   local o = options.check("client:failed_timers", given, LIST)
-  local list, selection = {}, { kind = o.kind, key = o.key }
-  while selection and #list < o.limit do
-    local ok, page, code, detail = ask(client, selection, o)
-    if not ok then
-      return nil, page, code, detail
-    end
-    for i = 1, math.min(#page.timers, o.limit - #list) do
-      list[#list + 1] = page.timers[i]
-    end
-    selection = page.rest
-  end
-  return true, list
+  return read_pages(client, FAILED, o)
+end
+
+--- client:tasks: lists the tasks of a service that run or have failed. See
+--- docs/tasks.md#watch-the-progress.
+---@param client raft.Client
+---@param given raft.client.Timers?
+---@return true?
+---@return raft.client.Progress[]|string list on failure: the error message
+---@return string? code
+---@return table? detail
+function timers.tasks(client, given)
+  return read_pages(client, TASKS, options.check("client:tasks", given, LIST))
 end
 
 --- client:retry_timers: runs failed timers once more.
