@@ -48,6 +48,8 @@ local function describe_timer(reading, place, timer)
   local due = tonumber(place:sub(2, 17)) --[[@as number]]
   if clock == FAILED then
     return { error = timer[3], index = timer[4], time = time.text(timer[5]) }
+  elseif timer.task then
+    return { done = timer.task.done }
   elseif clock == WALL then
     return { clock = "wall", due = time.text(due) }
   elseif clock ~= STEADY then -- it starts at the next tick
