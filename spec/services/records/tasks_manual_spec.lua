@@ -1,0 +1,101 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The examples of docs/tasks.md and of a monthly timer, and tasks in the tools.
+
+local input = require "raft.support.input"
+local raft = require "raft"
+local sim_command = require "spec.support.sim_command"
+
+local load = rawget(_G, "loadstring") or load
+
+describe("the manual", function()
+  local blocks, folder = {}, nil
+  for block in assert(input.read "docs/tasks.md"):gmatch "```lua\n(.-)```" do
+    blocks[#blocks + 1] = block
+  end
+  local PURGE, TEST, CONVERT, IMPORT, CLIENT = 2, 3, 4, 5, 6
+
+  before_each(function() folder = sim_command.open() end)
+  after_each(function() folder:close() end)
+
+  local function tracker_with(name, more)
+    return folder:write(name, blocks[1]:match "^(.*)return Tracker" .. more
+      .. "\nreturn Tracker")
+  end
+
+  local function ask(unit, ...)
+    return (select(2, assert(unit:query { ... })))
+  end
+
+  it("tests the state between two batches", function()
+    local file = ("%q"):format(tracker_with("tracker.lua", ""))
+    assert(load("local raft = ... "
+      .. blocks[TEST]:gsub('"tracker.lua"', { ['"tracker.lua"'] = file })))(raft)
+  end)
+
+  it("imports, converts and purges, without a warning", function()
+    local more = blocks[PURGE] .. blocks[IMPORT]
+    local tracker = raft.unit(tracker_with("one.lua", more), { strict = true })
+    local issues = {}
+    for id = 1, 250 do
+      issues[id] = { id = id, reporter = "Ann <a@example.org>" }
+    end
+    local import = assert(load(blocks[CLIENT] .. " return import"))()
+    import(tracker, issues)
+    import(tracker, issues)
+    tracker:upgrade(tracker_with("two.lua", more .. blocks[CONVERT]
+      .. "function Tracker.question:stored(id) return self.issues:get(id) end"))
+    tracker:advance "30ms"
+    tracker:restart()
+    local new = { id = 250, name = "Ann", mail = "a@example.org" }
+    assert.same({ issues[250], new },
+      { ask(tracker, "stored", 250), ask(tracker, "issue", 250) })
+    assert(tracker:propose { "purge", 249 })
+    tracker:advance "1s"
+    assert.same({ new }, { ask(tracker, "stored", 250),
+      ask(tracker, "stored", 251), ask(tracker, "stored", 249) })
+    assert.equal(249, tracker:events("purged")[1].value)
+  end)
+
+  it("has a monthly timer", function()
+    local code = assert(input.read "docs/services.md")
+      :match "### A monthly timer\n.-\n\n(    .-\n    end\n)"
+    local bakery = raft.unit(folder:write("bakery.lua", [[
+      local Bakery = require("raft.service").new()
+      function Bakery.timer:invoices(month)
+        self:publish("sent", month .. os.date("! %F %R",
+          math.floor(self:time() / 1000000)))
+      end]] .. code .. "return Bakery"), { time = "2027-11-30", strict = true })
+    bakery:advance "2400h"
+    local sent = {}
+    for at, event in ipairs(bakery:events "sent") do
+      sent[at] = event.value
+    end
+    assert.same({ "2027-11 2027-12-01 00:00", "2027-12 2028-01-01 00:00",
+      "2028-01 2028-02-01 00:00", "2028-02 2028-03-01 00:00" }, sent)
+  end)
+
+  -- The invariant fails only if a command runs after a task's first record.
+  local RACE = [[
+    require "raft.atomic"
+    local records = require "raft.records"
+    local service = require "raft.service"
+    local S = service.new()
+    records.define(S, "items")
+    function S:init() self.items:put {} self.items:put {} end
+    records.task(S, "erase", records.delete)
+    function S.command:erase() records.start(self, "erase", 1, self.items) end
+    function S.command:look() self.is_torn = self.items:count() == 1 end
+    service.invariant(S, "whole", function(self) return not self.is_torn end)
+    S.commands = { { "erase" }, { "look" } }
+    return S]]
+
+  for _, tool in ipairs { "lint", "sim" } do
+    it("says that " .. tool .. " acts between two batches #slow", function()
+      folder:write("race.lua", RACE)
+      local code, out, err = folder:shell("luaraft " .. tool .. " race.lua")
+      assert.matches("whole", out .. err)
+      assert.equal(1, code)
+    end)
+  end
+end)
