@@ -12,8 +12,8 @@ local timers = {}
 --- requires it; default: all kinds
 ---@field key string|number|nil selects the timers with this key; default: all
 --- keys
----@field limit integer? only for client:failed_timers and client:tasks: the
---- most timers to list; default 1000
+---@field limit integer? only for client:failed_timers and client:list_tasks:
+--- the most timers to list; default 1000
 ---@field timeout string? the timeout of each request; default: the client's
 
 ---@class raft.client.FailedTimer
@@ -110,8 +110,8 @@ function timers.list(client, given)
   return read_pages(client, FAILED, o)
 end
 
---- client:tasks: lists the tasks of a service that run or have failed. See
---- docs/tasks.md#watch-the-progress.
+--- client:list_tasks: lists the tasks of a service that run or have failed.
+--- See docs/tasks.md#watch-the-progress.
 ---@param client raft.Client
 ---@param given raft.client.Timers?
 ---@return true?
@@ -119,7 +119,8 @@ end
 ---@return string? code
 ---@return table? detail
 function timers.tasks(client, given)
-  return read_pages(client, TASKS, options.check("client:tasks", given, LIST))
+  local o = options.check("client:list_tasks", given, LIST)
+  return read_pages(client, TASKS, o)
 end
 
 --- client:retry_timers: runs failed timers once more.

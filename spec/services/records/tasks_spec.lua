@@ -88,12 +88,12 @@ describe("a task", function()
 
   it("bounds a batch by records, steps and bytes", function()
     local plain = ITEMS .. TASK:format("", "")
-    assert.near(500, largest_batch(started(plain, 1600)), 12)
+    assert.near(250, largest_batch(started(plain, 900)), 6)
     assert.equal(3,
-      largest_batch(started(source_of "for _ = 1, 50000 do end", 20)))
-    assert.equal(4, largest_batch(started(plain, 20, 300000)))
+      largest_batch(started(source_of "for _ = 1, 25000 do end", 20)))
+    assert.equal(4, largest_batch(started(plain, 20, 150000)))
     assert.equal(4, largest_batch(started(ITEMS .. TASK:format(
-      'self.items:update(item.id, { text = ("x"):rep(300000) })', ""), 20)))
+      'self.items:update(item.id, { text = ("x"):rep(150000) })', ""), 20)))
   end)
 
   it("takes turns with others in one batch, and delays no timer", function()
