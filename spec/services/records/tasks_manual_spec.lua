@@ -28,9 +28,9 @@ describe("the manual", function()
   end
 
   it("tests the state between two batches", function()
-    local file = ("%q"):format(tracker_with("tracker.lua", ""))
-    assert(load("local raft = ... "
-      .. blocks[TEST]:gsub('"tracker.lua"', { ['"tracker.lua"'] = file })))(raft)
+    local file = tracker_with("tracker.lua", "")
+    local test = blocks[TEST]:gsub("tracker%.lua", function() return file end)
+    assert(load("local raft = ... " .. test))(raft)
   end)
 
   it("imports, converts and purges, without a warning", function()
@@ -43,10 +43,12 @@ describe("the manual", function()
     local import = assert(load(blocks[CLIENT] .. " return import"))()
     import(tracker, issues)
     import(tracker, issues)
-    tracker:upgrade(tracker_with("two.lua", more .. blocks[CONVERT]
-      .. "function Tracker.question:stored(id) return self.issues:get(id) end"))
+    more = more .. blocks[CONVERT]
+      .. "function Tracker.question:stored(id) return self.issues:get(id) end"
+    tracker:upgrade(tracker_with("two.lua", more))
     tracker:advance "30ms"
     tracker:restart()
+    tracker:upgrade(tracker_with("three.lua", more .. " -- while it converts"))
     local new = { id = 250, name = "Ann", mail = "a@example.org" }
     assert.same({ issues[250], new },
       { ask(tracker, "stored", 250), ask(tracker, "issue", 250) })

@@ -4,7 +4,9 @@
 
 local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
+local path = require "raft.state.path"
 local random = require "raft.support.random"
+local replay = require "raft.state.replay"
 local version = require "raft.upgrade.version"
 
 local ATOMIC = 'require "raft.atomic" '
@@ -88,7 +90,7 @@ describe("a task", function()
 
   it("bounds a batch by records, steps and bytes", function()
     local plain = ITEMS .. TASK:format("", "")
-    assert.near(250, largest_batch(started(plain, 900)), 6)
+    assert.near(125, largest_batch(started(plain, 500)), 3)
     assert.equal(3,
       largest_batch(started(source_of "for _ = 1, 25000 do end", 20)))
     assert.equal(4, largest_batch(started(plain, 20, 150000)))
@@ -231,6 +233,16 @@ describe("a task", function()
     assert.equal("denied", select(2, rig:ask "timers.tasks"))
     rig = assert(Rig.new(source_of() .. allow:format "timers.tasks"))
     assert.same({ tasks = {} }, rig:ask "timers.tasks")
+  end)
+
+  it("shows its progress in the readable state", function()
+    local rig = started(source_of(), 9)
+    tick(rig)
+    tick(rig)
+    local answer = replay.look({ player = rig },
+      version.encode { steps = path.parse "_service.timers", explains = true })
+    assert.same({ work = { ["(no key)"] = { done = 1 } } },
+      replay.value_of(answer))
   end)
 
   it("is no part of a service that defines none", function()
