@@ -98,6 +98,17 @@ describe("a task", function()
       'self.items:update(item.id, { text = ("x"):rep(150000) })', ""), 20)))
   end)
 
+  it("counts the bytes of its own timer", function()
+    local rig = started(source_of(), 1)
+    for _, letter in ipairs { "a", "b" } do
+      rig:run("start", letter:rep(600000))
+    end
+    for _ = 1, 3 do
+      tick(rig)
+    end
+    assert.equal(0, rig:ask("progress", ("b"):rep(600000)).done)
+  end)
+
   it("takes turns with others in one batch, and delays no timer", function()
     local rig = started(source_of "for _ = 1, 200000 do end" .. [[
       function S.timer:ring() self.ends = "rung" end
