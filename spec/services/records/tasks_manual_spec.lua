@@ -89,7 +89,6 @@ describe("the manual", function()
     function S.command:erase() records.start(self, "erase", 1, self.items) end
     function S.command:look() self.is_torn = self.items:count() == 1 end
     service.invariant(S, "whole", function(self) return not self.is_torn end)
-    S.commands = { { "erase" }, { "look" } }
     return S]]
 
   for _, tool in ipairs { "lint", "sim" } do
