@@ -92,10 +92,24 @@ describe("a task", function()
     local plain = ITEMS .. TASK:format("", "")
     assert.near(125, largest_batch(started(plain, 500)), 3)
     assert.equal(3,
-      largest_batch(started(source_of "for _ = 1, 25000 do end", 20)))
-    assert.equal(4, largest_batch(started(plain, 20, 150000)))
+      largest_batch(started(source_of "for _ = 1, 400000 do end", 20)))
+    assert.equal(4, largest_batch(started(plain, 20, 75000)))
     assert.equal(4, largest_batch(started(ITEMS .. TASK:format(
-      'self.items:update(item.id, { text = ("x"):rep(150000) })', ""), 20)))
+      'self.items:update(item.id, { text = ("x"):rep(75000) })', ""), 20)))
+  end)
+
+  it("ends a batch at the same record with a cold cache", function()
+    local source = "local is_warm " .. source_of [[
+      if not is_warm then for _ = 1, 200000 do end end
+      is_warm = true]]
+    local running, restarted = started(source, 400), assert(Rig.new(source))
+    for _ = 1, 8 do
+      tick(running)
+    end
+    restarted:restore(running)
+    tick(running)
+    tick(restarted)
+    assert.same(running:ask "progress", restarted:ask "progress")
   end)
 
   it("counts the bytes of its own timer", function()
@@ -110,7 +124,7 @@ describe("a task", function()
   end)
 
   it("takes turns with others in one batch, and delays no timer", function()
-    local rig = started(source_of "for _ = 1, 200000 do end" .. [[
+    local rig = started(source_of "for _ = 1, 1100000 do end" .. [[
       function S.timer:ring() self.ends = "rung" end
       function S.command:set() self:at(1, "ring") end]], 9)
     rig:run("start", "b")
