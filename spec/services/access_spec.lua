@@ -300,19 +300,45 @@ callers.allow(S, { post = meddle, peek = meddle })]], head))
     end)
   end
 
-  it("checks a command once for its rule and its handler", function()
-    open [[local atomic = require "raft.atomic"
-      for _, name in ipairs { "ruled", "open" } do
-        args.command(S, name, { list = args.list(args.integer()) })
-        S.command[name] = function() return atomic.steps() end
+  for noun, send in pairs { command = propose, question = query } do
+    it("checks a " .. noun .. " once for its rule and its handler", function()
+      open(([[local atomic = require "raft.atomic"
+        for _, name in ipairs { "ruled", "open" } do
+          args.NOUN(S, name, { list = args.list(args.integer()) })
+          S.NOUN[name] = function() return atomic.steps() end
+        end
+        args.NOUN(S, "clear", { note = args.nullable(args.string()) })
+        local function is_null(_, note) return note == require("raft").null end
+        S.NOUN.clear = is_null
+        callers.allow(S, { ruled = function() return true end, open = true,
+          clear = is_null })]]):gsub("NOUN", noun))
+      local function growth(name)
+        return send("", name, { 1, 2, 3 }) - send("", name, {})
       end
-      callers.allow(S, { ruled = function() return true end, open = true })]]
-    local function growth(name)
-      return propose("", name, { 1, 2, 3 }) - propose("", name, {})
-    end
-    assert.is_true(growth "open" > 0)
-    assert.equal(0, growth "ruled")
-    assert.equal("invalid", propose("", "ruled", { "a" }))
+      assert.is_true(growth "open" > 0)
+      assert.equal(0, growth "ruled")
+      assert.equal("invalid", send("", "ruled", { "a" }))
+      assert.is_true(send("", "clear", raft.null))
+    end)
+  end
+
+  it("checks a call anew each time that a service applies it", function()
+    open [[require "raft.atomic"
+      args.command(S, "grow", { list = args.list(args.integer()) })
+      function S.command:grow(list)
+        table.insert(list, 0)
+        return #list
+      end
+      local apply = S.apply
+      function S:apply(command, entry)
+        local first = apply(self, command, entry)
+        command[1] = "open"
+        return { first, apply(self, command, entry) }
+      end
+      args.command(S, "open", { list = args.list(args.integer()) })
+      S.command.open = S.command.grow
+      callers.allow(S, { grow = function() return true end, open = true })]]
+    assert.same({ 2, 2 }, propose("", "grow", { 1 }))
   end)
 
   it("ends a waiting query whose right is withdrawn", function()
