@@ -341,6 +341,24 @@ callers.allow(S, { post = meddle, peek = meddle })]], head))
     assert.same({ 2, 2 }, propose("", "grow", { 1 }))
   end)
 
+  it("lets the rule of a command only read", function()
+    open [[callers.allow(S, { set = function(self)
+      return not pcall(self.publish, self, "log", 1)
+    end })]]
+    assert.not_equal("denied", propose("ann", "set", "key", 1))
+  end)
+
+  it("judges a declared finisher by the rule of its start", function()
+    open [[require "raft.atomic"
+      args.command(S, "release", { name = args.string() },
+        { token = args.integer() })
+      callers.allow(S, { acquire = function(_, name, token)
+        return name == "door" and token ~= 7
+      end })]]
+    assert.not_equal("denied", propose("ann", "release", "door", 7))
+    assert.equal("denied", propose("ann", "release", "gate", 7))
+  end)
+
   it("ends a waiting query whose right is withdrawn", function()
     open [[function S.command:close() self.is_closed = true end
 callers.allow(S, { close = true, set = true,
