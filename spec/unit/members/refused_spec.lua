@@ -134,7 +134,7 @@ describe("replica: set_members refuses", function ()
   it("clients that did not use the local admin socket", function ()
     local client = harness.client(made, leader, 103)
     for _, method in ipairs { "members", "set_members", "transfer",
-      "step_down" } do
+      "step_down", "erase_history" } do
       assert.equal("denied", client:ask(method, {}).code)
     end
   end)
