@@ -129,6 +129,14 @@ void sim_admin_snapshot (struct sim_member *member) {
   request_admin (member, "snapshot", &params);
 }
 
+void sim_admin_erase (struct sim_member *member, uint64_t id) {
+  struct raft_buffer params = begin ();
+  int status = wire_value_array (&params, 1);
+  status |= wire_value_unsigned (&params, id);
+  raft_assert (status == RAFT_OK);
+  request_admin (member, "erase_history", &params);
+}
+
 /* Adds two fields to an upgrade request. 'forward' lets a follower pass the
 ** request on to the leader. In 'limits', the value of session_bytes encodes the
 ** request id, so that the check answer_of_upgrade can tell which request a

@@ -23,6 +23,8 @@ void sim_admin_set_members (struct sim_member *member, uint32_t voters,
 void sim_admin_transfer (struct sim_member *member, raft_id to);
 /* Asks for a snapshot of the state machine. */
 void sim_admin_snapshot (struct sim_member *member);
+/* Asks for one ERASE entry of the erasure 'id'. */
+void sim_admin_erase (struct sim_member *member, uint64_t id);
 /* Asks for a machine upgrade. If the run uses the built-in test machine,
 ** action->bytes holds the name of an edition (editions.h). Otherwise it holds
 ** the new code, encoded as in the request. */

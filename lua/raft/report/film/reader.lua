@@ -55,7 +55,8 @@ end
 
 -- By enum raft_entry_kind.
 local ENTRIES = { "noop", "configuration", "command", "session", "session",
-  "features", "version", "switch", "tick", "forget", [128] = "snapshot" }
+  "features", "version", "switch", "tick", "forget", [128] = "snapshot",
+  [129] = "erase" }
 
 local ITEMS = {}
 

@@ -1,0 +1,91 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The simulator's checks run while members erase their history again and again.
+
+local raft = require "raft"
+local sim = require "raft.sim"
+
+local MS = 1000
+
+describe("sim: erasing the history", function ()
+  -- Returns how many members have compacted their logs. Only an erasure does
+  -- that, since the limit retained_entries is above the length of any log.
+  local function run(profile, seed)
+    local cluster = sim.new(sim.mix(sim.profiles[profile], { seed = seed,
+      limits = { retained_entries = 1000000 } }))
+    cluster:begin()
+    for step = 0, 199 do
+      local leader = cluster:leader()
+      if leader then
+        cluster.handle:erase_history(leader, 1 + math.floor(step / 10))
+      end
+      cluster:run_for(20 * MS)
+    end
+    cluster:settle()
+    local compacted = 0
+    for id = 1, 3 do
+      if (cluster:status(id).log_base or 0) > 0 then
+        compacted = compacted + 1
+      end
+    end
+    local result = cluster:result()
+    cluster:close()
+    assert.is_nil(result.violation, "seed " .. seed)
+    return compacted
+  end
+
+  local function run_seeds(profile, count)
+    local compacted = 0
+    for seed = 1, count do
+      compacted = compacted + run(profile, seed)
+    end
+    assert.is_true(compacted >= count)
+  end
+
+  for _, profile in ipairs { "crashes", "disks", "full_disks", "everything",
+                             "interims", "replays", "format_1" } do
+    it("loses nothing with the profile " .. profile, function ()
+      run_seeds(profile, 3)
+    end)
+
+    it("loses nothing in many runs of " .. profile .. " #search", function ()
+      run_seeds(profile, 60)
+    end)
+  end
+
+  it("is left out by a follower that knows of a wrong state", function ()
+    local opened, bases = spy.on(sim, "open"), nil
+    finally(function () opened:revert() end)
+    local result = raft.scenario({
+      nodes = 3, machine = "spec/real/machines/memoised.lua",
+      options = { checks = 0, settings = 2,
+        features = sim.profiles.replays.features },
+      run = function (cluster)
+        local client = cluster:client()
+        client:propose "day"
+        cluster:sleep "1s"
+        local witness = cluster:leader()
+        local wrong, leader = witness % 3 + 1, (witness + 1) % 3 + 1
+        cluster:snapshot(wrong)
+        cluster:sleep "1s"
+        client:propose "day"
+        cluster:sleep "2s"
+        cluster:kill(wrong)
+        cluster:partition({ leader }, { wrong })
+        cluster:restart(wrong)
+        cluster:sleep "3s"
+        cluster:transfer(leader) -- which has not heard of the wrong state
+        cluster:sleep "1s"
+        local handle = opened.returnvals[1].refs[1] -- scenarios cannot erase
+        for _ = 1, 8 do
+          handle:erase_history(leader, 7)
+          cluster:sleep "200ms"
+        end
+        bases = { handle:status(leader).log_base,
+          handle:status(witness).log_base }
+      end,
+    }):run { seed = 1 }
+    assert.is_nil(result.violation)
+    assert.same({ true, 0 }, { bases[1] > 0, bases[2] })
+  end)
+end)
