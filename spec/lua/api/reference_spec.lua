@@ -61,6 +61,7 @@ local FUNCTIONS = {
 }
 
 local OPTIONS = {
+  ["admin:erase_history"] = local_of(admin.erase_history, "ERASE"),
   ["admin:set"] = local_of(admin.set, "SET"),
   ["admin:step_down"] = local_of(admin.step_down, "STEP_DOWN"),
   ["admin:upgrade"] = local_of(admin.upgrade, "UPGRADE"),

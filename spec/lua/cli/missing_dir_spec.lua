@@ -29,6 +29,7 @@ describe("a data directory that does not exist", function ()
     ["admin:transfer"] = { "not_found", admin.transfer, admin },
     ["admin:step_down"] = { "not_found", admin.step_down, admin },
     ["admin:snapshot"] = { "not_found", admin.snapshot, admin },
+    ["admin:erase_history"] = { "not_found", admin.erase_history, admin },
     ["admin:upgrade"] = { "not_found", admin.upgrade, admin,
       { machine = "raft.kv" } },
     ["a dry run"] = { "not_found", admin.upgrade, admin,

@@ -152,6 +152,8 @@ local admin = {
   fields "raft.admin.Member",
   fields "raft.admin.CatchUp",
   { "admin", "Admin:", as = "admin:", without = "members" },
+  fields("raft.admin.Erased", "Result of admin:erase_history"),
+  fields("raft.admin.Unerased", "A member that is not erased"),
   fields("raft.admin.Upgraded", "Result of admin:upgrade"),
   fields("raft.upgrade.Report", "Result of a dry run"),
 }

@@ -77,6 +77,7 @@ function errors.pages()
       ("[`%s`](#%s)"):format(code, code), row.text }
   end
   facts[NO_ANSWER] = facts_of { number = raft.errors[NO_ANSWER].number }
+  facts.incomplete = "Only an erasure of the history has this code."
   local text = assert(input.read "scripts/lib/reference/texts/errors.md")
   return { ["docs/reference/errors.md"] = sections.fill(text, facts)
     .. "\n## Error numbers\n\n"

@@ -1,0 +1,187 @@
+-- SPDX-License-Identifier: MIT
+--
+-- erase.lua - repeats an erasure's entry until each member confirms it
+-- (core/replica/snapshot/erase.c).
+--
+-- Rule: only a member's own answer counts as its confirmation.
+
+local core = require "raft.core"
+local request = require "raft.admin.request"
+
+local erase = {}
+
+local ANSWER_US = 2 * 1000 * 1000
+-- Each repetition appends an entry, so the pause between them doubles.
+local FIRST_PAUSE_US, LAST_PAUSE_US = 50 * 1000, 1000 * 1000
+
+local TOO_OLD = "runs a release before 1.3, which cannot erase"
+
+---@class raft.admin.Erased
+---@field erased integer[] the ids of the members that are clean
+---@field results_until_us integer? snapshots still hold results of earlier
+--- commands, for sessions or idempotency keys. The last one expires at this
+--- time, in microseconds since 1970.
+---@field problems raft.admin.Unerased[]? only in the detail of 'incomplete'
+
+---@class raft.admin.Unerased
+---@field id integer a member's id
+---@field reason string why that member may still hold earlier values
+
+---@class raft.admin.erase.Member
+---@field address string
+---@field is_settled boolean? more entries would change nothing
+---@field reason string? why it is not clean
+---@field results_until_us integer?
+
+---@param address string
+---@param tls string?
+---@return string reason why the member there has not finished
+local function obstacle(address, tls)
+  local ok, status = request.at(address, tls, "status", {}, ANSWER_US)
+  if ok and status.snapshot_error then
+    return status.snapshot_error
+  elseif ok and status.troubles[1] then
+    return "it reports " .. status.troubles[1].name
+  end
+  return "it needs more time"
+end
+
+---@param member raft.admin.erase.Member is updated from its answer
+---@param id integer the member's id
+---@param erasure integer
+---@param tls string?
+local function look(member, id, erasure, tls)
+  local ok, done, code = request.at(member.address, tls, "erasure", {},
+    ANSWER_US)
+  if code == "no_method" then
+    member.is_settled, member.reason = true, TOO_OLD
+  elseif not ok then
+    member.reason = "does not answer: " .. done
+  elseif done.member ~= id then
+    member.reason = "does not answer: another member is at " .. member.address
+  elseif done.id ~= erasure then
+    member.reason = "has not finished: " .. obstacle(member.address, tls)
+  else
+    member.is_settled, member.results_until_us = true, done.results_until_us
+    member.reason = done.left ~= "" and "still has " .. done.left or nil
+  end
+end
+
+--- Adds the current members. One that is removed meanwhile still has its files.
+---@param members table<integer, raft.admin.erase.Member>
+---@param now raft.admin.Members
+local function add_members(members, now)
+  for _, member in ipairs(now.members) do
+    members[member.id] = members[member.id] or {}
+    members[member.id].address = member.address
+  end
+end
+
+---@param members table<integer, raft.admin.erase.Member>
+---@return true?
+---@return raft.admin.Erased|string
+---@return string? code
+---@return raft.admin.Erased? detail
+local function conclude(members)
+  local result, problems, texts = { erased = {} }, {}, {}
+  local ids = {}
+  for id in pairs(members) do
+    ids[#ids + 1] = id
+  end
+  table.sort(ids)
+  for _, id in ipairs(ids) do
+    local member = members[id]
+    if member.reason then
+      table.insert(problems, { id = id, reason = member.reason })
+      table.insert(texts, ("member %.0f %s"):format(id, member.reason))
+    else
+      table.insert(result.erased, id)
+    end
+    if (member.results_until_us or 0) > (result.results_until_us or 0) then
+      result.results_until_us = member.results_until_us
+    end
+  end
+  if problems[1] then
+    result.problems = problems
+    return nil, table.concat(texts, "; "), "incomplete", result
+  end
+  return true, result
+end
+
+--- Refuses what would only fail later, or with an unclear message.
+---@param target raft.admin.Target
+---@param now raft.admin.Members
+---@param tls string?
+---@return string? message
+---@return string? code
+local function check_start(target, now, tls)
+  if target.dir and not tls then
+    local ok, own = request.send(target, "status", {}, ANSWER_US)
+    if ok and own.certificate_expires then
+      return "the members use TLS: expected a certificate with which to ask"
+        .. " each of them, as in --tls DIR", "denied"
+    end
+  end
+  if now.leader_address then
+    local _, _, code = request.at(now.leader_address, tls, "erasure", {},
+      ANSWER_US)
+    if code == "no_method" then
+      return ("member %.0f leads, and %s; nothing was erased")
+        :format(now.leader, TOO_OLD), "unsupported"
+    end
+  end
+end
+
+--- Does the work of admin:erase_history.
+---@param target raft.admin.Target
+---@param timeout_us integer
+---@param tls string? with which to ask each member
+---@return true?
+---@return any result a raft.admin.Erased; on failure: the error message
+---@return string? code
+---@return table? detail
+function erase.run(target, timeout_us, tls)
+  local ends, pause_us, members = core.now() + timeout_us, FIRST_PAUSE_US, {}
+  local ok, now, code, detail = request.send(target, "members", {}, timeout_us)
+  if not ok then
+    return nil, now, code, detail
+  end
+  local refusal, refusal_code = check_start(target, now, tls)
+  if refusal then
+    return nil, refusal, refusal_code
+  end
+  local answer
+  ok, answer, code, detail = request.send(target, "erase_history", {},
+    timeout_us)
+  if not ok then
+    return nil, answer, code, detail
+  end
+  local erasure = answer.id
+  add_members(members, now)
+  repeat
+    core.poll({}, {}, pause_us)
+    pause_us = math.min(2 * pause_us, LAST_PAUSE_US)
+    ok, now = request.send(target, "members", {}, ANSWER_US)
+    if ok then
+      add_members(members, now)
+    end
+    local is_settled = true
+    for id, member in pairs(members) do
+      if not member.is_settled then
+        look(member, id, erasure, tls)
+        is_settled = is_settled and member.is_settled or false
+      end
+    end
+    if is_settled then
+      break
+    end
+    ok, answer, code = request.send(target, "erase_history", { erasure },
+      ANSWER_US)
+    if not ok and code == "diverged" then
+      return nil, answer, code
+    end
+  until core.now() >= ends
+  return conclude(members)
+end
+
+return erase
