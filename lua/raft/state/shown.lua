@@ -88,7 +88,8 @@ function shown.pairs(value)
   if records.is_view(value) then
     return value:pairs()
   end
-  local keys, at, key, inner = type(value) == "table" and keys_of(value), 0
+  local keys, at = type(value) == "table" and keys_of(value), 0
+  local key, inner
   return function()
     if keys then
       at = at + 1

@@ -82,7 +82,7 @@ local function find(span, wanted)
 end
 
 function View:__index(key)
-  local span = span_of(self)
+  local span = rawget(self, SPAN)
   local first = find(span, key)
   local value = first
     and read(span.bytes, first, core.machine_skip(span.bytes, first) - 1)
@@ -104,6 +104,7 @@ end
 --- Like pairs. A large value is a view.
 ---@param t table
 ---@return fun(): any, any
+---@return table? t for that iterator
 function encoded.pairs(t)
   local span = span_of(t)
   if not span then

@@ -39,7 +39,7 @@ end
 ---@param record UpgradeRecord with 'before'
 ---@return table[]? remarks
 function upgrades.dry_run(versions, record)
-  local before, code = record.before, versions.codes[record.hash]
+  local before, code = assert(record.before), versions.codes[record.hash]
   local status, first = before.status, assert(versions.machine)
   local old = { number = math.max(status.machine_version or 1, 1),
     code = versions.codes[status.machine_version_hash] or version.collect(
