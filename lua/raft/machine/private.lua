@@ -40,6 +40,23 @@ function private.timers_path(name)
   return { { private.FIELD }, { "timers" }, { name } }
 end
 
+--- Reduces the timers of a decoded state to those that an upgrade leaves alone.
+--- Each upgrade starts a task for the computed indexes.
+---@param state any
+---@return boolean had_task
+function private.hide_indexing(state)
+  local own, had_task = private.of(state), false
+  if own then
+    own.timers = own.timers.due
+    for place, timer in next, own.timers do
+      if timer[1] == "records.index" then
+        own.timers[place], had_task = nil, true
+      end
+    end
+  end
+  return had_task
+end
+
 --- Adds to 'parts' what handlers change through the library, by the names that
 --- warnings use. Waiters have timers too, so while there are any, the other
 --- timers can only be counted.

@@ -4,12 +4,22 @@
 -- upgrade, also at one that changes only an option or a comment, so it must
 -- leave a state of its own version as it is.
 
+local core = require "raft.core"
 local explain = require "raft.testing.compare.explain"
+local private = require "raft.machine.private"
 
 local migration = {}
 
 -- The number of the old version, which no migrate means to convert.
 local NUMBER = 1000
+
+-- Returns the encoded state without the task that computes indexes, and whether
+-- there was one.
+local function without_indexing(handle)
+  local _, state = core.decode(handle:view "state" or "")
+  local had_task = private.hide_indexing(state)
+  return select(2, core.encode(state)), had_task
+end
 
 -- Returns what an upgrade does to an instance, or nil if it does nothing.
 local function effect_of_upgrade(replicas, handle, last)
@@ -20,10 +30,16 @@ local function effect_of_upgrade(replicas, handle, last)
     return "fails: " .. tostring(message)
   end
   assert(handle:switch())
-  if handle:digest() ~= before then
-    return "changes the state"
-      .. explain.difference(handle, replicas:open(last))
+  if handle:digest() == before then
+    return nil
   end
+  local original = replicas:open(last)
+  local state, had_task = without_indexing(handle)
+  if had_task then
+    local place = core.machine_difference(state, (without_indexing(original)))
+    return place and "changes the state; " .. place
+  end
+  return "changes the state" .. explain.difference(handle, original)
 end
 
 --- Warns if the machine's migrate harms a state that needs no conversion.
