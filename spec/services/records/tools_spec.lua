@@ -3,6 +3,9 @@
 -- Collections in the manual, in unit tests and in 'luaraft state'.
 
 local input = require "raft.support.input"
+local json = require "raft.support.json"
+local lint = require "raft.lint"
+local listed = require "spec.services.records.listed"
 local path = require "raft.state.path"
 local raft = require "raft"
 local replay = require "raft.state.replay"
@@ -40,6 +43,33 @@ describe("the market of docs/records.md", function()
     assert(market:propose { "leave", "ann" })
     assert.same({ true, { records = {} } },
       { market:query { "offers", "ann" } })
+  end)
+
+  it("searches by words and tags, without a warning", function()
+    local ads = assert(input.read "docs/records.md")
+      :match "```lua\n(records.define%(Market, \"ads\".-)```"
+    local market = raft.unit(file_with("market.lua", ads), { strict = true })
+    for _, tags in ipairs { { "fruit" }, { "fruit", "ripe" } } do
+      assert(market:propose { "advertise", { seller = "ann", tags = tags,
+        title = "Poire", text = "Très mûre", address = { city = "Nice" } } })
+    end
+    market:upgrade(file_with("market2.lua", ads))
+    market:restart()
+    market:advance "1s"
+    local _, page = market:query { "search", "ann", "TRES poire" }
+    assert.same({ 2, 1 }, shop.column(page.records))
+    _, page = market:query { "tagged", { "fruit", "ripe" } }
+    assert.same({ 2 }, shop.column(page.records))
+  end)
+
+  it("may change its arguments in the function of an index #slow", function()
+    local report = lint.run { commands = 5, machine = file_with("market.lua", [[
+      records.define(Market, "ads", { indexes = { x = { records.from("tags",
+        function(tags) tags[2] = "all" return tags end) } } })
+      function Market.command:add() self.ads:put { id = 1, tags = { 1 } } end
+      function Market.commands() return { "add" } end]]) }
+    assert.is_true(report.ok)
+    assert.is_nil(json.encode(report):find "got a copy")
   end)
 
   it("is told of a lost write to the result of each method", function()
@@ -100,6 +130,16 @@ describe("the readable state", function()
       look("items", 2))
     assert.same(list[2], look "items.ann.2")
     assert.equal(7, look("items.eve.1.n", 2))
+  end)
+
+  it("has only the records of a collection with a computed index", function()
+    local rig = listed.open('indexes = { x = { records.from "a.b" } }',
+      { { n = 1 } })
+    local answer = replay.look({ player = rig },
+      version.encode { steps = path.parse "items" })
+    assert.same({ { id = 1, n = 1 } }, replay.value_of(answer))
+    assert.same({ '"a.b" of the index x of items' }, version.decode(
+      rig.machine:look(version.encode { unused_paths = true })).unused_paths)
   end)
 
   it("explains a wrong path", function()

@@ -309,6 +309,8 @@ Below, 'records' is `require "raft.records"`, and 'collection' is a field that
 records.define has made, such as self.offers. A key of two fields is two
 arguments. For an introduction, see docs/records.md.]],
   { "records", "records.define" },
+  { "records", "records.from" },
+  { "records", "records.words" },
   { "records", "records.task" },
   { "records", "records.start" },
   { "records", "records.progress" },
