@@ -48,18 +48,31 @@ local TEXTS = {
 ---@field has_forked boolean for the trial
 ---@field pause_us integer?
 
+-- A task builds a computed index, and an upgrade drops it as a whole.
+---@param collection raft.records.Store
+---@return table<string, string> signatures of the other indexes
+local function plain_indexes(collection)
+  local signatures = {}
+  for name, index in encoded.pairs(collection.indexes) do
+    if not index.inputs then
+      signatures[name] = index.signature
+    end
+  end
+  return signatures
+end
+
 ---@param add fun(kind: string, index: string?)
 ---@param old raft.records.Store
 ---@param new raft.records.Store
 local function add_indexes(add, old, new)
-  for _, name in ipairs(ordered.keys(new.indexes)) do
-    local before = old.indexes[name]
-    if not before or before.signature ~= new.indexes[name].signature then
+  local before, after = plain_indexes(old), plain_indexes(new)
+  for name, signature in ordered.pairs(after) do
+    if before[name] ~= signature then
       add("index", name)
     end
   end
-  for _, name in ipairs(ordered.keys(old.indexes)) do
-    if not new.indexes[name] then
+  for name in ordered.pairs(before) do
+    if not after[name] then
       add("dropped_index", name)
     end
   end

@@ -103,6 +103,34 @@ describe("an upgrade of much data #once", function()
       (select(2, upgrade(shop { indexes = NEW_INDEX }, "--dry-run"))))
   end)
 
+  it("does not blame a computed index, which a task builds", function()
+    local function source(indexes)
+      return 'local records = require "raft.records"\n' .. shop {
+        indexes = indexes } .. [[function S.question:find(text)
+          return self.orders:by("words", records.words(text)):first().number
+        end ]]
+    end
+    local words = ', words = { records.from("mail", records.words) }'
+    start(source(OLD_INDEX), 3)
+    assert.equal("", causes(source(OLD_INDEX .. words) .. migrate ""))
+    assert.equal("dropped_index orders old",
+      causes(source 'old = { records.from "number" }'))
+    assert.equal(0, (upgrade(source(OLD_INDEX .. words), "")))
+    local leader = cluster:leader()
+    cluster:kill(leader)
+    cluster:start(leader)
+    cluster:wait("the index", function()
+      return select(2, client:query { "find", "ORG person2999" }) == 2999
+    end)
+    cluster:ready()
+    assert.equal("", causes(source(OLD_INDEX .. words) .. migrate ""))
+    assert.equal("", causes(source(OLD_INDEX)))
+    assert.equal("index orders words",
+      causes(source(OLD_INDEX .. ', words = { "mail" }')))
+    assert.matches('"person7@example.org"', (select(2,
+      cluster:luaraft("state --dir %s orders.7", cluster:dir_of(1)))), 1, true)
+  end)
+
   it("names plain tables", function()
     start(items "{}")
     assert.same({ { kind = "plain", field = "items", count = 9 * COUNT + 1 } },
