@@ -82,6 +82,36 @@ end
     end)
   end
 
+  it("is closed to a named caller if the service has a command", function()
+    open()
+    send("propose", { "say", "a", 1 })
+    local _, message, code = unit:propose({ "topics.drop", "a", 1 },
+      { caller = "ann" })
+    assert.equal("denied", code)
+    assert.matches('callers.allow(S, { ["topics.last"] =', message, 1, true)
+    assert.equal("denied", send("query", { "topics.last", "a" }, "ann"))
+    assert.same({ count = 1 }, drop "a")
+  end)
+
+  local function drop_as_ann(parts, code)
+    unit = raft.unit(files.machine('local S = require("raft.service").new('
+      .. parts:gsub("%a+", '(require "raft.services.%0")') .. ")\n" .. code
+      .. "\nreturn S"))
+    return send("propose", { "topics.drop", "a", 1 }, "ann")
+  end
+
+  it("is open to a named caller if all commands are built in", function()
+    assert.same({ count = 0 }, drop_as_ann("store, queue, election, rate",
+      "function S.question:own() end"))
+  end)
+
+  for _, noun in ipairs { "command", "ready" } do
+    it("is closed if the service replaces a " .. noun .. " handler", function()
+      assert.equal("denied",
+        drop_as_ann("queue", "function S." .. noun .. ":put_many() end"))
+    end)
+  end
+
   it("is open to the callers in its row", function()
     open(CALLERS .. 'callers.allow(S, { ["topics.drop"] = "ops" })')
     assert.equal("denied", send("propose", { "topics.drop", "a", 1 }, "ann"))

@@ -6,6 +6,7 @@
 -- numbers the leader's term.
 
 local Lock = require "raft.services.lock"
+local dispatch = require "raft.service.dispatch"
 local judges = require "raft.services.lock.judges"
 local service = require "raft.service"
 local standard = require "raft.services.standard"
@@ -39,5 +40,6 @@ end
 local as_leader = judges.of_holder "election/"
 standard.finish(Election, "campaign",
   { reaffirm = as_leader, resign = as_leader, leader = as_leader })
+dispatch.note_built_in(Election)
 
 return Election
