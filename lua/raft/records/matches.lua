@@ -17,7 +17,6 @@ store.matches = matches
 local ALL_MAX = 16
 -- A page ends early after so many seeks that have led to no record.
 local SEEKS_MAX = 2048
-local SEEK_WORK = 1 / (4 * SEEKS_MAX) -- of a batch of tasks
 local VALUES_PER_SEEK = 16 -- reading so many of a note costs about as much
 
 local sub = string.sub
@@ -98,7 +97,7 @@ function matches.walk(self, options, may_pause)
   local is_met = {}
   local function spend(seeks)
     wasted = wasted + seeks
-    running.batch_work = running.batch_work + seeks * SEEK_WORK
+    running.seeks = running.seeks + seeks
   end
   -- Unless the prefix has its value, a record can be at several positions. Only
   -- its note knows of those before a cursor.
