@@ -156,6 +156,17 @@ describe("a task", function()
     assert.same({ 1 }, { rig:ask "ends", (rig:ask "progress") })
   end)
 
+  it("forgets the name of a failed record that has been deleted", function()
+    local rig = started(source_of("assert(item.n ~= 2)", 'self:refuse "no"')
+      .. "function S.command:delete(id) self.items:delete(id) end", 2)
+    settle(rig)
+    rig:run("delete", 2)
+    rig:run "timers.retry"
+    settle(rig)
+    assert.same({ kind = "work", done = 1, error = "refused(no): no" },
+      rig:ask "progress")
+  end)
+
   it("repeats only its last function if that has failed", function()
     local each = "table.insert(self.seen, item.id)"
     local rig = started(source_of(each, 'self:refuse "no"'), 2)
