@@ -200,14 +200,22 @@ describe("a costly invariant in a dry run #long", function()
       commands[i] = { index = i, time = rig.time,
         bytes = version.encode { i == 2 and "rare" or "add" } }
     end
-    local warnings, skipped = trial.run(
-      { machine = rig.machine, index = COMMANDS },
+    local forced = 0
+    local spy = setmetatable({}, { __index = function(_, name)
+      return function(_, ...)
+        if name == "check_invariants" and ... == "all" then
+          forced = forced + 1
+        end
+        return rig.machine[name](rig.machine, ...)
+      end
+    end })
+    local warnings, skipped = trial.run({ machine = spy, index = COMMANDS },
       is_small and player.save(rig.machine), commands, error,
       { on_step = tostring, on_progress = function(index)
         shown[index] = true
       end })
     assert.equal(COMMANDS, #shown)
-    return warnings[1] and warnings[1].text, skipped
+    return warnings[1] and warnings[1].text, skipped, forced
   end
 
   it("is mostly skipped, but checked after the last command", function()
@@ -218,8 +226,8 @@ describe("a costly invariant in a dry run #long", function()
     local costly_us = trial.COSTLY_US
     finally(function() trial.COSTLY_US = costly_us end)
     trial.COSTLY_US = 0
-    local text, skipped = try("self.n ~= 999 and not self.has_rung", "true")
-    assert.same({ nil, 1, "costly" }, { text, #skipped, skipped[1].name })
+    local _, skipped, forced = try("true", "true")
+    assert.same({ 0, "costly" }, { forced, skipped[1].name })
   end)
 
   it("is checked on the converted state", function()

@@ -91,8 +91,8 @@ local ALIKE = {
   { "'integer index'", "'?'" }, { "got no value", "got nil" },
   { "#%d to 'remove' %(position", "" }, -- some Luas blame the list
   { "#%d to 'move' %b()", "" }, -- of two wrong arguments, either may be named
-  -- Without raft.atomic, this error names a line of the sandbox.
-  { "s:%S+ bad argument #1 to '%a+' %([Lua ]*function expected.-%)", "" },
+  -- Without raft.atomic, this error comes from another function.
+  { "s:%S* ?bad argument #1 to '%a+' %([Lua ]*function expected.-%)", "" },
 }
 
 describe("raft.atomic keeps the meaning of", function()

@@ -112,6 +112,7 @@ describe("an upgrade", function()
     assert.same({ true, { text } }, result)
 
     local report = { losses = losses, machine = "main.lua", differences = {},
+      version = 1, differing = 0,
       commands = 0, failing = 0, last = 1, pause_us = 0, bytes = 0 }
     local shown
     local console = { out = function(printed) shown = printed end }
