@@ -94,7 +94,8 @@ def stalled():
         return json.load(connection.getresponse()).get("waiting_reads", 0)
 
     signal.alarm(60)
-    _silent, reading = stream(buffer=4096), stream(buffer=4096)
+    streams = [stream(buffer=4096), stream(buffer=4096)]
+    reading = streams[1]  # the other stays open, and reads nothing
     put("stalled", "x" * 40000)
     while count() < 2:
         time.sleep(0.01)
