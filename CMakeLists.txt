@@ -6,7 +6,7 @@
 # instead, which scripts/lib/compile builds from all C files in core/ and bindings/.
 #
 #   cmake -S . -B build/gcc -G Ninja && ninja -C build/gcc
-#   scripts/spec 5.4 spec/unit
+#   ctest --test-dir build/gcc -j2 -L unit
 #
 #   -DRAFT_SANITIZE=address,undefined  or thread
 #   -DRAFT_LUA="5.4;jit"           only these of 5.1 5.3 5.4 5.5 jit
@@ -222,6 +222,22 @@ foreach (version IN LISTS RAFT_LUA)
     target_link_options (probe_${version} PRIVATE LINKER:-z,nodelete)
   endif ()
 endforeach ()
+
+# ---- tests ----------------------------------------------------------------
+
+# One test for each spec file, labelled with its directory: ctest -j2 -L unit
+if (TARGET core_5.4)
+  enable_testing ()
+  file (GLOB_RECURSE specs RELATIVE ${PROJECT_SOURCE_DIR} spec/*_spec.lua)
+  file (RELATIVE_PATH build ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+  foreach (spec IN LISTS specs)
+    string (REGEX REPLACE "^spec/([^/]+)/.*" "\\1" label ${spec})
+    add_test (NAME ${spec} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+      COMMAND scripts/spec 5.4 --exclude-tags=all,full,search ${spec})
+    set_tests_properties (${spec} PROPERTIES LABELS ${label} TIMEOUT 1200
+      ENVIRONMENT SPEC_BUILD=${build})
+  endforeach ()
+endif ()
 
 # ---- fuzz targets ---------------------------------------------------------
 

@@ -47,4 +47,5 @@ elseif #arg == 0 then
   arg[#arg + 1] = "--exclude-tags=full,search"
 end
 
+arg[#arg + 1] = "--ignore-lua" -- .busted would choose the checkout's build
 require "busted.runner" { standalone = false }

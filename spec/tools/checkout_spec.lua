@@ -205,6 +205,19 @@ describe("a checkout #once", function ()
     end)
   end)
 
+  it("runs a spec with a plain busted, and fails if that fails", function ()
+    write(dir .. "/a_spec.lua", [[
+      it("loads", function () assert(require "raft.core") end)
+      it("is left out #full", function () error "ran" end)
+      it("fails", function () assert(not os.getenv "FAIL") end)]])
+    local command = "env -u SPEC_STARTED -u LUA_PATH -u LUA_CPATH %s busted "
+      .. dir .. "/a_spec.lua"
+    local code, text = sh(command:format "")
+    assert.equal(0, code, text)
+    assert.matches("2 successes / 0 failures / 0 errors", text)
+    assert.equal(1, (sh(command:format "FAIL=1")))
+  end)
+
   it("without busted says how to install it", function ()
     assert.same({ 1, "scripts/spec: none/busted is missing; run scripts/setup"
       .. " test\n" }, { sh "BUSTED=none/busted scripts/spec 5.4" })

@@ -59,7 +59,7 @@ local function run_commands(text)
       kept[#kept + 1] = line
     end
   end
-  local script = "unset SPEC_TREE SPEC_BUILD LUA_PATH LUA_CPATH\n"
+  local script = "unset SPEC_TREE SPEC_BUILD SPEC_STARTED LUA_PATH LUA_CPATH\n"
     .. "set -e\n" .. table.concat(kept, "\n")
   local pipe = assert(io.popen("exec 2>&1; sh -c '"
     .. script:gsub("'", "'\\''") .. "'; echo status=$?"))
@@ -210,6 +210,17 @@ describe("links #once", function ()
       for file in text:gmatch "%]%(([^:#)]+)[#)]" do
         assert(io.open(page:match "^.*/" .. file)):close()
       end
+    end
+  end)
+
+  it("in messages, comments and deployment files lead somewhere", function ()
+    local _, found = run_commands("grep -rIoE 'docs/[a-z/_-]+[.]md[#a-z0-9_-]*'"
+      .. " core bindings lua docs/deploy docs/examples docs/openapi.yaml")
+    assert.matches("docs/troubles.md", found)
+    for line in found:gmatch "[^\n]+:[^\n]+" do
+      local page, anchor = line:match ":([^#]+)#?(.*)"
+      assert(io.open(page), line):close()
+      assert(anchor == "" or has_anchor(page, anchor), line)
     end
   end)
 
