@@ -6,8 +6,13 @@ local calendar = {}
 
 local DAYS = { 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31 }
 
+local function leap_years_before(year)
+  local last = year - 1
+  return math.floor(last / 4) - math.floor(last / 100) + math.floor(last / 400)
+end
+
 local function days_in(year, month)
-  if month == 2 and year % 4 == 0 then -- true from 1901 to 2099
+  if month == 2 and leap_years_before(year + 1) > leap_years_before(year) then
     return 29
   end
   return DAYS[month]
@@ -18,7 +23,8 @@ end
 ---@param day integer
 ---@return integer microseconds
 function calendar.start_of(year, month, day)
-  local days = 365 * (year - 1970) + math.floor((year - 1969) / 4) + day - 1
+  local days = 365 * (year - 1970) + leap_years_before(year)
+    - leap_years_before(1970) + day - 1
   for earlier = 1, month - 1 do
     days = days + days_in(year, earlier)
   end

@@ -20,7 +20,8 @@ describe("state: a moment", function ()
   end)
 
   it("is nothing else but an index or a time ago", function ()
-    for _, value in ipairs { "2031-02-29", "2031-05-17T24:00", "1h", "1 ago",
+    for _, value in ipairs { "2031-02-29", "2100-02-29",
+      "2031-05-17T24:00", "1h", "1 ago",
       "2031-05-17T09:30 CET", "", 0, 1.5, true } do
       assert.matches("^expected an index from 1, or a time",
         (select(2, moment.read(value, 1))))
