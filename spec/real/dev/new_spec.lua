@@ -27,13 +27,19 @@ describe("luaraft new", function ()
     assert.equal(11, select(2, readme:gsub("\n", "")))
     local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
       :gsub("chaos seats.lua", "%0 scenarios/failover.lua --time 1ms")
+    local rocks = dir .. "/lua_modules/share/lua/" .. _VERSION:match "%d%.%d"
+    assert(shell.run("mkdir -p %s", rocks))
+    assert(core.file_store(rocks .. "/rock.lua", "return 7", false))
+    assert(core.file_store(dir .. "/spec/rock_spec.lua",
+      'it("finds a rock", function() assert.equal(7, (require "rock")) end)',
+      false))
     local ok, out = shell.finish([[
       RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); export RAFT_LUA=%s
       PATH=$PWD/scripts:$PATH; unset LUA_PATH LUA_CPATH
       cd %s; sh -ec %s < /dev/null]],
       rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d", dir, commands)
     assert.is_true(ok, out)
-    assert.matches("3 successes / 0 failures", out)
+    assert.matches("4 successes / 0 failures", out)
     assert.not_matches("warning", out)
     assert.not_matches('"/[%w_]+/', input.read(dir .. "/.busted"))
     local _, editor = assert(json.decode(input.read(dir .. "/.luarc.json")))
