@@ -95,7 +95,7 @@ describe("the rock #once", function ()
     it("has the modules, also by their old names, and the manual", function ()
       builds("checkout", "make")
       run("cd %s/tree/share/lua/5.4/raft; test -e page.md -a ! -e init.lua~ &&"
-        .. " cmp compat/moved.lua json.lua && cmp json.lua sim/world.lua", dir)
+        .. " grep -q old_module.*raft.sim.world sim/world.lua", dir)
       run("cd %s/tree/lib/luarocks/rocks-5.4/luaraft/scm-1/doc; test -e LICENSE"
         .. " -a -e scripts/paper/terms.lua -a -e core/wal/record.h"
         .. " -a ! -e core/base", dir)

@@ -1,10 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- moved.lua - makes renamed modules available under their old names.
---
--- The rock installs a copy of this file under each old name. `require` runs the
--- copy with the old name as its argument, and the copy returns the module with
--- the new name. Under its own name this module returns the table of all names.
+-- moved.lua - the old names of renamed modules. The rock installs a file for
+-- each, which calls old_module.lua.
 
 ---@type table<string, string> maps each old module name to the new name, or
 --- to the script of lua/raft/report whose text the module returned
@@ -187,12 +184,4 @@ local moved = {
   ["raft.workload_kinds"] = "raft.workload.kinds",
 }
 
-local new = moved[...]
-if new and new:find "%.js$" then
-  local stage = require "raft.report.stage"
-  return require("raft.support.input").installed(stage.DIRECTORY .. "../",
-    { new })
-elseif new then
-  return require(new)
-end
 return moved

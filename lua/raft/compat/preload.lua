@@ -3,10 +3,11 @@
 -- preload.lua - makes the old module names work in a checkout. The rock
 -- installs a file for each old name instead.
 
-local moved = require "raft.compat.moved" --[[@as table<string, string>]]
+local moved = require "raft.compat.moved"
+local old_module = require "raft.compat.old_module"
 
-for old, new in pairs(moved) do
-  package.preload[old] = function () return require(new) end
+for name in pairs(moved) do
+  package.preload[name] = old_module
 end
 
 return {}

@@ -1,8 +1,8 @@
 ---@meta raft.atomic
 -- SPDX-License-Identifier: MIT
 --
--- atomic.lua - tells a user's editor what require "raft.atomic" returns. That
--- module has no file: raft/machine/atomic.lua makes it for each machine.
+-- atomic.lua - tells a user's editor what require "raft.atomic" returns.
+-- raft/machine/atomic.lua makes that module for each machine.
 
 -- luacheck: no unused
 

@@ -29,6 +29,7 @@ local INSTALLED = [[
 
 describe("names of modules", function ()
   local moved = require "raft.compat.moved"
+  local old_module = require "raft.compat.old_module"
 
   it("include the parser and the tokens of 1.0.0", function ()
     assert.is_table((require(moved["raft.lint.syntax.parser"]).read "x = 1"))
@@ -47,11 +48,10 @@ describe("names of modules", function ()
   end
 
   it("of commit 5fdc1c5 still lead to a module", function ()
-    local load_moved = assert(loadfile(find "raft.compat.moved"))
     for short in INSTALLED:gmatch("%S+") do
       local name = "raft." .. short
       if moved[name] and moved[name]:find "%.js$" then
-        assert.matches("function ", load_moved(name))
+        assert.matches("function ", old_module(name))
       else
         assert.truthy(find(moved[name] or name), name)
       end
@@ -64,9 +64,7 @@ describe("names of modules", function ()
   end)
 
   it("that are old give the module of the new name", function ()
-    local load_moved = assert(loadfile(find "raft.compat.moved"))
-    assert.equal(require "raft.support.random", load_moved "raft.dice")
-    assert.equal(moved["raft.dice"], load_moved()["raft.dice"])
+    assert.equal(require "raft.support.random", old_module "raft.dice")
   end)
 
   it("that are old can be required where the rock is installed", function ()
@@ -75,4 +73,16 @@ describe("names of modules", function ()
       assert.equal(require "raft.check.models", require "raft.check_models")
     end
   end)
+end)
+
+describe("the libraries of services in plain Lua", function ()
+  for name in ("service atomic arguments records callers"):gmatch "%a+" do
+    it("say how to test a file that requires raft." .. name, function ()
+      for _ = 1, 2 do
+        local ok, message = pcall(require, "raft." .. name)
+        assert.is_false(ok)
+        assert.matches('To test a file, use raft.unit "FILE"', message, 1, true)
+      end
+    end)
+  end
 end)

@@ -1,0 +1,5 @@
+-- SPDX-License-Identifier: MIT
+--
+-- semantics_3.lua - tells plain Lua that it cannot load a service's libraries.
+
+require "raft.atomic"
