@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 #
-# Runs the commands of docs/containers.md. scripts/platforms/containers calls
-# this file with the name of one step, each time as after a reboot.
+# Runs the commands of docs/reference/containers.md.
+# scripts/platforms/containers calls this file with the name of one step, each
+# time as after a reboot.
 
 set -eu
 ip link set lo up
@@ -19,7 +20,7 @@ fail() {
 # block N: prints the Nth shell block of the page.
 block() {
   awk -v n="$1" '/^```/ { if (/sh/) n--; on = /sh/ && !n; next } on' \
-    docs/containers.md
+    docs/reference/containers.md
 }
 
 # await WHAT COMMAND...: repeats COMMAND until it succeeds.

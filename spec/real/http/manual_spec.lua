@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the commands shown in docs/http.md and docs/kubernetes.md.
+-- Runs the commands shown in docs/http.md and docs/reference/kubernetes.md.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
@@ -73,10 +73,10 @@ describe("the commands of #once", function ()
       .. '"result":true}.*"result":0}.*raft_term', text)
   end)
 
-  it("docs/kubernetes.md make members that pass their probes", function ()
+  it("the Kubernetes page make members that pass their probes", function ()
     local pod = web.python "manifest"
     local net = Cluster.host():match "^.*%."
-    local commands = commands_of "docs/kubernetes.md"
+    local commands = commands_of "docs/reference/kubernetes.md"
       .. PODS:format(pod.wait, pod.arguments, pod.probes)
     local text = run((commands:gsub("luaraft%-([$%w]+)%.$domain", net .. "%1")
       :gsub("0%.0%.0%.0", net .. "$id"):gsub("/data/", "data-$id/")

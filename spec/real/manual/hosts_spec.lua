@@ -147,9 +147,9 @@ describe("docs/deploy.md #once", function ()
       return
     end
     build()
-    assert.equal(0, (on(1, block(1, 1, dir))))
+    assert.equal(0, (on(1, block(2, 1, dir))))
     for id = 1, 3 do
-      local code, out = on(id, block(2, id, dir)
+      local code, out = on(id, block(3, id, dir)
         .. "install -D -t $tls$id $tls/ca.crt $tls/member-$id.*")
       assert.equal(0, code, out)
       local words = words_of(id, dir)
@@ -160,7 +160,7 @@ describe("docs/deploy.md #once", function ()
       end
       serve(id, words)
     end
-    local code, out = on(1, block(4, 1, dir))
+    local code, out = on(1, block(5, 1, dir))
     assert.equal(0, code, out)
     local leader = await("a leader", function ()
       for id, row in pairs(status(1)) do

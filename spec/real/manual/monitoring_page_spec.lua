@@ -1,12 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the commands of docs/monitoring.md one after another in one shell.
+-- Runs the commands of docs/monitoring.md and of its reference, one after
+-- another in one shell.
 
 local page = require "spec.real.page"
 
 describe("docs/monitoring.md #once", function ()
   it("does what it says, command for command", function ()
     local blocks, script = page.blocks "docs/monitoring.md", ""
+    for _, block in ipairs(page.blocks "docs/reference/monitoring.md") do
+      blocks[#blocks + 1] = block
+    end
     for i, block in ipairs(blocks) do
       script = script .. ("echo '@@ %d'\n"):format(i) .. block
     end
@@ -17,15 +21,17 @@ describe("docs/monitoring.md #once", function ()
       parts[#parts + 1] = part
     end
     assert.equal(#blocks, #parts)
+    assert.matches("\naddress +id +role .* leader ", parts[1])
     assert.truthy(parts[2]:find "\n  sync +p50 ", parts[2])
     assert.truthy(parts[2]:find '"sync_us":%[')
     assert.truthy(parts[2]:find "configuration 1")
     assert.truthy(parts[3]:find 'raft_term{[^\n]+} %d+', parts[3])
-    assert.truthy(parts[4]:find "all intact\n")
-    assert.truthy(parts[4]:find '"value":%["set","milk",1%]')
-    assert.truthy(parts[5]:find("log-0000000001: damaged at offset 1024", 1,
-      true), parts[5])
-    assert.truthy(parts[5]:find "1 damaged\n.*code 1\n.*code 1", parts[5])
-    assert.truthy(parts[5]:find('"kind":"configuration"', 1, true))
+    assert.truthy(parts[4]:find '^raft_term{[^\n]+} %d+', parts[4])
+    assert.truthy(parts[5]:find "all intact\n")
+    assert.truthy(parts[5]:find '"value":%["set","milk",1%]')
+    assert.truthy(parts[6]:find("log-0000000001: damaged at offset 1024", 1,
+      true), parts[6])
+    assert.truthy(parts[6]:find "1 damaged\n.*code 1\n.*code 1", parts[6])
+    assert.truthy(parts[6]:find('"kind":"configuration"', 1, true))
   end)
 end)

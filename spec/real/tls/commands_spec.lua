@@ -34,7 +34,9 @@ describe("TLS #once", function ()
 
   it("is set up by the commands of docs/secure.md", function ()
     local script = PROLOGUE:format((Cluster.COMMAND:gsub(" ", " $root/")))
-    for block in Site.read "docs/secure.md":gmatch "\n```sh\n(.-\n)```" do
+    local pages = Site.read "docs/secure.md"
+      .. Site.read "docs/reference/security.md"
+    for block in pages:gmatch "\n```sh\n(.-\n)```" do
       script = script .. block:gsub("serve raft.kv", "%0" .. STEADY)
     end
     Site.write(runs.dir .. "/page", (script:gsub("127.0.0.1", Cluster.host())))
