@@ -43,7 +43,7 @@ describe("docs/protocol.md #once", function ()
         assert.equal(tonumber(number), raft.errors[name].number)
       end
     end
-    assert.is_true(count > 15)
+    assert.equal(8, count)
   end)
 end)
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs docs/openresty.md, and raft.plain under load, in real nginx.
+-- Runs docs/clients/lua.md, and raft.plain under load, in real nginx.
 
 local Cluster = require "spec.real.cluster"
 local Nginx = require "spec.real.nginx"
@@ -27,7 +27,8 @@ describe("raft.plain in nginx #once", function()
 
   -- Returns a block of the page, with the paths and addresses of this spec.
   local function block(language)
-    return (read "docs/openresty.md":match("\n```" .. language .. "\n(.-\n)```")
+    return (read "docs/clients/lua.md"
+      :match("\n```" .. language .. "\n(.-\n)```")
       :gsub("/opt/luaraft", cluster.dir .. "/lua")
       :gsub("/etc/luaraft", cluster.dir)
       :gsub('10%.0%.0%.1:[^"]*', table.concat(cluster.addresses, ","))
