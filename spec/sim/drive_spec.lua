@@ -18,6 +18,16 @@ end
 local SHOP = read "docs/examples/shop.lua"
 local FORGETS_TIMER = SHOP:gsub('  self:cancel%("expire", id%)\n', "")
 
+-- Asserts that 'out' has each line of the guide's block that begins with
+-- 'first'. There, "…" stands for any text.
+local function is_as_in_guide(out, first)
+  local guide = read "docs/debugging.md"
+  local _, last = assert(guide:find(first, 1, true))
+  for line in guide:match("^(.-)```", last + 1):gmatch "[^\n]+" do
+    assert.matches((line:gsub("%p", "%%%0"):gsub("…", "[^\n]*")), out)
+  end
+end
+
 local function service(body)
   return 'local S = require("raft.service").new()\n' .. body .. "\nreturn S"
 end
@@ -56,6 +66,7 @@ describe("luaraft sim on a machine #once", function()
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
       .. "  questions: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
       .. "lines: 26 of 26 ran %(100%%%)\n2 seeds ran", out)
+    is_as_in_guide(out:gsub("2 seeds", "5 seeds"), "$ luaraft sim shop.lua\n")
   end)
 
   it("fails --strict if a timer was never due", function()
@@ -104,6 +115,7 @@ describe("luaraft sim on a machine #once", function()
     assert.matches('shop%-1%-small.lua, 3 steps of %d+, in %d+ runs\n'
       .. '    propose %["hold",%d+%] %-%-> 1\n'
       .. '    propose %["pay",1%] %-%-> null\n    sleep %w+\n', out)
+    is_as_in_guide(out, "matter:\n\n```")
     code, out = command:sim "shop-1-small.lua --no-shrink"
     assert.equal(1, code, out)
     assert.matches("a paid seat stays taken", out)

@@ -137,6 +137,8 @@ describe("a machine's warnings", function ()
     local page = assert(input.read "docs/debugging.md")
     local shop = assert(input.read "docs/examples/shop.lua")
     assert.truthy(page:find(shop:match "service%.invariant.-\nend%)", 1, true))
+    assert.truthy(page:find(shop:match "function Shop%.commands.-\nend", 1,
+      true))
     local function check(command, source)
       folder:write("shop.lua", source)
       local _, out, err = folder:shell(command)

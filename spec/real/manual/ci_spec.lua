@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Adds the spec of docs/ci.md to the project of luaraft new, and runs it and
--- the tests of its CI job. Only the numbers of seeds and the time are cut.
+-- Adds the spec of docs/reference/testing.md to the project of luaraft new, and
+-- runs it and the tests of the CI job in docs/debugging.md. Only the numbers of
+-- seeds and the time are cut.
 
 local sim_command = require "spec.support.sim_command"
 
@@ -15,8 +16,8 @@ local function read(path)
   return text
 end
 
-describe("the project of docs/ci.md #once", function()
-  local page = read "docs/ci.md"
+describe("the manual's project with CI #once", function()
+  local guide, page = read "docs/debugging.md", read "docs/reference/testing.md"
   local project
 
   before_each(function()
@@ -33,7 +34,7 @@ describe("the project of docs/ci.md #once", function()
   after_each(function() project:close() end)
 
   it("passes its CI job", function()
-    project:write("test.yml", page:match "```yaml\n(.-)```")
+    project:write("test.yml", guide:match "```yaml\n(.-)```")
     local _, job = project:shell [[/usr/bin/python3 -c 'import yaml
 steps = yaml.safe_load(open("test.yml"))["jobs"]["test"]["steps"]
 print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
@@ -45,7 +46,7 @@ print(*[step["run"] for step in steps if step.get("name") == "Test"])']]
   end)
 
   it("names the artifact of each job of a matrix differently", function()
-    project:write("test.yml", page:match "```yaml\n(.-)```")
+    project:write("test.yml", guide:match "```yaml\n(.-)```")
     local _, name = project:shell [[/usr/bin/python3 -c 'import yaml
 steps = yaml.safe_load(open("test.yml"))["jobs"]["test"]["steps"]
 print(steps[-1]["with"]["name"])']]
@@ -56,7 +57,7 @@ print(steps[-1]["with"]["name"])']]
     local path = "scenarios/failover.lua"
     project:write(path, (project:read(path):gsub("  expect = [^\n]*\n", "")))
     local code, out, err = project:shell(
-      (page:match "`(luaraft chaos [^`]*)`":gsub("FILE", path)))
+      (guide:match "`(luaraft chaos [^`]*)`":gsub("FILE", path)))
     assert.equal(0, code, out .. err)
     assert.matches('name="scenarios/failover.lua, seed 1".*book: %d+ ok',
       project:read "chaos.xml")
