@@ -11,7 +11,8 @@ local scenario_file = require "raft.scenario.file"
 
 describe("the gallery", function()
   local gallery, names = assert(files.path "gallery"), {}
-  for name in input.read "docs/gallery.md":gmatch "\n| `(%l+/[%w_]+)` |" do
+  local page = input.read "docs/reference/drivers.md"
+  for name in page:gmatch "\n| `(%l+/[%w_]+)` |" do
     names[#names + 1] = name
   end
 

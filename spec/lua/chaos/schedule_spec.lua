@@ -125,8 +125,8 @@ describe("the schedule of a run #once", function()
         end } })))
   end)
 
-  it("is written as docs/chaos.md shows", function()
-    local page = assert(io.open("docs/chaos.md", "rb"))
+  it("is written as docs/reference/chaos.md shows", function()
+    local page = assert(io.open("docs/reference/chaos.md", "rb"))
     local text = page:read "*a":match "## Repeat a failure.-```\n(.-)```"
     page:close()
     local loaded = assert(load_text("local raft = ... " .. text))(raft)

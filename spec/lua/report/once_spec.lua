@@ -65,8 +65,8 @@ describe("workload.exactly_once", function()
   end)
 
   it("passes the manual's example, but not a retry without a key", function()
-    local file = assert(io.open "docs/exactly-once.md")
-    local code = file:read "*a":match "```lua\n(.-)```"
+    local file = assert(io.open "docs/chaos.md")
+    local code = file:read "*a":match "## Test exactly%-once.-```lua\n(.-)```"
     file:close()
     local function result_of(text)
       return assert((rawget(_G, "loadstring") or load)(text))():run { seed = 5 }

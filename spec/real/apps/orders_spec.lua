@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the example of docs/applications.md as an ordinary user.
+-- Runs the example of docs/chaos.md as an ordinary user.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
@@ -43,8 +43,9 @@ describe("the example of an application #once", function()
   end
 
   it("is the test that the manual shows", function()
-    local page = assert(input.read "docs/applications.md")
-    assert.equal(TEST:match "\n\n(.*)", page:match "```lua\n(.-)```")
+    local page = assert(input.read "docs/chaos.md")
+    assert.equal(TEST:match "\n\n(.*)",
+      page:match "## Test your application.-```lua\n(.-)```")
     assert.truthy(page:find(STORES.postgres, 1, true))
   end)
 

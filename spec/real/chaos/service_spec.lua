@@ -110,10 +110,10 @@ end }
     assert.equal(0, code, said)
   end)
 
-  -- Uses the example driver of docs/drivers.md with a small server written in
-  -- Lua.
+  -- Uses the example driver of docs/reference/drivers.md with a small server
+  -- written in Lua.
   it("runs the custom driver of the manual", function ()
-    local file = assert(io.open("docs/drivers.md", "rb"))
+    local file = assert(io.open("docs/reference/drivers.md", "rb"))
     local page = file:read "*a"
     file:close()
     local source = page:match "```\n(local lines.-)```"
