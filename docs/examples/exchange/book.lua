@@ -1,5 +1,12 @@
 -- SPDX-License-Identifier: MIT
 -- A limit order book: the best price trades first, and then the oldest order.
+-- An order trades at the prices of the orders that it meets, and the seller
+-- pays the fee. If it meets an order of its own account, that older order ends.
+-- Its rest stays in the book until it is filled or cancelled, or its 'ttl' is
+-- over. A 'mode' changes that:
+--   ioc   immediate or cancel: trades what it can, and cancels the rest
+--   fok   fill or kill: is refused unless all of it trades at once
+--   post  is refused if it would trade at once
 local records = require "raft.records"
 local Book = require("raft.service").new(require "ledger")
 

@@ -1,5 +1,25 @@
 -- SPDX-License-Identifier: MIT
 -- An exchange: what clients may call, and who may call it.
+-- The query 'depth' and the topic "trades" are public. Events of the topics
+-- "ledger" and "orders" reach only the account's owner and the operator. The
+-- operator is the caller "operator", or the one that the option of that name
+-- gives. No handler cleans up before it refuses: raft.atomic rolls back.
+--
+-- Orders and legs are never deleted, so the service is full some day. Sums are
+-- exact while the deposits of each asset stay below 2^53.
+--
+-- In "luaraft dev exchange.lua", this opens a market with a fee of 0.25 %, and
+-- offers five units:
+--[[
+as ann
+open ann
+as operator
+market BTC EUR 25
+deposit ann BTC 10
+as ann
+place {"account":"ann","market":"BTC-EUR","side":"sell","price":100,"units":5}
+balance ann BTC
+]]
 require "raft.atomic"
 local args = require "raft.arguments"
 local callers = require "raft.callers"

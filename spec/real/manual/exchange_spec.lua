@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The exchange of docs/exchange.md: its own tests, the page's commands, and an
+-- The exchange of docs/records.md: its own tests, the page's commands, and an
 -- order on a real member.
 
 local Site = require "spec.real.tls.site"
@@ -25,7 +25,7 @@ with Client() as client:
     print(client.query(["balance", "ann", "EUR"])["held"])
 ]]
 
-describe("docs/exchange.md #once #slow:", function()
+describe("the exchange #once #slow:", function()
   -- luacheck: read globals getfenv setfenv _ENV
   if setfenv then
     setfenv(assert(loadfile(DIR .. "exchange_spec.lua")), getfenv(1))()
@@ -37,7 +37,7 @@ describe("docs/exchange.md #once #slow:", function()
     local command = sim_command.open()
     finally(function() command:close() end)
     local code, out, err = command:shell(
-      "(set -e\n" .. page.blocks "docs/exchange.md"[1] .. ")")
+      "(set -e\n" .. page.blocks "docs/records.md"[1] .. ")")
     assert.equal(0, code, out .. err)
     assert.matches("place %d%d", out)
   end)

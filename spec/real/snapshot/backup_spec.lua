@@ -202,7 +202,7 @@ describe("a backup with TLS", function ()
   it("restores an upgraded database, but not into the old one", function ()
     Cluster.sh("cp scripts/machines/sqlite*.lua " .. site.dir)
     local shop = write(site.dir .. "/shop.lua",
-      read "docs/upgrade.md":match "```lua\n(local SQLite.-)```")
+      read "docs/reference/upgrades.md":match "```lua\n(local SQLite.-)```")
     local function start(id, database)
       return site:start(id, { machine = site.dir .. "/sqlite.lua",
         machine_options = { path = site.dir .. database }, sandbox = false,

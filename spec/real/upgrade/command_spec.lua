@@ -426,7 +426,7 @@ describe("a real member #long", function ()
     Cluster.sh("cp scripts/machines/sqlite*.lua " .. cluster.dir)
     local member = { machine = cluster.dir .. "/sqlite.lua", sandbox = false,
       machine_options = { path = cluster.dir .. "/1.db" } }
-    local page = assert(io.open "docs/upgrade.md")
+    local page = assert(io.open "docs/reference/upgrades.md")
     local text = page:read("*a"):match "```lua\n(local SQLite.-)```"
     local path = cluster.dir .. "/shop.lua"
     page:close()

@@ -13,7 +13,7 @@ describe("the manual", function()
   for block in assert(input.read "docs/tasks.md"):gmatch "```lua\n(.-)```" do
     blocks[#blocks + 1] = block
   end
-  local PURGE, TEST, CONVERT, IMPORT, CLIENT = 2, 3, 4, 5, 6
+  local PURGE, TEST, CONVERT, IMPORT = 2, 3, 4, 5
 
   before_each(function() folder = sim_command.open() end)
   after_each(function() folder:close() end)
@@ -37,12 +37,16 @@ describe("the manual", function()
     local more = blocks[PURGE] .. blocks[IMPORT]
     local tracker = raft.unit(tracker_with("one.lua", more), { strict = true })
     local issues = {}
-    for id = 1, 250 do
-      issues[id] = { id = id, reporter = "Ann <a@example.org>" }
+    for _ = 1, 2 do -- An import may be repeated.
+      for first = 1, 250, 125 do
+        local some = {}
+        for id = first, first + 124 do
+          issues[id] = { id = id, reporter = "Ann <a@example.org>" }
+          some[#some + 1] = issues[id]
+        end
+        assert(tracker:propose { "import", some })
+      end
     end
-    local import = assert(load(blocks[CLIENT] .. " return import"))()
-    import(tracker, issues)
-    import(tracker, issues)
     more = more .. blocks[CONVERT]
       .. "function Tracker.question:stored(id) return self.issues:get(id) end"
     tracker:upgrade(tracker_with("two.lua", more))

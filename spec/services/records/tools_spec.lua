@@ -4,6 +4,7 @@
 
 local input = require "raft.support.input"
 local json = require "raft.support.json"
+local line = require "raft.cli.begin.dev.line"
 local lint = require "raft.lint"
 local listed = require "spec.services.records.listed"
 local path = require "raft.state.path"
@@ -14,8 +15,12 @@ local sim_command = require "spec.support.sim_command"
 local version = require "raft.upgrade.version"
 
 describe("the market of docs/records.md", function()
-  local source, migrate = assert(input.read "docs/records.md")
-    :match "```lua\n(.-)return Market\n```.*```lua\n(.-)```"
+  local page_text, blocks = assert(input.read "docs/records.md"), {}
+  for block in page_text:gmatch "```lua\n(.-)```" do
+    blocks[#blocks + 1] = block
+  end
+  local STOCK, LEAVE, ADS, SEARCH = 2, 3, 4, 5
+  local source = blocks[1]:match "^(.*)return Market"
   local folder
 
   before_each(function() folder = sim_command.open() end)
@@ -25,29 +30,51 @@ describe("the market of docs/records.md", function()
     return folder:write(name, source .. more .. "\nreturn Market")
   end
 
+  it("answers as the page shows", function()
+    local market, count = raft.unit(file_with("market.lua", "")), 0
+    for typed, shown in page_text:gmatch "\n> ([^\n]*)\n([^\n]*)" do
+      local ok, value, code = market:propose((select(2, line.parse(typed))))
+      if ok then
+        assert.equal(shown, json.encode(value))
+      else
+        assert.equal(shown, ("refused (%s): %s"):format(code, value))
+      end
+      count = count + 1
+    end
+    assert.equal(4, count)
+  end)
+
   it("sells, lists and migrates", function()
     local market = raft.unit(file_with("market.lua", ""))
-    for _, price in ipairs { 11, 9, 10 } do
+    for price = 29, 9, -1 do
       assert(market:propose { "offer", "ann", "pear", price })
     end
     for price = 9, 10 do
       assert.equal(price, select(2, market:propose { "buy", "pear", 10 }).price)
     end
     assert.equal("sold_out", (select(3, market:propose { "buy", "pear", 10 })))
-    local _, page = assert(market:query { "offers", "ann", { limit = 2 } })
-    assert.same({ 3, 2 }, shop.column(page.records))
-    market:upgrade(file_with("market2.lua", migrate))
+    local _, page = assert(market:query { "offers", "ann" })
+    assert.same({ 20, 21 }, { #page.records, page.records[1].id })
+    local migrate = assert(input.read "docs/upgrade.md")
+      :match "```lua\n(Market.version.-)```"
+    market:upgrade(file_with("market2.lua", migrate .. blocks[LEAVE]))
     market:restart()
-    _, page = market:query { "offers", "ann", { cursor = page.cursor } }
-    assert.same({ "A1" }, shop.column(page.records, "code"))
+    _, page = market:query { "offers", "ann", page.cursor }
+    assert.same({ 2900 }, shop.column(page.records, "price"))
     assert(market:propose { "leave", "ann" })
     assert.same({ true, { records = {} } },
       { market:query { "offers", "ann" } })
   end)
 
+  it("adds to the stock", function()
+    local market = raft.unit(file_with("market.lua", blocks[STOCK]),
+      { strict = true })
+    assert.same({ true, 3 }, { market:propose { "deliver", "ann", "fig", 3 } })
+    assert.same({ true, 7 }, { market:propose { "deliver", "ann", "fig", 4 } })
+  end)
+
   it("searches by words and tags, without a warning", function()
-    local ads = assert(input.read "docs/records.md")
-      :match "```lua\n(records.define%(Market, \"ads\".-)```"
+    local ads = blocks[ADS] .. blocks[SEARCH]
     local market = raft.unit(file_with("market.lua", ads), { strict = true })
     for _, tags in ipairs { { "fruit" }, { "fruit", "ripe" } } do
       assert(market:propose { "advertise", { seller = "ann", tags = tags,

@@ -1,0 +1,50 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Upgrades the market of docs/records.md on a real member, as docs/upgrade.md
+-- says.
+
+local Cluster = require "spec.real.cluster"
+local input = require "raft.support.input"
+local page = require "spec.real.page"
+
+-- page.run finds only the files below data/.
+local BEFORE = [[
+mkdir -p data/old
+cat > data/old/market.lua <<'END'
+%sEND
+cat > data/market.lua <<'END'
+%sEND
+luaraft init --id 1 --dir data/1 --members 1=%s:7101
+luaraft serve data/old/market.lua --dir data/1 &
+luaraft propose --dir data/1 '["offer", "ann", "pear", 12]'
+]]
+
+local AFTER = [[
+luaraft query --dir data/1 '["offers", "ann"]'
+luaraft status --dir data/1 --long
+luaraft lint data/market.lua --replay data/1
+ls data/1
+]]
+
+describe("docs/upgrade.md #once", function()
+  it("changes the code of the market", function()
+    local old = assert(input.read "docs/records.md"):match "```lua\n(.-)```"
+    local field, migrate, max = assert(input.read "docs/upgrade.md")
+      :match "```lua\n(.-)```.-```lua\n(.-)```.-`PRICE` to `(%d+)`"
+    local new = old:gsub("schema = {\n", "%0" .. field):gsub("1000000", max)
+      :gsub("return Market\n", migrate .. "%0")
+    local commands = table.concat(page.blocks "docs/upgrade.md")
+      :gsub("%S*market%.lua", "data/%0"):gsub("luaraft sim", "%0 --seed 1")
+    local code, out = page.run(BEFORE:format(old, new,
+      Cluster.host()) .. commands .. AFTER)
+    assert.equal(0, code, out)
+    assert.matches("upgrade to %S+: 1 of %d+ attempts? took effect", out)
+    assert.matches('\n  version 1: {"id":1,[^\n]*\n  %S+: {"currency":"EUR",',
+      out)
+    assert.matches('"number":2}\n{"records":%[{"currency":"EUR","id":1,'
+      .. '"item":"pear","price":1200,', out)
+    assert.matches("market.lua, version 2 %(%x+%) since entry %d+\n", out)
+    assert.matches("0 of %d answers differ from version 2", out)
+    assert.matches("\nbefore%-version%-2%.backup\n", out)
+  end)
+end)
