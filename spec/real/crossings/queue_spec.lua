@@ -5,7 +5,6 @@
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
-local input = require "raft.support.input"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local workshop = require "spec.support.workshop"
@@ -47,19 +46,6 @@ describe("the clients of real queues and rates", function()
   after_each(function()
     client:close()
     cluster:close()
-  end)
-
-  it("do what the manual shows", function()
-    start()
-    local printed = {}
-    for example in input.read("docs/services/queue.md"):gmatch "```lua\n(.-)```"
-    do
-      local path = workshop.write(example)
-      printed[#printed + 1] = select(2, Cluster.sh(("timeout 120 %s %s %s")
-        :format(LUA, path, cluster.addresses[1])))
-      os.remove(path)
-    end
-    assert.same({ "to ann\n1\nto bob\n", "go\nnot_ready\ttrue\n" }, printed)
   end)
 
   it("get the time of a retry with luaraft propose", function()

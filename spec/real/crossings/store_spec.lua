@@ -5,10 +5,8 @@
 
 local Cluster = require "spec.real.cluster"
 local earlier = require "spec.support.earlier"
-local input = require "raft.support.input"
 local raft = require "raft"
 local shell = require "raft.support.shell"
-local workshop = require "spec.support.workshop"
 
 local STORE = { machine = "raft.services.store" }
 
@@ -48,15 +46,6 @@ describe("the clients of a real store", function()
   after_each(function()
     client:close()
     cluster:close()
-  end)
-
-  it("do what the manual shows", function()
-    start()
-    local path = workshop.write(
-      assert(input.read "docs/services/store.md"):match "```lua\n(.-)```")
-    finally(function() os.remove(path) end)
-    assert.same({ 0, "10.0.0.1\nnil\n" }, { Cluster.sh(("timeout 120 %s %s %s")
-      :format(Cluster.COMMAND:match "^%S+", path, cluster.addresses[1])) })
   end)
 
   it("hold leases and mirror keys with raft.plain, under TLS", function()

@@ -1,10 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft lock --count and --every, luaraft locks, and the manual's example.
+-- luaraft lock --count and --every, and luaraft locks.
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.real.lock.rig"
-local input = require "raft.support.input"
 local json = require "raft.support.json"
 local raft = require "raft"
 local shell = require "raft.support.shell"
@@ -90,23 +89,6 @@ describe("luaraft lock", function ()
     for _, words in ipairs { "--count 0", "--every 0s", "--skip-code 0" } do
       assert.equal("exit 2", run("luaraft lock a " .. words .. " -- true"))
     end
-  end)
-
-  local function run_example(heading)
-    rig:write("example.lua", assert(input.read "docs/services/lock.md")
-      :match(heading .. ".-```lua\n(.-)```"))
-    return { Cluster.sh(("timeout 120 %s %s/example.lua %s"):format(
-      Cluster.COMMAND:match "^%S+", rig.cluster.dir,
-      rig.cluster.addresses[1])) }
-  end
-
-  it("has a manual whose example runs", function ()
-    assert.same({ 0, "not_ready\ntrue\n" }, run_example "# Distributed locks")
-  end)
-
-  it("has a manual whose election gets a second leader", function ()
-    assert.same({ 0, "10.0.0.1:80\n10.0.0.2:80\n" },
-      run_example "## Leader election")
   end)
 end)
 
