@@ -43,10 +43,10 @@ describe("luaraft lab #once", function()
     assert.matches("cut_off.lua passes.*Stage 2 fails", out)
   end)
 
-  it("prints the failure of docs/course.md, and commands that work", function()
+  it("prints the failure of the manual, and commands that work", function()
     write(solution(2, " and is_free", ""))
     local code, out = lab "check 2"
-    local file = assert(io.open "docs/course.md")
+    local file = assert(io.open "docs/learning.md")
     local page = file:read "*a"
     file:close()
     assert.equal(1, code)

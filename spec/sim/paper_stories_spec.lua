@@ -126,7 +126,7 @@ describe("the paper's stories #long", function()
   end)
 
   it("are all in the page on learning", function()
-    local file = assert(io.open "docs/learning.md")
+    local file = assert(io.open "docs/reference/learning.md")
     local text = file:read "*a"
     file:close()
     for _, name in ipairs(names) do
