@@ -6,9 +6,32 @@ local input = require "raft.support.input"
 
 local PAGE = input.read "docs/callers.md"
 
+-- Lets lint and the simulator call the bank.
+local GENERATOR = [[
+callers.test_as(Bank, { "ann", "bob", "boss" })
+
+function Bank.commands(random, earlier)
+  local id, _, owner = earlier "open"
+  local kind = random(6)
+  if kind == 1 or not id then
+    return { "open" }
+  elseif kind == 2 then
+    return { "appoint", "bob", random(2) == 1 }
+  elseif kind == 3 then
+    return { "balance", id }, "query"
+  elseif kind == 4 then
+    return { "events", random(2) == 1 and "audit" or "ledger", "0-0" }, "query"
+  end
+  return { "deposit", id, random(100) }, "propose", owner
+end
+
+return Bank
+]]
+
 local bank = {
   SHOP = PAGE:match "\n```lua\n(.-)```",
-  SOURCE = PAGE:match "`bank.lua`:\n\n```lua\n(.-)```",
+  SOURCE = PAGE:match "`bank.lua`:\n\n```lua\n(.-)return Bank\n```"
+    .. GENERATOR,
   DIALOGUE = PAGE:match "\n```text\n(.-)```",
 }
 
