@@ -157,7 +157,7 @@ describe("a compact map", function()
   end)
 
   it("runs the example of the manual, also outside of a machine", function()
-    local file = assert(io.open "docs/machines.md")
+    local file = assert(io.open "docs/reference/machines.md")
     local source = file:read "*a":match "## Compact maps.-```lua\n(.-)```"
     file:close()
     machine:close()

@@ -16,7 +16,8 @@ describe("the methods of a machine", function()
     for name in header:gmatch 'X%([%u_]+, "(.-)"' do
       listed[name] = true
     end
-    local rows = read "docs/machines.md":match "\n| method |(.-)\n\n"
+    local rows = read "docs/reference/machines.md"
+      :match "\n| method |(.-)\n\n"
     for cell in rows:gmatch "\n|([^|]*)|" do
       for name in cell:gmatch "`([%w_]+)%(" do
         documented[name] = true

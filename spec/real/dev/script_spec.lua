@@ -40,7 +40,8 @@ describe("luaraft dev #long", function ()
   end)
 
   it("answers as its page shows", function ()
-    local shown = assert(input.read "docs/dev.md"):match "```\n(.-)```"
+    local shown = assert(input.read "docs/reference/dev.md")
+      :match "```\n(.-)```"
     command_line.run { "new", dir }
     local _, out = pipe(shown:gsub("> (.-\n).-\n", "%1"), { "seats.lua" })
     assert.matches(shown, out, 1, true)

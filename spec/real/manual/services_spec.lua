@@ -1,14 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Builds the bakery of docs/services.md block by block, as its reader does, and
--- checks what the page says after each. Also runs the lease of machines.md,
--- and the bank of atomic.md.
+-- checks what the page says after each. Also runs the lease and the database of
+-- docs/reference/machines.md.
 
 local input = require "raft.support.input"
 local raft = require "raft"
+local shell_page = require "spec.real.page"
 local sim_command = require "spec.support.sim_command"
 
 local HOUR = 3600 * 1000000
+local MACHINES = "docs/reference/machines.md"
 
 describe("the examples of #once", function()
   local page = assert(input.read "docs/services.md")
@@ -46,11 +48,6 @@ describe("the examples of #once", function()
     check_dev(page, bakery_before "Timers")
   end)
 
-  it("docs/atomic.md answer in luaraft dev as shown", function()
-    local text = assert(input.read "docs/atomic.md")
-    check_dev(text, folder:write("bank.lua", text:match "```lua\n(.-)```"))
-  end)
-
   it("docs/services.md discard after the last batch", function()
     local bakery = raft.unit(bakery_before "Commands that wait")
     for _ = 1, 2 do
@@ -61,6 +58,17 @@ describe("the examples of #once", function()
     assert.same({ true, 4 }, { bakery:query { "left", "rolls" } })
     bakery:advance "1h"
     assert.same({ true, 0 }, { bakery:query { "left", "rolls" } })
+  end)
+
+  it("docs/services.md restock every morning", function()
+    local bakery = raft.unit(bakery_before "Commands that wait",
+      { time = "2027-11-30" })
+    bakery:advance "299min"
+    assert.same({ true, 0 }, { bakery:query { "left", "bread" } })
+    for _, time in ipairs { "2min", "24h" } do
+      bakery:advance(time)
+      assert.same({ true, 20 }, { bakery:query { "left", "bread" } })
+    end
   end)
 
   it("docs/services.md let a command and a question wait", function()
@@ -85,9 +93,9 @@ describe("the examples of #once", function()
     assert.same({ key = "rolls", count = 2 }, bakery:events("waste")[1].value)
   end)
 
-  it("docs/machines.md end a lease, and wake its query", function()
+  it("docs/reference/machines.md end a lease, and wake its query", function()
     local lease = raft.unit(folder:write("lease.lua",
-      input.read "docs/machines.md":match "## Ticks.-```lua\n(.-)```"))
+      input.read(MACHINES):match "## Ticks.-```lua\n(.-)```"))
     assert.same({ true, true }, { lease:propose { "acquire", "ann", HOUR } })
     lease:advance "3599s"
     assert.same({ true, false }, { lease:propose { "acquire", "bob", HOUR } })
@@ -96,5 +104,12 @@ describe("the examples of #once", function()
     lease:advance "1s"
     assert.is_true(owner:is_done())
     assert.same({ true, true }, { lease:propose { "acquire", "bob", HOUR } })
+  end)
+
+  it("docs/reference/machines.md keep a database", function()
+    local code, out = shell_page.run(table.concat(shell_page.blocks(MACHINES)))
+    assert.equal(0, code, out)
+    assert.matches('0\n1\n[1,[{"n":2}]]\n[{"n":2,"name":"apples"}]\n', out, 1,
+      true)
   end)
 end)

@@ -64,7 +64,7 @@ describe("the manual", function()
   end)
 
   it("has a monthly timer", function()
-    local code = assert(input.read "docs/services.md")
+    local code = assert(input.read "docs/reference/services.md")
       :match "### A monthly timer\n.-\n\n(    .-\n    end\n)"
     local bakery = raft.unit(folder:write("bakery.lua", [[
       local Bakery = require("raft.service").new()
