@@ -107,6 +107,9 @@ function Reader:command(line, shown)
     line = self.dev.out:match "export LUARAFT_TO=[^\n]*"
   end
   local out, is_ok = self:run(line)
+  if line:find "%-%-dry%-run" then -- on a busy host, it names its steps
+    out = out:gsub("luaraft upgrade: %l+ing [^\n]*\n", "")
+  end
   check(line, out, shown)
   local shows_failure = shown:find "is broken" ~= nil
   assert(is_ok ~= shows_failure, line .. ": wrong exit code after:\n" .. out)
