@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# Three members with TLS, each in a container: see docs/containers.md.
+# Three members with TLS, each in a container: see docs/reference/containers.md.
 # They serve the file LUARAFT_MACHINE of the directory LUARAFT_MACHINE_DIR, or raft.kv.
 
 x-machine: &machine "${LUARAFT_MACHINE_DIR:-.}:/machine:ro"

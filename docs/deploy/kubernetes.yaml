@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
-# Three members with TLS, for Kubernetes 1.31 or later: see docs/kubernetes.md.
+# Three members with TLS, for Kubernetes 1.31 or later:
+# see docs/reference/kubernetes.md.
 
 apiVersion: v1
 kind: Service

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- arguments.lua - raft.arguments: declares what the handlers of a service take.
--- See docs/arguments.md.
+-- See docs/records.md#declare-the-arguments.
 --
 -- A version stores this text, so it has only what members need. A type is plain
 -- data, from which calls/samples.lua makes calls, and luaraft dev its help.

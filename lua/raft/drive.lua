@@ -27,7 +27,8 @@ drive.REAL_US = 30 * 1000 * 1000
 ---@class DriveOptions
 ---@field machine string a module name or a Lua file
 ---@field upgrade_from string? an old version of the machine. The run begins
---- with it, and [upgrades](docs/upgrade.md#test-an-upgrade) to 'machine'
+--- with it, and [upgrades](docs/reference/upgrades.md#simulated-upgrades) to
+--- 'machine'
 ---@field machine_options any? what the machine's new() receives
 ---@field sandbox boolean? whether the machine runs in the sandbox; default:
 --- true
@@ -64,7 +65,7 @@ local SCHEMA = {
 local TIMEOUT = "10000h" -- the steps bound a run
 
 --- Makes a scenario that [drives a
---- machine](docs/debugging.md#run-it-under-faults) with its generator, under
+--- machine](docs/debugging.md) with its generator, under
 --- faults. The result of a run has the field 'driven'.
 ---@param given DriveOptions
 ---@return Scenario

@@ -16,7 +16,7 @@ local options = require "raft.support.options"
 local inspect = {}
 
 --- What a member's directory contains. `luaraft wal --json` has the same keys,
---- see docs/monitoring.md#inspect-the-write-ahead-log.
+--- see docs/reference/monitoring.md#inspect-the-write-ahead-log.
 ---@class raft.inspect.Directory
 ---@field dir string the directory
 ---@field held table? not public: a snapshot that upgrade/player.lua has read

@@ -6,7 +6,7 @@
 --   return lab.scenario(4, { program = "../../my_raft.lua", members = 5,
 --     workload = lab.commands {}, nemesis = lab.isolate_new_leaders {} })
 --
--- docs/course.md describes the course. In the directory lab/, rules.lua lists
+-- docs/learning.md describes the course. In the directory lab/, rules.lua lists
 -- the rules, monitor.lua checks them, and check.lua runs a stage.
 
 local interface = require "raft.lab.interface"
@@ -83,7 +83,7 @@ end
 --- These are the options of raft.scenario, and one more.
 ---@class LabOptions: ScenarioOptions
 ---@field script fun(script: LabScript, cluster: Cluster)? a
---- [script](docs/course.md#scripts), in place of 'run'
+--- [script](docs/reference/learning.md#scripts), in place of 'run'
 
 --- Makes a scenario with the checks of a stage: the documented names, the
 --- rules, the properties of Figure 3, and recovery within 10 s of the faults.

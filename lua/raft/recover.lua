@@ -251,7 +251,7 @@ end
 --- Reads the directories of the remaining members and reports which one has the
 -- latest entries. With 'into' it also makes a new directory from that member's
 -- log. The member then becomes the only voter of a new cluster. See
--- docs/recover.md.
+-- docs/backup.md#recover-after-losing-the-majority.
 --
 --   local ok, found = raft.recover { dir = "data/1" }
 --   print(found.best.last_term, found.best.last, #found.missing)

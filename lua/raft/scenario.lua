@@ -287,7 +287,8 @@ end
 
 --- Runs seeds in the simulator, and raises an error at the first that does not
 --- pass. The error names the seed, the command that repeats it, the shrunk
---- scenario and the page. Use it [in a spec](docs/ci.md#the-specs).
+--- scenario and the page. Use it [in a
+--- spec](docs/reference/testing.md#scenarios-in-busted).
 ---@param given ScenarioCheckOptions|integer|nil without a table, no seed runs.
 --- The call then only validates the scenario, and prints a warning.
 ---@return integer? runs how many runs have passed

@@ -37,8 +37,8 @@ local workload = {}
 ---@field promises string[]? [what is
 --- checked](docs/histories.md#weaker-consistency) instead of linearizability,
 --- such as { "no-lost-writes" }
----@field read string? the [kind of read](docs/reads.md): "linear", "lease",
---- "follower" or "stale"; default: "linear"
+---@field read string? the [kind of read](docs/reference/reads.md): "linear",
+--- "lease", "follower" or "stale"; default: "linear"
 ---@field session boolean? whether clients have sessions, so that commands are
 --- applied exactly once; default: true
 ---@field timeout string? timeout of each call; default: "1s"
@@ -204,8 +204,8 @@ function workload.watch(given)
 end
 
 --- Clients send operations with unique ids. Each acknowledged operation must
---- have [exactly one effect](docs/exactly-once.md), and an operation with an
---- unknown outcome at most one.
+--- have [exactly one effect](docs/chaos.md#test-exactly-once-processing), and
+--- an operation with an unknown outcome at most one.
 ---@param given OnceOptions
 ---@return Workload
 function workload.exactly_once(given)

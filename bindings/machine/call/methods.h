@@ -3,8 +3,8 @@
 ** methods.h - the methods that the instance of a Lua machine may define.
 **
 ** The machine's module provides new(), which makes the instance. Only apply()
-** is required. docs/machines.md describes the methods for users, and a spec
-** compares its table with this list. */
+** is required. docs/reference/machines.md describes the methods for users, and
+** a spec compares its table with this list. */
 
 #ifndef RAFT_BINDINGS_MACHINE_CALL_METHODS_H
 #define RAFT_BINDINGS_MACHINE_CALL_METHODS_H

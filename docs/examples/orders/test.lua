@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- test.lua - is each order booked exactly once? See docs/applications.md.
+-- test.lua - is each order booked exactly once? See docs/chaos.md.
 
 local raft = require "raft"
 local nemesis = raft.nemesis

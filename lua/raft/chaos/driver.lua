@@ -5,10 +5,11 @@
 --
 --   return raft.scenario { driver = "redis", nodes = 3, … }
 --
--- docs/drivers.md describes all fields. This module finds a driver, applies
--- the scenario's changes to it, and returns it in one form, whichever form it
--- was written in (chaos/driver/bytes.lua). It also checks what the driver's
--- functions return, so that an error message can point to the faulty one.
+-- docs/reference/drivers.md describes all fields. This module finds a driver,
+-- applies the scenario's changes to it, and returns it in one form, whichever
+-- form it was written in (chaos/driver/bytes.lua). It also checks what the
+-- driver's functions return, so that an error message can point to the faulty
+-- one.
 
 local bytes = require "raft.chaos.driver.bytes"
 local fields = require "raft.chaos.driver.fields"

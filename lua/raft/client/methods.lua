@@ -17,7 +17,7 @@ local methods = {}
 --- default "5s"
 ---@field poll raft.client.Poll? a function that waits for a descriptor, so that
 --- calls suspend the coroutines of cqueues or luv. See
---- docs/embedding.md#calls-from-coroutines.
+--- docs/clients/lua.md#calls-from-coroutines.
 ---@field retry string? the pause before the first retry. Later pauses are
 --- longer; default "10ms"
 ---@field session boolean? commands are applied exactly once. With false, the
@@ -59,12 +59,12 @@ local PROPOSE = {
 ---@class raft.client.QueryOptions
 ---@field timeout string? how long the query may take; default: the client's
 ---@field read string? the kind of read: "linear", "lease", "follower" or
---- "stale". See docs/reads.md; default "linear"
+--- "stale". See docs/reference/reads.md; default "linear"
 ---@field max_age string? with "stale": the state must not be older than this
 ---@field index integer? with "stale": the member must have applied the log up
 --- to this index
 ---@field wait string? how long the query may wait, see
---- docs/machines.md#waiting-queries. The timeout counts on top.
+--- docs/reference/machines.md#waiting-queries. The timeout counts on top.
 
 local QUERY = {
   deadline = { alias = "timeout" },

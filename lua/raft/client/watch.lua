@@ -34,7 +34,7 @@ end
 
 --- Calls fn(answer) with the answer of a query, and then with each changed
 --- answer, while the client's loop runs. The call ends only when it is
---- cancelled, or when the query fails. See docs/follow.md.
+--- cancelled, or when the query fails. See docs/clients.md#follow-a-live-query.
 ---@param client raft.Client
 ---@param question any
 ---@param given raft.client.FollowOptions|function|nil

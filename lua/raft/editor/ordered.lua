@@ -56,7 +56,7 @@ function ordered.less(a, b) end
 function ordered.sort(list, less) end
 
 --- Returns a compact map, for very many keys. Outside of a machine the result
---- is a plain table. See docs/machines.md#compact-maps.
+--- is a plain table. See docs/reference/machines.md#compact-maps.
 ---@param t table? the contents. A compact map is returned as it is.
 ---@return table map
 function ordered.compact(t) end

@@ -19,7 +19,7 @@
 --- true if the history is correct, or else nil and a message. A third result {
 --- verdict = "unknown" } means that the check was inconclusive.
 --- { operation = op } names the [guilty
---- operation](docs/exactly-once.md#report-the-faulty-operation).
+--- operation](docs/reference/chaos.md#report-the-faulty-operation).
 ---@field observe (fun(self, f: string, result: any, value: any): any)? converts
 --- the machine's result to the value in the history. Shrinking needs it to
 --- rebuild the history from recorded calls.

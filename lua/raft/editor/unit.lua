@@ -13,7 +13,7 @@
 --- "error" } for a machine that refuses with 'assert'. See
 --- docs/debugging.md#warnings.
 ---@field strict boolean? a lost write raises an error too, instead of a warning
---- on stderr. See docs/debugging.md#lost-writes; default false
+--- on stderr. See docs/reference/warnings.md#lost-writes; default false
 ---@field quiet boolean? drops what the machine prints; default false
 ---@field seed integer? decides what entry.random returns; default 1
 ---@field sandbox boolean? whether the machine runs in the sandbox; default true

@@ -22,7 +22,7 @@ local nemesis = {}
 
 ---@class FaultOptions
 ---@field target Targets? "leader", "follower", "random", a member's id, or
---- [names](docs/applications.md#targets).
+--- [names](docs/reference/chaos.md#targets).
 --- "any" picks the leader half of the time; default: "any"
 ---@field every string|string[]|nil the time between the starts of two faults;
 --- default: "1s"
@@ -186,7 +186,7 @@ end
 ---@field kind string? [the shape](docs/nemeses.md#faults): "halves",
 --- "majority", "isolate", "one_way", "bridge", "ring", "deaf" or "random";
 --- default: "halves"
----@field from Targets? cuts only [the links](docs/applications.md#targets)
+---@field from Targets? cuts only [the links](docs/reference/chaos.md#targets)
 --- between the target and these processes
 
 --- Splits the network.

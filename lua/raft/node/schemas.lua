@@ -11,8 +11,8 @@ local schemas = {}
 ---@field machine string? the machine's first version: a module name or a Lua
 --- file. It is not needed once the log has a version, see docs/upgrade.md.
 ---@field upgrade boolean? for development: proposes an upgrade to 'machine' if
---- that code is new, see docs/upgrade.md#starting-a-member. Unlike with `serve
---- --upgrade`, the member serves clients meanwhile; default false
+--- that code is new, see docs/reference/upgrades.md#starting-a-member. Unlike
+--- with `serve --upgrade`, the member serves clients meanwhile; default false
 ---@field repair integer? the number of a version whose code stops the member.
 --- The file in 'machine' runs in its place.
 ---@field machine_options any? the argument of the machine's 'new'
@@ -53,7 +53,7 @@ local schemas = {}
 --- records, inside node:step and node:run
 ---@field on_leadership fun(is_leader: boolean, term: integer)? is called when
 --- this member has gained or lost the leadership. See
---- docs/embedding.md#use-your-own-member.
+--- docs/clients/lua.md.
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info", "debug" or "wire"; default "info"
 ---@field format integer? the stored format. With 1, a cluster in format 1 stays

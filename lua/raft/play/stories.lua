@@ -8,7 +8,7 @@ local source = require "raft.support.source"
 
 local stories = {}
 
---- Their names, in the order of docs/learning.md.
+--- Their names, in the order of docs/reference/learning.md.
 stories.names = { "figure_4", "figure_2", "terms", "split_vote",
   "figure_3_election_safety", "crashes", "figure_6",
   "figure_3_leader_append_only", "figure_3_log_matching", "figure_7",

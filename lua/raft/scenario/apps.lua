@@ -96,7 +96,7 @@ end
 -- ---- the cluster -----------------------------------------------------------
 
 --- Returns the ids of the processes that [a
---- name](docs/applications.md#targets) stands for.
+--- name](docs/reference/chaos.md#targets) stands for.
 ---@param target Targets such as "worker", "worker-2" or "store"
 ---@return integer[]
 function Cluster:ids(target)
@@ -161,8 +161,8 @@ local function count(cluster, call, status, message, code)
   end
 end
 
---- Sends an HTTP request to [an application](docs/applications.md#calls), and
---- waits for the response. The request is sent at most once.
+--- Sends an HTTP request to [an application](docs/reference/chaos.md#calls),
+--- and waits for the response. The request is sent at most once.
 ---@param name string such as "api"
 ---@param method string such as "POST"
 ---@param path string the path, with any query

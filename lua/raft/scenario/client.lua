@@ -33,12 +33,12 @@ local user_line = require "raft.support.user_line"
 ---@field only boolean? whether the client contacts only the member that was
 --- passed to cluster:client; default: false
 ---@field timeout string? the timeout of each call; default: "3s"
----@field caller string? the [name](docs/callers.md#callers-in-tests) that a
---- certificate would give the client
+---@field caller string? the [name](docs/reference/callers.md#callers-in-tests)
+--- that a certificate would give the client
 
 ---@class QueryOptions
----@field read string? the [kind of read](docs/reads.md): "linear", "lease",
---- "follower" or "stale"; default: "linear"
+---@field read string? the [kind of read](docs/reference/reads.md): "linear",
+--- "lease", "follower" or "stale"; default: "linear"
 ---@field max_age string? how old the data of a stale read may be, such as
 --- "100ms"
 ---@field timeout string? timeout of this call; default: the client's

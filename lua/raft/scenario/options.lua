@@ -53,20 +53,21 @@ scenario_options.NO_PLACE = 1000000
 --- automatically; default: true
 ---@field of string? with 'schedule': the scenario file that was recorded. With
 --- 'nemesis': the file whose workload [runs under that
---- nemesis](docs/chaos.md#repeat-a-failure)
+--- nemesis](docs/reference/chaos.md#repeat-a-failure)
 ---@field live boolean? true runs the code of the file 'of' again, and takes
 --- only the random decisions from 'schedule'; default: false
 ---@field faults boolean? with 'live': whether the nemesis of the file 'of'
 --- runs; default: true
 ---@field unchecked string? names a failure that the replay of 'schedule'
---- [cannot show](docs/failures.md#keep-it-as-a-test). The replay is then
+--- [cannot show](docs/scenarios.md#keep-it-as-a-test). The replay is then
 --- inconclusive.
 ---@field seed integer? the seed, unless the command line or the caller gives
 --- one; default: 1
 ---@field driver any? lets `luaraft chaos` test [another
---- service](docs/chaos.md#other-services)
+--- service](docs/drivers.md)
 ---@field apps table<string, table>? the commands of [an
---- application](docs/applications.md) that `luaraft chaos` runs, by name
+--- application](docs/chaos.md#test-your-application) that `luaraft chaos` runs,
+--- by name
 ---@field program string|function|string[]|nil [your own
 --- protocol](docs/programs.md), which the members run in place of luaraft. It
 --- is a file, a function that receives 'node', or the words of a command.

@@ -36,7 +36,7 @@ local TEXTS = {
 }
 
 ---@class raft.upgrade.Cause
----@field kind string see docs/upgrade.md#how-long-an-upgrade-takes
+---@field kind string see docs/reference/upgrades.md#how-long-an-upgrade-takes
 ---@field field string? the machine's field that has the data
 ---@field index string? the name of an index
 ---@field count integer? how many records, or values in plain tables

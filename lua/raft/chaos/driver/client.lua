@@ -8,7 +8,8 @@
 -- A program has one request at a time. If that is abandoned, the program is
 -- killed, since its library may wait for ever. The first request, "start",
 -- needs no member and is never abandoned: otherwise a program that starts
--- slowly would be killed each time. docs/drivers.md has the protocol.
+-- slowly would be killed each time. docs/reference/drivers.md has the
+-- protocol.
 
 local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"

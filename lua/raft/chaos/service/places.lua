@@ -113,7 +113,8 @@ end
 
 ---@alias StartKind "first"|"again"|"wiped"
 
---- One member, as the functions of a driver see it; see docs/drivers.md.
+--- One member, as the functions of a driver see it; see
+--- docs/reference/drivers.md.
 ---@class DriverPlace
 ---@field service string
 ---@field id integer

@@ -40,7 +40,8 @@ example, see service.account.]],
 Gives a part an [account](docs/reference/services.md#count-your-own-data), in
 which its handlers count the bytes that they store.]],
   ["service.compact"] = [[
-Returns a [compact map](docs/machines.md#compact-maps), for very many keys.]],
+Returns a [compact map](docs/reference/machines.md#compact-maps), for very many
+keys.]],
   ["args.question"] = "Declares the arguments of a query.",
   ["args.string"] = "Accepts a string, by default of up to 1000 bytes.",
   ["args.integer"] = "Accepts an integer, by default from 0 to 2^53 - 1.",

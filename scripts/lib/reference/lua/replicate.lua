@@ -39,11 +39,13 @@ local raft = {
 The following modules have no functions. A machine requires one for its effect.
 
 - `raft.compact_migrate` lets 'migrate' get
-  [compact maps](docs/upgrade.md#large-compact-maps) in place of plain tables.
-- `raft.ticks` asks for [ticks and waiting queries](docs/machines.md#ticks).
+  [compact maps](docs/reference/upgrades.md#large-compact-maps) in place of
+  plain tables.
+- `raft.ticks` asks for
+  [ticks and waiting queries](docs/reference/machines.md#ticks).
 - `raft.semantics_3`, `raft.semantics_4`, `raft.semantics_5`,
   `raft.semantics_6` and `raft.semantics_7` ask for a
-  [revision of the sandbox](docs/update.md#semantics).]] },
+  [revision of the sandbox](docs/reference/clusters.md#semantics).]] },
   { heading = "Names of machines", text = [[
 These names are for the option 'machine', and not for 'require'.
 
@@ -66,7 +68,7 @@ local node = {
   summary = "`raft.init`, `raft.join` and `raft.node` make and run a member.",
   text = [[
 These functions make a member's directory, and run the member inside your own
-program. For an introduction, see docs/embedding.md.]],
+program. For an introduction, see docs/clients/lua.md.]],
   { "node", "node.init", as = "raft.init" },
   { "admin/join", "join.join", as = "raft.join" },
   { "node", "node.start", as = "raft.node" },
@@ -130,7 +132,7 @@ local plain = {
 `require "raft.plain"` needs no C module. Its calls have the options, results
 and error codes of raft.client, but take no callback. raft.plain.null and
 raft.plain.map stand for raft.null and raft.map. For an introduction, see
-docs/openresty.md.]],
+docs/clients/lua.md.]],
   { "plain", "plain.new", as = "raft.plain" },
   object("Methods of a plain client", "raft.plain.Client",
     "Below, 'plain' stands for a client that raft.plain has returned."),
@@ -161,7 +163,7 @@ local admin = {
 local backup = {
   name = "backup", title = "Backups and recovery in Lua",
   summary = "`raft.backup`, `raft.recover` and `raft.move`.",
-  text = "For an introduction, see docs/backup.md and docs/recover.md.",
+  text = "For an introduction, see docs/backup.md.",
   { "backup", "backup.", as = "raft.backup.", only = "save verify restore" },
   { "recover", "recover.recover", as = "raft.recover" },
   { "node/moved", "moved.move", as = "raft.move" },
@@ -226,7 +228,8 @@ A service defines some of these functions:
 
 A handler takes up to 7 arguments. A null argument arrives as nil. Within an
 object or a list, null arrives as raft.null, which **counts as true**. A handler
-that [declares its arguments](docs/arguments.md) never sees raft.null.]]),
+that [declares its arguments](docs/records.md#declare-the-arguments) never sees
+raft.null.]]),
   { heading = "Durations in a service", text = [[
 A duration is a number of microseconds, or a string with the unit 'us', 'ms',
 's', 'min', 'h' or 'd'. A number from 1 to 9,999 causes a
@@ -265,7 +268,7 @@ local arguments = {
     name = "the handler's name" },
   text = [[
 Below, 'args' is `require "raft.arguments"`. For an introduction, see
-docs/arguments.md.]],
+docs/records.md#declare-the-arguments.]],
   { "arguments", "arguments.", as = "args.",
     only = "command question answer check" },
   object("Types of arguments", "raft.arguments.Type", [[
@@ -329,7 +332,7 @@ local atomic = {
   text = [[
 If a state machine has `require "raft.atomic"`, a failed command is rolled back.
 Below, 'atomic' is the result of that line. For an introduction, see
-docs/atomic.md.]],
+docs/reference/atomic.md.]],
   { "editor/atomic", "atomic." },
 }
 

@@ -166,7 +166,7 @@ For an introduction, see docs/histories.md. raft.check needs its own
 local report = {
   name = "report", title = "Reports in Lua",
   summary = "`raft.trace` collects a run, and `raft.report` shows it.",
-  text = "For how to read a report, see docs/failures.md.",
+  text = "For how to read a report, see docs/scenarios.md#analyse-a-failure.",
   { "trace", "trace.of", as = "raft.trace.of" },
   { heading = "A collected run", class = "Run", only =
     "title nodes seed now records operations faults notes violation dropped" },
@@ -185,7 +185,7 @@ For an introduction, see docs/debugging.md#lint.]],
   object("raft.coverage.File", "Line hits", [[
 With the option 'lines', the result of scenario:run has line_hits. raft.coverage
 sums the hits of several runs, and says
-[which lines never ran](docs/debugging.md#code-coverage).]]),
+[which lines never ran](docs/reference/testing.md#code-coverage).]]),
   { "coverage", "coverage.", as = "raft.coverage.", without = "lines" },
   { heading = "A summary of coverage", class = "raft.coverage.Summary" },
 }
@@ -200,10 +200,10 @@ For an introduction, see docs/chaos.md and docs/drivers.md.]],
   { heading = "raft.chaos.driver.command", class = "CommandDriverOptions",
     is_options = true, text = [[
 This module is a function. It takes a table of shell commands, and returns
-[a driver that runs them](docs/drivers.md#the-command-driver).]] },
+[a driver that runs them](docs/reference/drivers.md#the-command-driver).]] },
   object("DriverConnection", "The connection of a driver", [[
 A driver's functions receive
-[a connection](docs/drivers.md#the-connection-conn) to one member.]]),
+[a connection](docs/reference/drivers.md#the-connection-conn) to one member.]]),
 }
 for _, name in ipairs { "http", "json", "base64", "binary", "values" } do
   table.insert(chaos, { "chaos/driver/" .. name, name .. ".",
@@ -240,7 +240,7 @@ local lab = {
   summary = "`raft.lab` has the parts of the course's scenarios.",
   text = [[
 This module needs its own `require "raft.lab"`. For an introduction, see
-docs/course.md#for-teachers.]],
+docs/reference/learning.md#for-teachers.]],
   { "lab", "lab.scenario", as = "raft.lab.scenario" },
   { heading = "Options of raft.lab.scenario", class = "LabOptions",
     only = "script", is_options = true },

@@ -31,7 +31,7 @@ local SUBJECTS = {
     prefixes = "commit last durable log sync disk cached pending_writes" },
   { title = "The machine and its memory",
     prefixes = "applied apply machine tick next_tick",
-    note = "Only a machine with [ticks](../machines.md#ticks), such as a"
+    note = "Only a machine with [ticks](machines.md#ticks), such as a"
       .. " service, has the metrics of ticks." },
   { title = "Services", prefixes = "service",
     note = "Only a [service](../services.md) has these metrics. Those of locks,"
