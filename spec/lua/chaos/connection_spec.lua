@@ -164,10 +164,32 @@ describe("the connection of a driver", function()
     } do
       assert.equal(table.remove(row, 1), (select(2, run(get, row))))
     end
-    assert.matches("^GET /a HTTP/1.1\r\nHost: 127.0.0.1\r\nA: b\r\n\r\nGET",
-      heard)
+    assert.matches("^GET /a HTTP/1.1\r\nHost: 127.0.0.1:" .. conn.port
+      .. "\r\nA: b\r\n\r\nGET", heard)
     assert.matches("expected no line break", select(2, pcall(http.request, conn,
       "GET", "/", nil, { A = "b\r\nC: d" })))
+  end)
+
+  for _, row in ipairs {
+    { "an empty body", nil, { host = "a" }, "Content-Length: 0\r\n\r\n" },
+    { "the caller's length", "x", { HOST = "a", ["content-length"] = 1 },
+      "content-length: 1\r\n\r\nx" },
+    { "chunks", "0\r\n\r\n", { Host = "a", ["Transfer-Encoding"] = "chunked" },
+      "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n" },
+  } do
+    it("sends one host and one length with " .. row[1], function()
+      run(function(own) return http.request(own, "POST", "/", row[2], row[3])
+        end, { "HTTP/1.1 204 None\r\n\r\n" })
+      assert.equal("POST / HTTP/1.1\r\nHost: a\r\n" .. row[4], heard)
+    end)
+  end
+
+  it("joins the repeated headers of a response", function()
+    assert.same({ "ok", { ["set-cookie"] = "a=1, b=2",
+      ["content-length"] = "0" } }, { run(function(own)
+      return (select(3, http.request(own, "GET", "/")))
+    end, { "HTTP/1.1 200 OK\r\nSet-Cookie: a=1\r\nset-cookie: b=2\r\n"
+      .. ("Content-Length: 0\r\n"):rep(2) .. "\r\n" }) })
   end)
 
   for head, is_kept in pairs { ["1.0 200 OK"] = false, ["1.1 200 OK"] = true,

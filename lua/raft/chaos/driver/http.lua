@@ -12,10 +12,16 @@ local function size_of(conn, digits, base)
   return size or conn:fail "expected the size of an HTTP body"
 end
 
+-- Joins the lines of one name (RFC 9110, 5.3). A mere repetition is dropped, so
+-- that Content-Length stays a number (8.6).
 local function read_headers(conn)
   local headers, line = {}, conn:line()
   while line ~= "" do
     local name, value = line:match "^([^:]*):?%s*(.-)%s*$"
+    local earlier = headers[name:lower()]
+    if earlier and earlier ~= value then
+      value = earlier .. ", " .. value
+    end
     headers[name:lower()], line = value, conn:line()
   end
   return headers
@@ -57,6 +63,29 @@ local function read_head(conn)
   return tonumber(digits) --[[@as number]], headers
 end
 
+local EXPECTS_BODY = { PATCH = true, POST = true, PUT = true }
+
+-- Lists the header lines of a request. The caller's replace the default ones.
+local function header_lines(conn, method, body, headers)
+  local lines = { ("Host: %s:%d"):format(conn.place.host, conn.port) }
+  local has_length = false
+  for name, value in ordered.pairs(headers) do
+    local lower = name:lower()
+    if lower == "host" then
+      lines[1] = "Host: " .. value
+    else
+      table.insert(lines, name .. ": " .. value)
+    end
+    if lower == "content-length" or lower == "transfer-encoding" then
+      has_length = true
+    end
+  end
+  if not has_length and (body or EXPECTS_BODY[method]) then
+    table.insert(lines, "Content-Length: " .. #(body or ""))
+  end
+  return lines
+end
+
 --- Sends a request and reads the response.
 ---@param conn DriverConnection the connection to the member
 ---@param method string such as "GET"
@@ -66,14 +95,10 @@ end
 ---@return number status such as 200
 ---@return string body the body of the response
 ---@return table<string, string> headers those of the response, with names in
---- lower case
+--- lower case. The values of a repeated header are joined by commas.
 function http.request(conn, method, path, body, headers)
-  local lines = { ("%s %s HTTP/1.1"):format(method, path),
-    "Host: " .. (headers and headers.Host or conn.place.host) }
-  for name, value in ordered.pairs(headers or {}) do
-    lines[#lines + 1] = name ~= "Host" and name .. ": " .. value or nil
-  end
-  lines[#lines + 1] = body and "Content-Length: " .. #body
+  local lines = header_lines(conn, method, body, headers or {})
+  table.insert(lines, 1, ("%s %s HTTP/1.1"):format(method, path))
   if table.concat(lines):find "[\r\n]" or path:find " " then
     error("http.request: expected no line break in the path and the headers,"
       .. " and no space in the path", 2)
