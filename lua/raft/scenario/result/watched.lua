@@ -47,6 +47,15 @@ local function add_warnings(result)
   end
 end
 
+--- Adds what workload/recovery.lua has found, if that test has run.
+---@param result SimResult
+---@param recovery Recovery|false
+function watched.add_recovery(result, recovery)
+  if recovery and recovery.sender then
+    result.watched = warnings.merge(result.watched or {}, { recovery.note })
+  end
+end
+
 --- Completes the result of a run.
 ---@param result SimResult
 ---@param most integer? from watched.most
