@@ -186,6 +186,7 @@ local function run_once(self, given)
     runtime.handle:add_findings(result)
     if cluster then
       upgrades.conclude(result, cluster)
+      watched.add_recovery(result, cluster.recovery)
     end
     watched.conclude(result, watched.most(read, asked.strict))
     if result.line_hits then

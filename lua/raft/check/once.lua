@@ -62,6 +62,17 @@ function once.first_wrong(history, read)
   end
 end
 
+---@param history History
+---@return boolean
+function once.has_acknowledgement(history)
+  for _, operation in history:each() do
+    if operation.f == "call" and operation.outcome == "ok" then
+      return true
+    end
+  end
+  return false
+end
+
 --- Judges a history that ends with the read of the effects.
 ---@param history History
 ---@return true? ok
@@ -77,11 +88,8 @@ function once.judge(history)
     return nil, message, { operation = number }
   elseif last.output.unsettled then
     return nil, last.output.unsettled, { verdict = "unknown" }
-  end
-  for _, operation in history:each() do
-    if operation.f == "call" and operation.outcome == "ok" then
-      return true
-    end
+  elseif once.has_acknowledgement(history) then
+    return true
   end
   return nil, "no operation was acknowledged, so nothing was tested",
     { verdict = "unknown" }

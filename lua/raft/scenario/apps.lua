@@ -4,6 +4,7 @@
 -- that find and call the processes of an application. chaos/apps/ runs them.
 
 local arguments = require "raft.scenario.arguments"
+local cert_names = require "raft.cert.names"
 local evidence = require "raft.scenario.evidence"
 local json = require "raft.support.json"
 local messages = require "raft.support.messages"
@@ -30,10 +31,11 @@ end
 ---@field env table<string, string|number>
 ---@field ready string? a path
 ---@field may_exit boolean?
+---@field caller string? the name in its certificate
 
 local SCHEMA = { count = { "whole", min = 1, max = 19, default = 1 },
   env = { "table", default = {} }, ready = { "string" },
-  may_exit = { "boolean" } }
+  may_exit = { "boolean" }, caller = { "string" } }
 
 -- These mean something else as a target.
 local IS_RESERVED = { any = true, clients = true, follower = true,
@@ -69,6 +71,12 @@ local function read_app(where, given, level)
   local app = options.check(where, named, SCHEMA, level)
   if app.ready and not is_path(app.ready) then
     error(expected(where .. ": option ready", PATH, app.ready), 0)
+  end
+  if app.caller then
+    local ok, message = cert_names.client(app.caller)
+    if not ok then
+      error(where .. ": option caller: " .. message, 0)
+    end
   end
   app.words = words
   return app
@@ -146,6 +154,10 @@ local function read_request(method, path, body, given)
     timeout_us = arguments.read_duration(HTTP, "timeout", o.timeout or "3s") }
 end
 
+-- Of the statuses 4xx, these say nothing about the request itself: the client
+-- must log in again, or try later.
+local IS_OUTAGE = { [401] = true, [408] = true, [423] = true, [429] = true }
+
 -- Adds the outcome of a request to the statistics of the run.
 local function count(cluster, call, status, message, code)
   local is_ok = status ~= nil and status < 400
@@ -153,9 +165,11 @@ local function count(cluster, call, status, message, code)
     message, code = ("HTTP status %d"):format(status), "http"
   end
   if not is_ok then
-    evidence.count_error(cluster.errors, message, code)
+    evidence.count_error(cluster.errors, message, code,
+      status and status < 500 and not IS_OUTAGE[status])
   end
   if call then
+    call.status = status
     result_calls.finish(call, cluster:now(),
       { is_ok, message, code, { refused = status and status < 500 } })
   end
@@ -170,8 +184,9 @@ end
 ---@param given HttpOptions?
 ---@return integer? status such as 200, or nil without a response
 ---@return any body decoded if its type is JSON. Without a response, a message
----@return any headers with names in lower case. Without a response, a code:
---- "unreachable" if nothing was sent, and otherwise "timeout" or "unknown"
+---@return any headers with names in lower case, and repeated ones joined by
+--- commas. Without a response, a code: "unreachable" if nothing was sent, and
+--- otherwise "timeout" or "unknown"
 function Cluster:http(name, method, path, body, given)
   local request = read_request(method, path, body, given)
   request.ids = arguments.check_processes(self, HTTP, name)

@@ -49,6 +49,7 @@ local user_line = require "raft.support.user_line"
 ---@field is_on table<string, boolean> the switches, by fault and member
 ---@field skews table<integer, integer> offsets of wall clocks, by member
 ---@field is_stopping boolean
+---@field recovery Recovery|false false: the scenario has settle = false
 ---@field keep_traces integer
 ---@field ties Ties|false
 ---@field versions ScenarioVersions
@@ -277,6 +278,7 @@ end
 ---@return boolean is_running false: the scenario's duration is over
 function Cluster:is_running()
   return not self.is_stopping
+    or self.recovery and self.recovery.sender == self.processes.active
 end
 
 -- ---- the end of a run, upgrades -------------------------------------------
@@ -357,6 +359,7 @@ local scenario_cluster = {}
 ---@field takes_snapshots (fun(): boolean?, string?)?
 ---@field keep_traces integer how many trace events are kept
 ---@field counts_calls boolean? whether the result will have statistics
+---@field settle boolean? the option of the scenario
 
 --- Creates the cluster of one run.
 ---@param given ClusterParts
@@ -372,6 +375,7 @@ function scenario_cluster.new(given)
     may_fail = { disk = {}, machine = {} },
     counted = given.counts_calls and {} or false, was_left_out = {},
     is_stopping = false, is_settled = false,
+    recovery = given.settle and { sender = false } or false,
     keep_traces = given.keep_traces, ties = given.ties or false,
     versions = given.versions,
     takes_snapshots = given.takes_snapshots or function()

@@ -6,20 +6,26 @@
 -- linearizable whatever the cluster does. Such a run has no verdict. The usual
 -- cause is a wrong command, so the message quotes the commonest error.
 
+local printable = require "raft.support.printable"
+
 local evidence = {}
 
 local READS = { read = true, get = true, peek = true }
 local KINDS_MAX = 100 -- distinct errors that are counted
 local TEXT_MAX = 200 -- bytes of an error that are quoted
 
---- Counts a failed command. Errors that differ only in numbers count as one.
+--- Counts a failed command. Errors that differ only in numbers count as one,
+--- except for HTTP statuses. The latest error also becomes errors.last_refusal
+--- or errors.last_outage.
 ---@param errors table the errors so far; initially empty
 ---@param message string
 ---@param code string
-function evidence.count_error(errors, message, code)
+---@param is_refusal boolean? the service works, and has declined the command
+function evidence.count_error(errors, message, code, is_refusal)
   local text = tostring(message):sub(1, TEXT_MAX):gsub("%s+", " ")
   text = ("%s (%s)"):format(text:gsub(" $", ""), tostring(code))
-  local kind = text:gsub("%d+", "0")
+  errors[is_refusal and "last_refusal" or "last_outage"] = text
+  local kind = code == "http" and text or text:gsub("%d+", "0")
   if not errors[kind] and #errors < KINDS_MAX then
     errors[kind] = { text = text, count = 0 }
     errors[#errors + 1] = errors[kind]
@@ -38,7 +44,7 @@ function evidence.commonest(errors)
     best = best and best.count >= row.count and best or row
   end
   return best and ("; the commonest error, %d times: %s"):format(best.count,
-    best.text) or ""
+    printable.line(best.text)) or ""
 end
 
 --- Says why a history proves nothing.

@@ -87,7 +87,8 @@ scenario_options.NO_PLACE = 1000000
 ---@field timeout string? the run fails after this much simulated time. The
 --- 'duration' of a workload is added to the default; default: "10min"
 ---@field settle boolean? whether the cluster must reach one leader and equal
---- states at the end; default: true
+--- states at the end, and a service or an application must accept a write;
+--- default: true
 ---@field bug string? a [known bug](docs/bugs.md) to switch on
 
 local STRIKES_US = 60 * 1000 * 1000 -- the default duration with 'strikes'

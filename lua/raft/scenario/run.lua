@@ -175,7 +175,7 @@ local function new_cluster(self, read, runtime)
     seed = flat.seed,
     keep_traces = flat.keep_traces or 0,
     place = self.place, bound = handle:now() + read.timeout,
-    options = runtime.initial,
+    options = runtime.initial, settle = read.settle,
     history = recorded, ties = recorder.new(recorded),
     versions = runtime.versions, counts_calls = runtime.counts_calls,
     takes_snapshots = scenario_machine.snapshots_of(runtime.machine),

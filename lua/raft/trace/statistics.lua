@@ -15,6 +15,7 @@ local statistics = {}
 ---@field to integer? nil: it has not ended
 ---@field outcome "ok"|"fail"|"unknown" "fail": it certainly had no effect
 ---@field error string? the message and the code, if it did not succeed
+---@field status integer? of the response to an HTTP request
 ---@field waits integer? how often the run had waited a fixed time for a service
 --- before the call. Such a wait is no part of an outage.
 
@@ -116,10 +117,13 @@ local function operations_of(calls)
   return rows
 end
 
--- Errors that differ only in numbers count as one.
+-- Errors that differ only in numbers count as one, except for HTTP statuses.
 local function errors_of(calls)
   local rows = {}
   for i, group in ipairs(grouped(calls, ERRORS_MAX, function(call)
+    if call.status then
+      return call.error
+    end
     return call.error and (call.error:sub(1, ERROR_BYTES):gsub("%d+", "0"))
   end)) do
     rows[i] = { count = #group, text = group.name == OTHERS and OTHERS

@@ -8,6 +8,8 @@
 
 local check_once = require "raft.check.once"
 local messages = require "raft.support.messages"
+local printable = require "raft.support.printable"
+local recovery = require "raft.workload.recovery"
 local refusal = require "raft.support.refusal"
 local user_line = require "raft.support.user_line"
 
@@ -16,12 +18,14 @@ local user_line = require "raft.support.user_line"
 --- sends one operation, and returns as client:try does
 ---@field effects fun(client: Client, cluster: Cluster): table?, any returns a
 --- list with an id for each effect, and the number of unfinished jobs
+---@field setup fun(client: Client, cluster: Cluster)? runs once, before the
+--- first operation and the first fault
 ---@field pause string? average pause between two operations; default: "200ms"
 ---@field timeout string? timeout of each call; default: "3s"
 ---@field quiet string? for how long the effects must stay the same, with no
 --- unfinished job; default: "2s"
----@field converge string? how long the application may take to finish its jobs;
---- default: "30s"
+---@field converge string? how long the application may take to acknowledge an
+--- operation after the faults, and then to finish its jobs; default: "30s"
 
 ---@class OnceWorkload: Workload
 ---@field options table
@@ -34,6 +38,7 @@ Once.SCHEMA = {
   effects = { "function", required = true },
   pause = { "duration", min = 1, default = "200ms" },
   quiet = { "duration", min = 1, default = "2s" },
+  setup = { "function" },
   timeout = { "duration", min = 1, default = "3s" },
 }
 
@@ -51,27 +56,53 @@ local function reject(self, name, expected, got)
     .. select(2, messages.expected(expected, got)), 0)
 end
 
+local function new_client(self, cluster)
+  return cluster:client { timeout = text_of(self.options.timeout) }
+end
+
+local function pause(self, cluster)
+  cluster:sleep { "1us", text_of(2 * self.options.pause) }
+end
+
+-- Sends one operation, and records it. The first result is false if the
+-- operation has failed, and nil if its outcome is unknown.
+local function send(self, cluster, client, process)
+  local history = cluster:history()
+  local id = FIRST_ID + history:count()
+  local number = history:invoke(process, "call", nil, id, cluster:now())
+  local ok, message, code = self.options.call(client, id, cluster)
+  code = type(code) == "string" and code or nil
+  if ok == true then
+    history:ok(number, nil, cluster:now())
+    return true
+  elseif ok then -- such as the status 503
+    reject(self, "call", "true, false or nil as the first result", ok)
+  elseif code == "failed" or refusal.is_certain(code) then
+    history:fail(number, cluster:now(), code)
+    return false, message, code
+  end
+  history:info(number, cluster:now(), code)
+  return nil, message, code
+end
+
+---@param cluster Cluster
+function Once:setup(cluster)
+  if self.options.setup then
+    cluster:wait_until(function() return cluster.handle:leader() ~= nil end,
+      cluster.handle.startup_timeout)
+    self.options.setup(new_client(self, cluster), cluster)
+  end
+end
+
 ---@param cluster Cluster
 ---@param process integer
 function Once:client(cluster, process)
-  local o, history = self.options, cluster:history()
-  local client = cluster:client { timeout = text_of(o.timeout) }
+  local client = new_client(self, cluster)
   while cluster:is_running() do
-    local id = FIRST_ID + history:count()
-    local number = history:invoke(process, "call", nil, id, cluster:now())
-    local ok, _, code = o.call(client, id, cluster)
-    code = type(code) == "string" and code or nil
-    if ok == true then
-      history:ok(number, nil, cluster:now())
-    elseif ok then -- such as the status 503
-      reject(self, "call", "true, false or nil as the first result", ok)
-    elseif code == "failed" or refusal.is_certain(code) then
-      history:fail(number, cluster:now(), code)
-    else
-      history:info(number, cluster:now(), code)
+    if send(self, cluster, client, process) == nil then
       process = process + GENERATION
     end
-    cluster:sleep { "1us", text_of(2 * o.pause) }
+    pause(self, cluster)
   end
 end
 
@@ -80,7 +111,8 @@ local function read_effects(self, client, cluster)
   local list, pending = self.options.effects(client, cluster)
   local read = { ids = {} }
   if not list then
-    read.unsettled = "they cannot be read: " .. tostring(pending or "no answer")
+    read.unsettled = "they cannot be read: "
+      .. printable.line(tostring(pending or "no answer"))
     return read
   elseif type(list) ~= "table" then
     reject(self, "effects", "a list of ids", list)
@@ -104,8 +136,7 @@ end
 
 -- Reads until the effects are final, one is too many, or the time is over.
 local function await_effects(self, cluster)
-  local o = self.options
-  local client = cluster:client { timeout = text_of(o.timeout) }
+  local o, client = self.options, new_client(self, cluster)
   local ends, previous, since = cluster:now() + o.converge, nil, 0
   while true do
     local began = cluster:now()
@@ -125,9 +156,23 @@ local function await_effects(self, cluster)
   end
 end
 
+local function test_recovery(self, cluster)
+  local client = new_client(self, cluster)
+  recovery.test(cluster, { limit_us = self.options.converge,
+    place = user_line.function_place(self.options.call),
+    send = function(process) return send(self, cluster, client, process) end,
+    pause = function() pause(self, cluster) end })
+end
+
+--- A run without an acknowledgement has tested no fault. It stays inconclusive,
+--- because it gets no further operation.
 ---@param cluster Cluster
 function Once:finish(cluster)
-  local read, history = await_effects(self, cluster), cluster:history()
+  local history = cluster:history()
+  if cluster.recovery and check_once.has_acknowledgement(history) then
+    test_recovery(self, cluster)
+  end
+  local read = await_effects(self, cluster)
   local now = cluster:now()
   history:ok(history:invoke("final", "read", nil, nil, now), read, now)
 end

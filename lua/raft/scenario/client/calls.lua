@@ -74,7 +74,9 @@ local function finish(call, results)
     result_calls.finish(call.counted, call.client.handle:now(), results)
   end
   if not results[1] and call.verb == "propose" and not call.on_cancel then
-    evidence.count_error(call.client.errors, results[2], results[3])
+    local code = results[3]
+    evidence.count_error(call.client.errors, results[2], code,
+      code == "apply_failed" or results[4].refused and code ~= "not_ready")
   end
   for _, process in ipairs(call.waiting) do
     call.client.processes:wake(process)
