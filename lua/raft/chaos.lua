@@ -337,6 +337,9 @@ local function attempt(scenario, asked, own)
         gaps.conclude(so_far, own.service, own.has_workload, own.plan)
         gaps.check_writes(so_far, own.service, own.read, cluster)
       end
+      if asked.strict then
+        gaps.fail_on_warning(so_far)
+      end
       if own.is_open_ended then -- a replay needs the time that the run took
         own.plan.duration_us = math.max(own.plan.duration_us,
           (active_faults.of(cluster).healed or so_far.now)

@@ -88,6 +88,8 @@ local user_line = require "raft.support.user_line"
 ---@field calls table<string, integer>? in real time: ended calls, by their code
 ---@field longest_us integer? in real time: the longest outage
 ---@field evidence RunEvidence? of another service: what the run has reached
+---@field unhit_apps string[]? the names in the option 'apps', if no fault has
+--- hit any of their processes
 ---@field turns integer? how often a program was called
 ---@field memory table? what a program's invariants and observer have kept
 ---@field has_run_on boolean? whether a program ran on after it had settled

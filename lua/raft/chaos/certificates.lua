@@ -6,6 +6,7 @@
 
 local cert = require "raft.cert"
 local core = require "raft.core"
+local shell = require "raft.support.shell"
 
 ---@class ChaosCertificates
 ---@field dir string the folder, for members and clients
@@ -21,7 +22,7 @@ local RENEW_US = 250 * 1000
 local NAME = "chaos" -- name of the cluster and of its client
 Certificates.CLIENT = NAME
 
----@param ok true?
+---@param ok boolean?
 ---@param message any
 local function check(ok, message)
   if not ok then
@@ -43,16 +44,28 @@ function certificates.new(dir, nodes, cluster)
     due = RENEW_US }, Certificates)
 end
 
---- Returns the path of a client's certificate, which is made at its first use.
+--- Returns a directory in which a client's certificate is the only one, as
+--- LUARAFT_TLS requires. It is made at its first use.
 ---@param name string? default: that of clients without the option 'caller'
 ---@return string
-function Certificates:client(name)
-  name = name or NAME
-  local path = ("%s/client-%s.crt"):format(self.dir, name)
-  if not core.file_look(path) then
-    check(cert.client { tls = self.dir, name = name, role = "write" })
+function Certificates:dir_of(name)
+  if name == nil or name == NAME then
+    return self.dir
   end
-  return path
+  local dir = ("%s/caller-%s"):format(self.dir, name)
+  if not core.file_look(dir) then
+    check(shell.finish("mkdir -- %s && cp -p -- %s/ca.crt %s/ca.key %s", dir,
+      self.dir, self.dir, dir))
+    check(cert.client { tls = dir, name = name, role = "write" })
+  end
+  return dir
+end
+
+--- Returns the path of a client's certificate.
+---@param name string? as for Certificates:dir_of
+---@return string
+function Certificates:client(name)
+  return ("%s/client-%s.crt"):format(self:dir_of(name), name or NAME)
 end
 
 --- Renews one certificate if a renewal is due; the members and the client take

@@ -22,6 +22,7 @@ describe("the option apps", function()
       ["expected a name .*store"] = { store = { "x" } },
       ["expected a name"] = { { "x" } },
       ['did you mean "count"'] = { api = { "x", coun = 2 } },
+      ["caller: expected a letter"] = { api = { "x", caller = "../a" } },
       ["ready: expected a path"] = { api = { "x", ready = "health" } },
     } do
       assert.error_matches(function() scenario(apps) end, text)

@@ -4,9 +4,12 @@
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
+local core = require "raft.core"
+local driver = require "raft.chaos.driver"
 local process = require "spec.real.process"
 
 local it_with_links = require("raft.chaos.hosts").obstacle() and pending or it
+local it_with_redis = pcall(driver.load, "redis") and it or pending
 
 local HEAD = [[
 local PYTHON, ECHO, LONG = "/usr/bin/python3", %q, { timeout = "60s" }
@@ -43,7 +46,8 @@ describe("an application #once", function()
   end
 
   it("is called, paused, killed and restarted by name", function()
-    run(0, [[apps = { api = { PYTHON, ECHO, count = 2, env = { A = 7 } } },
+    local said = run(0, [[apps = { api = { PYTHON, ECHO, count = 2,
+      env = { A = 7, ["log.level"] = 8 } } },
     run = function(cluster)
       assert(cluster:leader() == 1 and #cluster:members() == 1)
       assert(table.concat(cluster:ids { "api", "store" }) == "231")
@@ -51,6 +55,7 @@ describe("an application #once", function()
       assert(got.body == '{"id":1}')
       assert(got.headers["Content-Type"] == "application/json")
       assert(got.env.A == "7" and got.env.APP_NAME == "api-2")
+      assert(got.env["log.level"] == "8")
       assert(got.env.API_ADDRESSES:match ",.*:(.*)" == got.env.PORT)
       cluster:pause "api-2"
       assert(code_of(cluster, "api-2") == "timeout")
@@ -60,6 +65,7 @@ describe("an application #once", function()
       cluster:heal_all()
       assert(get(cluster, "api-2").pid ~= got.pid)
     end]])
+    assert.not_matches("not checked", said)
   end)
 
   it_with_links("loses its link to the store, and not its clients", function()
@@ -100,6 +106,81 @@ describe("an application #once", function()
     assert.matches('or api, got .*"apo"', run(2, [[apps = { api = API },
       workload = raft.workload.register {},
       nemesis = raft.nemesis.kill { target = "apo", on = "x" }]]))
+  end)
+
+  it("keeps all its output, which a failure quotes escaped", function()
+    assert.matches("ends with: first \\x1B[2J \\xF6 (", run(1, [[apps = {
+      worker = { "sh", "-c",
+        "echo first; printf '\\033[2J \\366' > /dev/stderr; exit 3" } },
+      run = function(cluster) cluster:sleep "1min" end]]), 1, true)
+    local log = runs.dir .. "/test-1-chaos/members/2.log"
+    assert(core.file_look(log) and not core.file_look(log .. ".pipe"))
+  end)
+
+  it("has the status named with which it is not ready", function()
+    assert.matches("does not succeed (HTTP status 301)", run(1, [[
+      run = function() end, apps = { api = { PYTHON, ECHO, ready = (function()
+        require("raft.chaos.apps.cluster").limits.ready_us = 4e6
+        return "/status/301"
+      end)() } }]]), 1, true)
+  end)
+
+  -- Acknowledges one order. The next gets the status 503, and all others %d.
+  local ORDERS = [[apps = { api = API }, duration = "1s", concurrency = 1,
+    workload = raft.workload.exactly_once { pause = "10ms", quiet = "1ms",
+      converge = "1s", effects = function() return { 1001 }, 0 end,
+      call = function(_, id, cluster)
+        local status = ({ 200, 503 })[id - 1000] or %d
+        return cluster:http("api", "POST", "/status/" .. status) == 200
+      end }, %s]]
+
+  local function run_strictly(expected, status, more)
+    local code, said = runs:run(write(ORDERS:format(status, more or ""))
+      .. " --strict")
+    assert.equal(expected, code, said)
+    return said
+  end
+
+  it("must recover, and has each status counted by itself", function()
+    local said = run_strictly(1, 500)
+    assert.matches("no operation was acknowledged .*HTTP status 500", said)
+    assert.matches("error, 1 time: http: HTTP status 503", said)
+  end)
+
+  it("may be sold out, and is told that no fault has hit it", function()
+    local said = run_strictly(0, 409)
+    assert.matches("remark: .*the last refusal: HTTP status 409", said)
+    assert.matches('not checked: .*nemesis.kill { target = { "api" } }', said)
+  end)
+
+  it_with_redis("has a verdict under --strict with a driver #full", function()
+    local REDIS = 'driver = "redis", settle = false, '
+    assert.matches("none hit a process of apps", run_strictly(0, 500, REDIS))
+    assert.matches("warning: the nemesis has injected no fault", run_strictly(1,
+      500, REDIS .. 'nemesis = raft.nemesis.kill { every = "1h" }'))
+  end)
+
+  it("calls under its own name, or else as chaos", function()
+    runs:write("names", [[local S = require("raft.service").new()
+      function S.command:work() return "worked" end
+      function S.command:look() return "looked" end
+      require("raft.callers").allow(S, { work = "worker", look = "chaos" })
+      return S]])
+    local path = write [[machine = "names.lua", apps = (function()
+      local CALLS = "import luaraft_client as l, sys\n"
+        .. "while True: print(l.Client(timeout=60).propose(sys.argv[1:]))"
+      return { worker = { PYTHON, "-c", CALLS, "work", caller = "worker" },
+               other = { PYTHON, "-c", CALLS, "look" } }
+    end)(), run = function(cluster)
+      cluster:client { caller = "worker" }:propose { "work" }
+      for _, word in ipairs { "worked", "looked", "looked", "looked" } do
+        cluster:await(word, nil, "60s")
+      end
+    end]]
+    local code, said = runs:run(path .. " --tls")
+    assert.equal(0, code, said)
+    assert.matches("caller of worker needs .*%-%-tls", (select(2,
+      runs:run(path))))
   end)
 
   local BUSY = [[machine = "count.lua", apps = { worker = { PYTHON, "-c",

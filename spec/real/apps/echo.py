@@ -22,12 +22,15 @@ class Echo(BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         answer = {"env": dict(os.environ), "pid": os.getpid(),
                   "body": body.decode(), "headers": dict(self.headers)}
+        status = 200
         if self.path == "/exit":
             print("goodbye")
             os._exit(3)
         elif self.path.startswith("/store/"):
             answer = reaches_store(float(self.path[7:]))
-        self.send_response(200)
+        elif self.path.startswith("/status/"):
+            status = int(self.path[8:])
+        self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.end_headers()
         self.wfile.write(json.dumps(answer).encode())

@@ -15,6 +15,7 @@ local links = require "raft.chaos.service.links"
 local not_applicable = require("raft.chaos.process").not_applicable
 local output = require "raft.chaos.service.output"
 local places = require "raft.chaos.service.places"
+local printable = require "raft.support.printable"
 local processes = require "raft.chaos.service.processes"
 local requests = require "raft.chaos.apps.requests"
 local shell = require "raft.support.shell"
@@ -27,6 +28,7 @@ local shell = require "raft.support.shell"
 ---@field requests AppRequests
 ---@field kept_requests table[] for reports, in the format of chaos/calls.lua
 ---@field has_started_apps boolean?
+---@field has_hit_app boolean? a fault has hit a process or its links
 local AppCluster = {}
 
 local app_cluster = {}
@@ -69,8 +71,10 @@ end
 
 local function await_ready(self, id, path)
   local due, is_ready = 0, false ---@type number, boolean
-  local function on_end(status)
+  local problem = "no answer"
+  local function on_end(status, body)
     due, is_ready = self:now() + RETRY_US, status ~= nil and status < 300
+    problem = status and ("HTTP status %d"):format(status) or body
   end
   local is_in_time = await(self, function()
     if not is_ready and self:now() >= due then
@@ -82,7 +86,7 @@ local function await_ready(self, id, path)
   end)
   if not is_in_time then
     violate(self, "liveness", id, ("is not ready: GET %s at its HOST and PORT"
-      .. " does not succeed"):format(path))
+      .. " does not succeed (%s)"):format(path, printable.line(problem)))
   end
 end
 
@@ -181,7 +185,16 @@ end
 
 -- ---- processes -------------------------------------------------------------
 
-for _, method in ipairs { "pause", "resume", "status" } do
+function AppCluster:pause(id)
+  if self.names[id] then
+    self.has_hit_app = true
+    self.apps.processes:pause(id)
+  else
+    self.store.pause(self, id)
+  end
+end
+
+for _, method in ipairs { "resume", "status" } do
   AppCluster[method] = function(self, id)
     if self.names[id] then
       return self.apps.processes[method](self.apps.processes, id)
@@ -222,6 +235,7 @@ function AppCluster:kill(id)
   if not self.names[id] then
     self.store.kill(self, id)
   elseif parts.processes:is_up(id) then
+    self.has_hit_app = true
     parts.processes:suspend(id, "kill")
     parts.processes:kill(id, "down")
     parts.ledger:count "kills"
@@ -245,6 +259,7 @@ end
 for _, method in ipairs { "cut", "mend" } do
   AppCluster[method] = function(self, from, to)
     if owns_link(self, from, to) then
+      self.has_hit_app = self.has_hit_app or method == "cut"
       self.apps.links[method](self.apps.links, from, to, self.iteration_time)
     else
       self.store[method](self, from, to)
@@ -254,6 +269,7 @@ end
 
 function AppCluster:slow_link(from, to, us)
   if owns_link(self, from, to) then
+    self.has_hit_app = self.has_hit_app or (us or 0) > 0
     self.apps.links:slow_link(from, to, us or 0, self.iteration_time)
   else
     self.store.slow_link(self, from, to, us)
@@ -262,6 +278,7 @@ end
 
 function AppCluster:reset(from, to)
   if owns_link(self, from, to) then
+    self.has_hit_app = true
     self.apps.links:reset(from, to)
     self.apps.ledger:count "resets"
     self.apps.ledger:note("sim.reset", 0, { from = from, to = to })
@@ -287,6 +304,14 @@ function AppCluster:heal()
 end
 
 -- ---- the end of a run ------------------------------------------------------
+
+function AppCluster:add_findings(result)
+  self.store.add_findings(self, result)
+  result.watched = result.watched or {} -- the workload may add a warning
+  if not self.has_hit_app then
+    result.unhit_apps = self.plan.app_names
+  end
+end
 
 --- The requests share one lane, after those of the store's clients.
 function AppCluster:app_operations()

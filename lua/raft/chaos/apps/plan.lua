@@ -3,7 +3,10 @@
 -- plan.lua - what is decided about an application before its run: the ids and
 -- names of its processes, their network, and the driver that starts them.
 
+local fields = require "raft.chaos.driver.fields"
 local nemesis_needs = require "raft.nemesis.needs"
+local not_applicable = require("raft.chaos.process").not_applicable
+local ordered = require "raft.ordered"
 local service_needs = require "raft.chaos.service.needs"
 
 ---@class AppPlan
@@ -11,6 +14,7 @@ local service_needs = require "raft.chaos.service.needs"
 ---@field last_id integer
 ---@field names table<integer, string> such as "api" or "worker-2", by id
 ---@field apps table<integer, App> by id
+---@field app_names string[] the keys of the option 'apps'
 ---@field folder string the working directory of the processes
 ---@field needs ServiceNeeds
 ---@field wants_namespaces boolean
@@ -46,8 +50,13 @@ end
 ---@return AppPlan
 function plan.new(given, asked, driver)
   local nodes = given.flat.members + (given.flat.spares or 0)
-  local names, apps, id = {}, {}, nodes
-  for _, app in ipairs(given.read.apps) do
+  local names, apps, app_names, id = {}, {}, {}, nodes
+  for i, app in ipairs(given.read.apps) do
+    app_names[i] = app.name
+    if app.caller and not asked.tls then
+      not_applicable(("the option caller of %s needs a luaraft store and --tls")
+        :format(app.name))
+    end
     for number = 1, app.count do
       id = id + 1
       names[id], apps[id] = app.name, app
@@ -63,7 +72,7 @@ function plan.new(given, asked, driver)
   local needs = service_needs.new { driver = driver or { faults = {} },
     namespaces = asked.namespaces, owns_process = asked.owns_process }
   return { first_id = nodes + 1, last_id = id, names = names, apps = apps,
-    folder = (given.folder or "") .. ".", needs = needs,
+    app_names = app_names, folder = (given.folder or "") .. ".", needs = needs,
     wants_namespaces = may_break_network(given.read, nodes)
       and not needs:network() }
 end
@@ -88,14 +97,29 @@ local function addresses_of(self, place)
   return variables
 end
 
+-- A shell may drop variables with names such as "log-level", so env sets them
+-- again after the shell. place.wrap refuses invalid names and values.
+local function add_other_variables(words, env)
+  local first = #words + 1
+  for name, value in ordered.pairs(env) do
+    if tostring(name):find "[^%w_]" and fields.text(value) then
+      table.insert(words, tostring(name) .. "=" .. fields.text(value))
+    end
+  end
+  if words[first] then
+    table.insert(words, first, "env")
+  end
+end
+
 --- Makes the driver with which chaos/service/processes.lua runs the processes.
 ---@param self AppPlan
 ---@param store RealCluster|ServiceCluster
 ---@return table
 function plan.driver(self, store)
-  local driver = { name = "apps", faults = {} }
+  local driver = { name = "apps", faults = {}, prints_to_pipe = true }
   function driver.start(place)
     local words = { "/bin/sh", "-c", IN_FOLDER, "sh", place.dir, self.folder }
+    add_other_variables(words, self.apps[place.id].env)
     for _, word in ipairs(self.apps[place.id].words) do
       table.insert(words, word)
     end
@@ -107,7 +131,8 @@ function plan.driver(self, store)
     env.APP_NAME, env.PYTHONUNBUFFERED = self.names[place.id], "1"
     if store.kind == "processes" then
       env.LUARAFT_TO = env.STORE_ADDRESSES
-      env.LUARAFT_TLS = store.certificates and store.certificates.dir or ""
+      env.LUARAFT_TLS = store.certificates
+        and store.certificates:dir_of(self.apps[place.id].caller) or ""
     end
     for name, value in pairs(self.apps[place.id].env) do
       env[name] = value

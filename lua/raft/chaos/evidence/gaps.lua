@@ -231,6 +231,8 @@ function gaps.check_writes(result, service, read, cluster)
   local workload = read.workload
   if not (result.ok and workload and read.settle) then
     return
+  elseif cluster.recovery.sender then -- the workload has made its own test
+    return
   end
   local writer = getmetatable(workload) == Workload and workload:writer(cluster)
   if not writer then
@@ -249,6 +251,16 @@ function gaps.check_writes(result, service, read, cluster)
   elseif failure then
     report(result, ("no write succeeds after the faults have ended (%s)")
       :format(printable.line(failure)))
+  end
+end
+
+--- Fails a run that would pass, if its evidence has a warning.
+---@param result SimResult after all other checks
+function gaps.fail_on_warning(result)
+  local text = result.evidence and result.evidence.warnings[1]
+  if text and result.ok then
+    result.ok = false
+    result.violation = { name = "warning", text = text, time = result.now }
   end
 end
 

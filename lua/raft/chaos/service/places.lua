@@ -9,6 +9,7 @@ local input = require "raft.support.input"
 local messages = require "raft.support.messages"
 local ordered = require "raft.ordered"
 local output = require "raft.support.output"
+local printable = require "raft.support.printable"
 local shell = require "raft.support.shell"
 local shorten = require "raft.support.shorten"
 
@@ -225,8 +226,8 @@ end
 ---@param id integer
 ---@return string
 function Places:last_words(id)
-  return (shorten.keep_last(input.read(self:log_of(id)) or "", 300)
-    :gsub("%s+", " "):gsub(" $", ""))
+  local text = shorten.keep_last(input.read(self:log_of(id)) or "", 300)
+  return printable.text((text:gsub("%s+", " "):gsub(" $", "")))
 end
 
 local function write_file(self, place, name, given)

@@ -5,6 +5,7 @@
 
 local core = require "raft.core"
 local family = require "raft.chaos.service.family"
+local log_pipe = require "raft.chaos.service.log_pipe"
 local not_applicable = require("raft.chaos.process").not_applicable
 local shell = require "raft.support.shell"
 
@@ -14,6 +15,7 @@ local shell = require "raft.support.shell"
 ---@field process any as from core.process_start; nil: it is not up
 ---@field mark string? see family.new_mark
 ---@field suspended Suspended?
+---@field pipe LogPipe?
 
 ---@class ServiceProcesses
 ---@field driver table
@@ -114,7 +116,7 @@ local function start_process(self, id, given, is_delayed)
   self.sweeper = self.sweeper or family.new_sweeper()
   local first = self.sweeper.tag .. (is_delayed and DELAY or "")
   local words = { "/bin/sh", "-c", WATCHED:format(first), member.mark,
-    log = self.places:log_of(id) }
+    log = member.pipe and member.pipe.path or self.places:log_of(id) }
   for _, word in ipairs(given) do
     words[#words + 1] = word
   end
@@ -160,8 +162,11 @@ function Processes:start(id, is_delayed)
   local member, place = self.members[id], self.places:of(id)
   local words = self.driver.start(place)
   self.places:prepare(place)
-  member.process = start_process(self, id,
-    self.devices:command(id, place.wrap(words)), is_delayed)
+  words = self.devices:command(id, place.wrap(words))
+  if self.driver.prints_to_pipe then
+    member.pipe = log_pipe.open(self.places:log_of(id))
+  end
+  member.process = start_process(self, id, words, is_delayed)
   self.places:expect_start(id, "again")
   member.state, member.paused = "up", false
   self.ledger:note("sim.start", id, { life = 1 })
@@ -244,6 +249,10 @@ function Processes:kill(id, state)
   member.suspended = nil
   self.devices:stop(id, member.process)
   member.process:close()
+  if member.pipe then
+    member.pipe:close()
+    member.pipe = nil
+  end
   member.process, member.state, member.paused = nil, state, false
 end
 

@@ -9,6 +9,7 @@
 
 local core = require "raft.core"
 local family = require "raft.chaos.service.family"
+local printable = require "raft.support.printable"
 local shorten = require "raft.support.shorten"
 
 ---@class ClientProgram
@@ -62,7 +63,7 @@ function Program:last_words()
   local text = shorten.keep_last(file:read(2 * QUOTED_BYTES) or "",
     QUOTED_BYTES)
   file:close()
-  return (text:gsub("%s+", " "):gsub(" $", ""))
+  return printable.text((text:gsub("%s+", " "):gsub(" $", "")))
 end
 
 --- Sends more of the request, and returns the lines that have become complete.

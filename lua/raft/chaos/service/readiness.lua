@@ -7,6 +7,7 @@ local connection = require "raft.chaos.driver.connection"
 local core = require "raft.core"
 local elected = require "raft.chaos.service.elected"
 local ordered = require "raft.ordered"
+local printable = require "raft.support.printable"
 
 local readiness = {}
 
@@ -49,7 +50,7 @@ local function await(loop, parts, limits, task, handshake)
         connection.close(conn)
         conns[id] = nil
         if not is_done then
-          late[id] = tostring(reasons[id] or "no answer")
+          late[id] = printable.line(tostring(reasons[id] or "no answer"))
         end
       end
     end

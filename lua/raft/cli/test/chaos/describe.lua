@@ -62,16 +62,21 @@ local function of_machine(result)
         .. " sim skips time"):format(kind)
     end
   end
+  if result.unhit_apps and result.ok then
+    unchecked[#unchecked + 1] = ("faults of the application, because none hit a"
+      .. ' process of apps; add nemesis.kill { target = { "%s" } }'):format(
+      table.concat(result.unhit_apps, '", "'))
+  end
   return total, unchecked
 end
 
 local function machine_lines(result)
-  if not result.replayed then
+  if not (result.replayed or result.watched) then
     return ""
   end
   local total, unchecked = of_machine(result)
-  local text = totals.commands_lines(total)
-  if result.replayed > 0 then
+  local text = result.replayed and totals.commands_lines(total) or ""
+  if (result.replayed or 0) > 0 then
     text = ("%s  replayed and checked: %d entries\n"):format(
       text, result.replayed)
   end
@@ -131,7 +136,7 @@ function describe.json(subject, result, seed, kept, saved)
     evidence = result.evidence, promises = promises.rows(result.detail),
     upgrades = result.upgrades,
   }
-  if result.replayed then
+  if result.replayed or result.watched then
     local total, unchecked = of_machine(result)
     line.driven, line.warnings = total.driven, result.warning_details
     line.replayed, line.unchecked = result.replayed, unchecked
