@@ -201,11 +201,12 @@ describe("links #once", function ()
     local status, output = run_commands(("rm @; printf '@/modules\\n@\\n' | "
       .. "sh scripts/lib/install"):gsub("@", dir))
     assert.equal("0", status, output)
+    assert(io.open(dir .. "/lua/raft/lab/stages/01/README.md")):close()
     for source in read "docs/formats.md":gmatch "`([%w_/]+%.%a+)` |" do
       assert(io.open(dir .. "/" .. source)):close()
     end
-    for page in pages(("@/README.md @/docs/*.md @/lua/raft/lab/stages/*/*.md")
-      :gsub("@", dir)) do
+    for page in pages(("@/README.md @/docs/*.md @/docs/reference/*.md"
+      .. " @/lua/raft/lab/stages/*/*.md"):gsub("@", dir)) do
       local text = page:find "performance%.md$" and "" or prose_of(page)
       for file in text:gmatch "%]%(([^:#)]+)[#)]" do
         assert(io.open(page:match "^.*/" .. file)):close()

@@ -24,12 +24,12 @@ local FIRST = {
   -- Questions of authors and operators; the pages are model-labelled.
   ["current time"] = "questions.html",
   ["random numbers"] = "questions.html",
-  ["optional argument"] = "arguments.html",
+  ["optional argument"] = "reference/lua/arguments.html",
   ["require modules multiple files"] = "reference/machines.html",
   ["curl"] = "http.html",
   ["repeating timer"] = "questions.html",
   ["send email side effects"] = "questions.html",
-  ["caller identity"] = "callers.html",
+  ["caller identity"] = "reference/callers.html",
   ["python timeout retry"] = "clients.html",
   ["print debug"] = "debugging.html",
   ["cluster status"] = "monitoring.html",
@@ -38,12 +38,12 @@ local FIRST = {
   ["replace failed member"] = "troubles.html",
   ["add node"] = "membership.html",
   ["renew certificate"] = "secure.html",
-  ["rollback"] = "atomic.html",
+  ["rollback"] = "reference/atomic.html",
   ["rollback upgrade"] = "upgrade.html",
-  ["lost quorum"] = "recover.html",
+  ["lost quorum"] = "backup.html",
   ["disk full"] = "troubles.html",
   ["firewall ports"] = "production.html",
-  ["visualization"] = "play.html", -- the page has the British spelling
+  ["visualization"] = "learning.html",
 }
 
 describe("the site #once", function ()
