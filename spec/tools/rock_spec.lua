@@ -55,7 +55,7 @@ describe("the rock #once", function ()
         "core/wal/record.h", "scripts/chaos/bridge.lua", "spec/tla/Model.cfg",
         "scripts/machines/plain.lua", "scripts/paper/terms.lua",
         "scripts/gallery/install", "spec/tla/Raft.tla", "docs/clients",
-        "bindings/python", "bindings/javascript" }
+        "bindings/python", "bindings/javascript", "lua/raft/lab/stages/01" }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,
         table.concat(files, " "), dir)
       write(dir .. "/checkout/lua/raft/page.md", "not a module")
