@@ -33,6 +33,18 @@ function private.has_waiters(instance)
   return instance[private.FIELD].lines.count > 0
 end
 
+--- Returns the timers that the last entry has run. An earlier library does not
+--- tell their keys.
+---@param library table? the field "service.library" of a service
+---@return { kind: string, key: any }[] timers without a key, it is false or nil
+function private.fired(library)
+  local running, timers = library and library.running or {}, {}
+  for i, kind in ipairs(running.fired or {}) do
+    timers[i] = { kind = kind, key = (running.fired_keys or {})[i] }
+  end
+  return timers
+end
+
 --- Returns the path to a field of raft.service.Timers.
 ---@param name string
 ---@return raft.state.Step[]

@@ -70,7 +70,7 @@ describe("an invariant", function ()
     local machine = watched.open(counter "return self.n < 5")
     machine:propose "later"
     machine:wait()
-    assert.matches("after entry 3, a tick", machine:broken())
+    assert.matches("after entry 3, the timer %a+", machine:broken())
     machine = watched.open(counter("return self.n < 5",
       'function S.command:bad() self.n = 9 self:refuse "no" end'))
     machine:propose "bad"
