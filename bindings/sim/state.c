@@ -7,6 +7,8 @@
 
 #include "bindings/sim/sim.h"
 
+#include <string.h>
+
 #include "sim/member/member.h"
 
 struct look {
@@ -32,10 +34,13 @@ int binding_sim_view (lua_State *L) {
   struct sim_member *member = sim->members[binding_sim_id (L, 2)];
   struct look look = { .machine = member->machine.machine };
   struct machine_request *request = &look.request;
+  /* The machine that has broken an invariant is intact. */
+  bool is_broken = strcmp (sim->violation.name, "invariant") == 0;
   if (sim->provider == NULL) {
     return push_failure (L, "only machines in Lua show their state",
                          RAFT_EUNSUPPORTED);
-  } else if (!sim_member_is_up (member) || simulation_has_ended (sim)) {
+  } else if (!sim_member_is_up (member)
+             || (simulation_has_ended (sim) && !is_broken)) {
     return push_failure (L, "the member is not up", RAFT_EUNREACHABLE);
   } else if (!replica_may_query (member->replica)) {
     return push_failure (L, "the member is restoring or converting its state",

@@ -11,6 +11,7 @@
 -- those in the arguments, raise an error at the test's line.
 
 local arguments = require "raft.unit.arguments"
+local backend_state = require "raft.backend.state"
 local findings = require "raft.unit.findings"
 local keys = require "raft.client.keys"
 local member = require "raft.unit.member"
@@ -22,6 +23,7 @@ local user_line = require "raft.support.user_line"
 ---@class raft.Unit
 ---@field member raft.unit.Member? nil once it is closed
 ---@field ended string? why it is closed
+---@field broken_state string? the encoded state that has broken an invariant
 ---@field folder string? of the test's file
 ---@field caller string
 ---@field is_quiet boolean?
@@ -60,6 +62,7 @@ local function conclude(self, where, ok, ...)
   end
   local mistakes = self.findings:mistakes(failure)
   if failure then
+    self.broken_state = self.member:broken_state()
     close(self, "the machine has failed before: " .. failure)
   end
   if mistakes then
@@ -247,9 +250,13 @@ function Unit:seed(seed)
   member_of(self, "unit:seed"):seed(o.seed)
 end
 
---- Returns a copy of the state, as cluster:state does.
+--- Returns a copy of the state, as cluster:state does. After a command or a
+--- timer has broken an invariant, it returns the state that broke it.
 ---@return any state
 function Unit:state()
+  if self.broken_state then
+    return backend_state.decode(self.broken_state)
+  end
   local ok, state = member_of(self, "unit:state"):state()
   if not ok then
     user_line.raise("unit:state: " .. state)

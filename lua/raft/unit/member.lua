@@ -189,6 +189,15 @@ function Member:state()
   return self.handle:state(ID)
 end
 
+--- Returns the encoded state, if it has broken an invariant.
+---@return string?
+function Member:broken_state()
+  local violation = self.handle:result().violation
+  if violation and violation.name == "invariant" then
+    return (self.handle:view(ID))
+  end
+end
+
 --- Returns the time of the member's wall clock, and how far the log is ahead of
 --- it, since each entry takes a microsecond.
 ---@return integer time

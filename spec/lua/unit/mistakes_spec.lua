@@ -103,6 +103,20 @@ describe("raft.unit raises an error", function()
       raised_by(function() bank:propose { "take" } end))
   end)
 
+  it("for a broken invariant, and then shows the state", function()
+    local bank = raft.unit(files.service [[
+      function S.command:open() self:after("1h", "fee", 7) end
+      function S.timer:fee(n) self.debt = n end
+      service.invariant(S, "solvent", function(s) return not s.debt end)]])
+    assert(bank:propose { "open" })
+    assert.matches("is broken after entry %d+, the timer fee%(7%)",
+      raised_by(function() bank:advance "2h" end))
+    bank:state().debt = 0 -- a copy
+    assert.same({ debt = 7 }, bank:state())
+    assert.matches("the machine has failed before",
+      raised_by(function() bank:propose { "open" } end))
+  end)
+
   it("for an endless loop, and at each later call", function()
     local spinner = raft.unit(files.service [[
       function S.command:spin() while true do end end]],
