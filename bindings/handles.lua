@@ -165,6 +165,8 @@
 ---@field add_to_step fun(self, json: string)
 ---@field clocks fun(self, id: integer): { wall: integer, entry: integer }
 ---@field counts fun(self): integer, integer
+---@field entries fun(self): raft.story.Entry[]
+---@field keep_entries fun(self)
 ---@field forget_schedule fun(self)
 ---@field begin fun(self)
 ---@field notes fun(self, skipped: integer?): table[]

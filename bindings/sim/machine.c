@@ -24,6 +24,7 @@
 #include "bindings/machine/call/lines.h"
 #include "bindings/machine/machine.h"
 #include "bindings/machine/watch/notes.h"
+#include "bindings/sim/entries.h"
 #include "bindings/sim/sim.h"
 #include "bindings/system/time_limit.h"
 #include "sim/member/member.h"
@@ -38,6 +39,7 @@ struct lua_provider {
   uint64_t processes;
   struct machine_notes notes; /* of all machines of the run */
   struct machine_lines lines;
+  struct kept_entries kept;
 };
 
 struct checked_machine {
@@ -45,8 +47,21 @@ struct checked_machine {
   struct machine *inner;
   struct lua_provider *provider;
   raft_id member;
+  raft_index proposed; /* the entry of its latest MACHINE_PREPARE */
   bool is_inside;
 };
+
+static void keep (struct checked_machine *self,
+                  const struct machine_request *request) {
+  struct kept_entries *kept = &self->provider->kept;
+  const struct simulation *sim = self->provider->sim;
+  kept_entries_add (kept, request, sim->now - sim->options.start_us);
+  if (request->operation == MACHINE_PREPARE) {
+    self->proposed = request->entries[0].index;
+  } else if (request->operation == MACHINE_SWITCH) {
+    kept_entries_switch (kept, self->proposed);
+  }
+}
 
 static void perform (struct machine *machine,
                      struct machine_request *request) {
@@ -54,6 +69,9 @@ static void perform (struct machine *machine,
   const char *broken = self->provider->notes.broken;
   struct timed_turn outer = binding_time_limit_begin (
     (struct timed_turn){ binding_machine_state (self->inner), "@raft/", 1 });
+  if (self->provider->kept.is_on) {
+    keep (self, request);
+  }
   self->is_inside = true;
   self->inner->perform (self->inner, request);
   self->is_inside = false;
@@ -122,6 +140,7 @@ struct sim_provider *binding_sim_provider_new (lua_State *L, int index) {
   machine_notes_init (&made->notes);
   binding_machine_watch (pattern, &made->notes);
   machine_lines_init (&made->lines);
+  kept_entries_init (&made->kept);
   binding_machine_count_lines (L, index, pattern, &made->lines);
   return &made->provider;
 }
@@ -151,12 +170,29 @@ void binding_sim_provider_set_lines (lua_State *L,
   }
 }
 
+static struct kept_entries *check_kept (lua_State *L) {
+  struct simulation *sim = binding_simulation (L);
+  luaL_argcheck (L, sim->provider != NULL, 1, "expected a machine in Lua");
+  return &((struct lua_provider *)sim->provider)->kept;
+}
+
+int binding_sim_keep_entries (lua_State *L) {
+  check_kept (L)->is_on = true;
+  return 0;
+}
+
+int binding_sim_entries (lua_State *L) {
+  kept_entries_push (L, check_kept (L));
+  return 1;
+}
+
 void binding_sim_provider_free (struct sim_provider *provider) {
   struct lua_provider *own = (struct lua_provider *)provider;
   if (own != NULL) {
     own->pattern->free (own->pattern);
     machine_notes_free (&own->notes);
     machine_lines_free (&own->lines);
+    kept_entries_free (&own->kept);
     free (own);
   }
 }

@@ -417,6 +417,8 @@ static const luaL_Reg METHODS[] = {
   { "are_timers_held", method_are_timers_held },
   { "leader", method_leader },
   { "logs", method_logs },
+  { "entries", binding_sim_entries },
+  { "keep_entries", binding_sim_keep_entries },
   { "now", method_now },
   { "operations", method_operations },
   { "recorded", method_recorded },

@@ -85,6 +85,9 @@ void binding_sim_provider_set_lines (lua_State *L,
 void binding_sim_provider_push_notes (lua_State *L,
                                       struct sim_provider *provider,
                                       size_t skipped);
+/* After keep_entries (), entries () -> the list of entries.h. */
+int binding_sim_keep_entries (lua_State *L);
+int binding_sim_entries (lua_State *L);
 void binding_sim_provider_free (struct sim_provider *provider);
 
 /* ---- state.c: the state of a member's machine --------------------------- */

@@ -155,6 +155,9 @@ void binding_sim_push_result (lua_State *L, const struct simulation *sim) {
     field_set_string (L, "name", sim->violation.name);
     field_set_string (L, "text", sim->violation.text);
     field_set_number (L, "time", sim->violation.time);
+    if (sim->violation.entry > 0) {
+      field_set_number (L, "entry", sim->violation.entry);
+    }
     if (sim->violation.compare_from > 0) {
       field_set_number (L, "compare_from", sim->violation.compare_from);
     }

@@ -54,6 +54,7 @@ struct sim_violation {
   char text[512];
   raft_time time;
   raft_index compare_from; /* the first of several suspect entries, or 0 */
+  raft_index entry;        /* after which members differ, or 0 */
 };
 
 struct sim_kept_operation;

@@ -84,6 +84,9 @@ static void report_difference (struct simulation *sim,
                                const struct machine_result *result,
                                const uint8_t *bytes) {
   char command[SIM_VALUE_TEXT_BYTES], answer[SIM_VALUE_TEXT_BYTES];
+  if (!simulation_has_ended (sim)) {
+    sim->violation.entry = entry->index;
+  }
   sim_violate (sim, "state_machine_safety",
                "member %llu applies entry %llu differently: %s %s %s here",
                (number)member->id, (number)entry->index,

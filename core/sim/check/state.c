@@ -164,6 +164,9 @@ static void compare (struct simulation *sim, struct sim_member *member,
     if (!simulation_has_ended (sim) && (entry == NULL || first != index)) {
       sim->violation.compare_from = first;
     }
+    if (!simulation_has_ended (sim)) {
+      sim->violation.entry = index;
+    }
     sim_violate (sim, "states_equal",
                  "%safter %s the state of member %llu differs from that of "
                  "member %llu: %s",
