@@ -54,6 +54,7 @@ local warnings = require "raft.testing.warnings"
 ---@field was_busy boolean? in any sequence
 ---@field has_snapshots boolean? nil: not tried yet
 ---@field is_stateless boolean? there is neither digest() nor snapshot()
+---@field logs table<string, table[]> the first log with a note, by its key
 ---@field last_seed integer of the latest new step
 ---@field is_thorough boolean?
 ---@field steps raft.testing.Step[] of this sequence
@@ -94,7 +95,7 @@ local MISTAKES = {
 ---@return raft.testing.Runner
 function Runner.new(path, options)
   return setmetatable({ path = path, options = options, lines = {}, notes = {},
-    reached = {}, is_new = true, counts_lines = true,
+    logs = {}, reached = {}, is_new = true, counts_lines = true,
     last_seed = random.new(options.seed):draw() }, Runner)
 end
 
@@ -118,6 +119,9 @@ end
 ---@param notes table[]?
 function Runner:note(notes)
   warnings.merge(self.notes, notes, math.max)
+  for _, note in ipairs(notes or {}) do
+    self.logs[note.key] = self.logs[note.key] or self.log
+  end
 end
 
 --- Ends the sequence, unless it has failed already.
