@@ -28,6 +28,7 @@ local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
 local scenario_result = require "raft.scenario.result"
 local settings = require "raft.sim.settings"
+local story = require "raft.scenario.result.story"
 local user_line = require "raft.support.user_line"
 local upgrades = require "raft.scenario.result.upgrades"
 local watched = require "raft.scenario.result.watched"
@@ -137,9 +138,12 @@ end
 
 -- ---- runs -----------------------------------------------------------------
 
-local function play(self, read, runtime, steps)
-  if steps then
-    runtime.handle:keep_steps(steps)
+local function play(self, read, runtime, asked)
+  if asked.keep_steps then
+    runtime.handle:keep_steps(asked.keep_steps)
+  end
+  if asked.story and runtime.machine then
+    runtime.handle:keep_entries()
   end
   return pcall(limits.interpreted, run.play, self, read, runtime)
 end
@@ -152,9 +156,10 @@ local function run_once(self, given)
   for name, value in pairs(given or {}) do
     copy[name] = value or nil
   end
-  copy.watch, copy.new_runtime, copy.world = nil, nil, nil
+  copy.watch, copy.new_runtime, copy.world, copy.story = nil, nil, nil, nil
   local asked = options.check("scenario:run", copy, RUN, 2)
   asked.nodes = asked.members
+  asked.story = given and given.story and not (new_runtime or resolved.program)
   local read = run.lasting(resolved, asked.duration)
   if read.apps and not new_runtime then
     return { ok = false, now = START_US, events = 0, seed = asked.seed or 1,
@@ -171,7 +176,7 @@ local function run_once(self, given)
   end
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
     new_runtime, watch ~= nil, asked.lines)
-  local ran, result, cluster = play(self, read, runtime, asked.keep_steps)
+  local ran, result, cluster = play(self, read, runtime, asked)
   -- Machine upgrades need stored format 2 (docs/formats.md), but settings 1
   -- default to format 1. If the scenario attempted an upgrade, it is therefore
   -- run again with format 2.
@@ -179,8 +184,9 @@ local function run_once(self, given)
     runtime.handle:close()
     runtime.flat.format = 2
     runtime = run.new_runtime(source, read, runtime.flat, nil, nil, asked.lines)
-    ran, result, cluster = play(self, read, runtime, asked.keep_steps)
+    ran, result, cluster = play(self, read, runtime, asked)
   end
+  local failed
   if ran then
     result.nodes = run.count_of(runtime.flat)
     runtime.handle:add_findings(result)
@@ -195,6 +201,7 @@ local function run_once(self, given)
     if asked.record then
       result.schedule = run.schedule_of(self, read, runtime, cluster)
     end
+    failed = asked.story and story.collect(result, runtime)
     if watch then
       watch(runtime.handle, result, cluster)
     end
@@ -204,6 +211,7 @@ local function run_once(self, given)
     error(result, 0)
   end
   run.find_first_difference(self, source, read, runtime.flat, result)
+  result.story = failed and story.of(result.violation, failed) or nil
   return result
 end
 
@@ -239,6 +247,7 @@ function Scenario:run(given)
   return scenario_result.new(result, self.name, function(title)
     return (picture.again(title, function(watch)
       again.watch, again.keep_traces = watch, picture.TRACES
+      again.story = true
       again.keep_steps = again.keep_steps or picture.STEPS
       return run_once(self, again)
     end))

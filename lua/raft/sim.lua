@@ -32,6 +32,7 @@ local user_line = require "raft.support.user_line"
 --- member
 ---@field key string? which warning or invariant of the machine it is
 ---@field traceback string? where the error was raised
+---@field entry integer? the log index at which the members' machines differ
 ---@field compare_from integer? the value of the simulator's option compare_from
 --- that finds the entry at which states begin to differ
 
@@ -45,6 +46,7 @@ local user_line = require "raft.support.user_line"
 ---@field now integer the simulated time at the end, in microseconds
 ---@field events integer how many events were processed
 ---@field violation Violation? the check that failed
+---@field story raft.Story? not public: see the option 'story'
 ---@field warning_details raft.Warning[]? the
 --- [warnings](docs/debugging.md#warnings) about a scenario's machine
 ---@field warnings string[]? the messages of the warnings, if there are any

@@ -45,6 +45,7 @@ local trace_fault = require "raft.trace.fault"
 ---@field notes table[]? each with its 'time' and 'text'
 ---@field line_hits raft.coverage.File[]? for the page
 ---@field violation table? the check that failed
+---@field story raft.Story? not public: of a service's failure, for the page
 ---@field dropped integer? how many of the oldest records were not kept
 ---@field calls CountedCall[]? of a scenario's clients, in the whole run
 ---@field fates { from: integer, to: integer, is_lost: boolean }[]? the

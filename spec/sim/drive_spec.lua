@@ -113,8 +113,8 @@ describe("luaraft sim on a machine #once", function()
     assert.equal(1, code, out)
     assert.matches("stays taken.*\nluaraft sim shop.lua %-%-seed 1\n", out)
     assert.matches('shop%-1%-small.lua, 3 steps of %d+, in %d+ runs\n'
-      .. '    propose %["hold",%d+%] %-%-> 1\n'
-      .. '    propose %["pay",1%] %-%-> null\n    sleep %w+\n', out)
+      .. "    hold %d+ %-%-> 1 [^\n]*\n    pay 1 %-%-> null [^\n]*\n"
+      .. "    %w+: timer expire%(1%) ", out)
     is_as_in_guide(out, "matter:\n\n```")
     code, out = command:sim "shop-1-small.lua --no-shrink"
     assert.equal(1, code, out)

@@ -24,6 +24,8 @@ local NO_COUNT = { "  self.out = self.out - 1\n", "" }
 local VARIABLE = { 'require "raft.atomic"', "local serial = 0" }
 local NOTE = " serial = serial + 1; self.notes[book] = serial "
 
+local EXPIRE, DEEP = "^timer expire%(", "^renew %a %-%-> 21 "
+
 local function before(text, code)
   return { text, code .. "\n" .. text }
 end
@@ -43,51 +45,58 @@ local CORRECT = {
   { "a control plane", "fleet/fleet", is_partly_run = true },
 }
 
--- The tools of 'by' must fail, and print the pattern 'says'.
+-- The tools of 'by' must fail, and print the pattern 'says'. The last row of
+-- the story matches 'guilty'.
 local BUGS = {
   { "a command without a wake", "loans",
     { "self:wake(book)\n  return", "return" },
-    by = "lint search", says = "lost_wake" },
-  { "a timer without a wake", "loans", NO_WAKE,
+    by = "lint search", says = "lost_wake", guilty = "^give_back" },
+  { "a timer without a wake", "loans", NO_WAKE, guilty = EXPIRE,
     by = "lint search", says = "lost_wake", sample = "lint" },
-  { "a late timer without a wake", "loans", MONTH, NO_WAKE,
+  { "a late timer without a wake", "loans", MONTH, NO_WAKE, guilty = EXPIRE,
     by = "search", says = "lost_wake", sample = "search" },
   { "a deep branch without a wake", "loans", after_20_renewals [[
       self.loans[book], self.out = nil, self.out - 1
-      self:cancel("expire", book)]],
+      self:cancel("expire", book)]], guilty = DEEP,
     by = "search", says = "lost_wake", sample = "search" },
   { "a guard with the wrong topic", "loans", before("return S",
       'function S.ready:lend(b) return not self.loans[b], "shelf " .. b end'),
+    guilty = "loans%.%a: %b{} %-> nil", -- give_back or expire
     by = "lint search", says = "lost_wake", sample = "lint search" },
   { "a command that breaks an invariant", "bank",
     { "self.accounts[from] - amount", "self.accounts[from]" },
+    guilty = "^transfer",
     by = "lint search sim chaos", says = "is broken", sample = "sim chaos" },
-  { "a timer that breaks an invariant", "loans", NO_COUNT,
+  { "a timer that breaks an invariant", "loans", NO_COUNT, guilty = EXPIRE,
     by = "lint search sim", says = "is broken" },
   { "a late timer that breaks an invariant", "loans", MONTH, NO_COUNT,
-    by = "search", says = "is broken" },
+    by = "search", says = "is broken", guilty = EXPIRE },
   { "a deep branch that breaks an invariant", "loans", after_20_renewals [[
       self.loans[book] = nil; self:cancel("expire", book); self:wake(book)]],
-    by = "search", says = "is broken" },
+    by = "search", says = "is broken", guilty = DEEP },
   { "a repetition that breaks an invariant", "login", { "self.alarms = 1", "" },
-    by = "lint search", says = "is broken", sample = "lint" },
+    by = "lint search", says = "is broken", sample = "lint",
+    guilty = "^login.* 20 " },
   { "a variable in a command", "loans", before("local S ", "local serial = 0"),
-    { "return true", "serial = serial + 1; return serial" },
+    { "return true", "serial = serial + 1; return serial" }, guilty = "^lend",
     by = "lint search sim chaos", says = "serial", sample = "lint" },
   { "a variable in a timer", "loans", VARIABLE, before(NO_COUNT[1], NOTE),
-    by = "lint search sim", says = "serial" },
+    by = "lint search sim", says = "serial", guilty = EXPIRE },
   { "a variable in a deep branch", "loans", VARIABLE, after_20_renewals(NOTE),
-    by = "search", says = "serial" },
+    by = "search", says = "serial", guilty = "^renew .* notes" },
   { "a migration that converts twice", "loans", before("return S", [[
     function S:migrate(image)
       self:restore(image)
       for _, loan in pairs(self.loans) do loan.renewed = loan.renewed + 100 end
-    end]]), by = "lint search", says = "migrate must check" },
+    end]]), by = "lint search", says = "migrate must check",
+    guilty = "^upgrade .*renewed: %d+ %-> 1%d%d" },
   { "a service that denies every command", "dial",
     before("self.level = level", 'self:refuse "denied"'),
+    guilty = "refused %(denied%)",
     by = "lint search", says = "unexercised", sample = "lint" },
   { "a list that grows beside events", "dial",
     before("self.level = level", "self[#self + 1] = level"),
+    guilty = "^set .* %[%d+%] = %d",
     by = "lint", says = "grows: .* by %d+ bytes or more", sample = "lint" },
 }
 
@@ -111,6 +120,16 @@ local function passes(spec)
     call)
 end
 
+-- A story is indented by 4, and the further changes of a row by more. Its last
+-- line names the failure.
+local function last_row(out)
+  local rows = {}
+  for row in out:gsub("\n     +", " "):gmatch "\n    ([^\n]+)" do
+    rows[#rows + 1] = row:gsub("^%d%w+: ", ""):gsub("^as %S+: ", "")
+  end
+  return rows[#rows - 1] or ""
+end
+
 local function judge(command, tool, row)
   local path = command.root .. "/" .. DIRECTORY .. row[2] .. ".lua"
   if row[3] then
@@ -121,6 +140,9 @@ local function judge(command, tool, row)
     path, row.is_partly_run and "" or "--strict"))
   local text = out .. err
   assert(code == (row.by and 1 or 0) and text:find(row.says or ""), text)
+  if row.by and tool ~= "chaos" then
+    assert(last_row(out):find(row.guilty), text)
+  end
   local calls = text:match "saved: m_found_spec.lua %(calls: (%d+)"
   if calls or row.says == "lost_wake" then
     local spec = command:read "m_found_spec.lua"

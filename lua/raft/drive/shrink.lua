@@ -8,6 +8,7 @@ local printable = require "raft.support.printable"
 local processes = require "raft.scenario.processes"
 local quantity = require "raft.support.quantity"
 local source = require "raft.schedule.source"
+local story = require "raft.scenario.result.story"
 local wording_of = require("raft.scenario.result.shrink").wording_of
 
 local drive_shrink = {}
@@ -42,6 +43,7 @@ local function try(search, changes)
   end
   options.steps = result.driven.steps -- without those after the failure
   search.options, search.texts = options, result.driven.texts
+  search.smallest = made
   return true
 end
 
@@ -124,7 +126,7 @@ local function text_of(options, texts)
   return table.concat(lines, "\n") .. "\n  },\n}\n"
 end
 
-local function story_of(steps, texts)
+local function steps_text(steps, texts)
   local lines = {}
   for at, step in ipairs(steps) do
     local words = { texts[at] }
@@ -158,6 +160,7 @@ end
 ---@param new fun(options: DriveOptions): Scenario
 ---@return string? text of the file; nil: the steps do not repeat the failure
 ---@return string? summary what follows the file's name in the message
+---@return raft.Story? story
 function drive_shrink.run(given, new)
   local search, first = cut.shallow(given), given.first
   search.new, search.runs, search.events = new, 0, 0
@@ -173,9 +176,11 @@ function drive_shrink.run(given, new)
     count = #search.options.steps
     round(search)
   until #search.options.steps >= count
+  local told = story.of_shrunk(search.smallest, first, given.subject)
   return text_of(search.options, search.texts),
     ("%d steps of %d, in %d runs%s"):format(count, #first.driven.steps,
-      search.runs, story_of(search.options.steps, search.texts))
+      search.runs,
+      told and "" or steps_text(search.options.steps, search.texts)), told
 end
 
 return drive_shrink

@@ -54,6 +54,7 @@
 --- the machine fails the run; default: false
 ---@field lines boolean? whether the result has line_hits, for
 --- raft.coverage.add; default: false
+---@field story boolean? not public: a service's failure gets its 'story'
 ---@field watch function? not public. It inspects the finished run, as
 --- watch(handle, result, cluster), before the runtime's handle is closed.
 ---@field new_runtime function? not public: used by raft.chaos to create real

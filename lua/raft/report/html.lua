@@ -14,6 +14,7 @@ local report_calls = require "raft.report.calls"
 local report_logs = require "raft.report.logs"
 local report_output = require "raft.report.output"
 local report_source = require "raft.report.source"
+local report_story = require "raft.report.story"
 local stage = require "raft.report.stage"
 local trace = require "raft.trace"
 
@@ -201,9 +202,10 @@ function report_html.page(run)
     script = input.installed(LANES, SCRIPTS),
   }
   return stage.page { title = title, film = frames,
-    body = BODY:gsub("%$(%l+)", values),
+    body = report_story.around((BODY:gsub("%$(%l+)", values)), run),
     style = report_anomalies.style .. report_calls.style .. report_output.style
-      .. report_source.style .. require "raft.report.style",
+      .. report_source.style .. report_story.style
+      .. require "raft.report.style",
     script = frames and input.installed(stage.DIRECTORY, { "lanes.js" }) }
 end
 

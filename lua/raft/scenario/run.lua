@@ -57,7 +57,7 @@ function run.flat_of(self, read, given)
     keep_traces = result_calls.traces(read, given.keep_traces),
     bug = given.bug or read.bug, settings = settings_of(read, given),
     schedule = read.schedule, starts = read.starts == false and 0 or nil,
-    record = given.record and 1 or nil,
+    record = (given.record or given.story) and 1 or nil,
   })
   local ok, flat = pcall(sim.read_options, mixed, scenario_options.NO_PLACE)
   local problem = flat ---@type any
@@ -358,6 +358,7 @@ function run.find_first_difference(self, source, read, flat, result)
   runtime.handle:close()
   if ran and again.violation and again.violation.name == violation.name then
     violation.text = again.violation.text
+    violation.entry = again.violation.entry
   end
 end
 

@@ -13,6 +13,7 @@ local time = require "raft.state.time"
 local service = {}
 
 local NO_KEY = "(no key)"
+service.NO_KEY = NO_KEY
 local CLAIM = "line.claim" -- the kind of the library's own timers
 local STEADY, WALL, FAILED = "s", "w", "f" -- the first letters of places
 

@@ -157,6 +157,8 @@ local function is_same(one, other)
   return true
 end
 
+shown.is_same = is_same
+
 -- A change is hard to find in two long values, even if they have few keys.
 local function is_long(walk, value, limit, other)
   return limit < math.huge and type(other) == "table"

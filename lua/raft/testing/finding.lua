@@ -6,6 +6,7 @@ local Runner = require "raft.testing.runner"
 local explain = require "raft.testing.compare.explain"
 local shrink = require "raft.testing.shrink"
 local spec = require "raft.testing.spec"
+local story = require "raft.testing.story"
 
 local finding = {}
 
@@ -48,6 +49,11 @@ function finding.shrunk(runner, handlers)
     found = finding.at(other, other.failure)
   end
   found.calls, found.is_confirmed = #steps, other.failure ~= nil
+  if other.failure then
+    found.story = story.of_failure(other, steps)
+  else
+    found.story = story.of_failure(runner, {})
+  end
   found.spec = spec.of(other, steps, handlers, other.failure or failure)
   other:close()
   return found

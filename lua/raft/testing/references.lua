@@ -11,6 +11,7 @@ local SMALL = 1000 -- smaller numbers are often equal by chance
 
 ---@class raft.testing.Played: raft.testing.Step
 ---@field answer any of a command that has succeeded
+---@field entries integer the length of the runner's log after this step
 
 ---@alias raft.testing.Follow fun(from: integer, field: string?): any
 

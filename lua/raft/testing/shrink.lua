@@ -32,6 +32,7 @@ local function play(runner, steps, first, last, value_of)
       elseif ok and step.verb == "propose" then
         copy.answer, answers[at] = answer, answer
       end
+      copy.entries = #runner.log
       played[#played + 1] = copy
     end
   end

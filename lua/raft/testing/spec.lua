@@ -71,7 +71,7 @@ end
 
 -- Other warnings would fail the spec early, and still after the mend.
 local function options_of(runner)
-  local given, seen = runner.options, { error = true }
+  local given, seen = runner.options, { error = runner.stops_at_errors }
   local options = { machine_options = given.machine_options }
   if not given.sandbox then
     options.sandbox = false
@@ -111,8 +111,8 @@ local function unit_test(runner, body)
   return ("local unit = raft.unit(%s)\n    %s"):format(opening, body)
 end
 
-local function replay(given, steps)
-  local lines = {}
+local function replay(runner, steps)
+  local given, lines = runner.options, {}
   for at, step in ipairs(steps) do
     lines[at] = source.value { verb = step.verb, value = step.value,
       caller = step.caller, seed = step.seed,
@@ -120,7 +120,8 @@ local function replay(given, steps)
   end
   return REPLAY:format(source.value { machine = given.machine,
     machine_options = given.machine_options, sandbox = given.sandbox,
-    seed = given.seed }, table.concat(lines, "\n      "), "raft.lint")
+    seed = given.seed, allow_errors = not runner.stops_at_errors or nil },
+    table.concat(lines, "\n      "), "raft.lint")
 end
 
 --- Returns the text of a spec with the steps that the runner has just played.
@@ -130,7 +131,7 @@ end
 ---@param failure raft.testing.Failure
 ---@return string text
 function spec.of(runner, steps, handlers, failure)
-  local test = replay(runner.options, steps)
+  local test = replay(runner, steps)
   -- Only the failure of a comparison has an index.
   if runner.failure and TITLES[failure.kind] and not failure.index then
     for _, has_seeds in ipairs { false, true } do

@@ -8,6 +8,7 @@ local flags = require "raft.cli.flags"
 local json = require("raft.support.json")
 local output = require("raft.support.output")
 local parsers = require("raft.cli.parsers")
+local report_story = require "raft.report.story"
 local shell = require("raft.support.shell")
 local upgrade_report = require "raft.cli.change.upgrade.report"
 local warnings = require("raft.testing.warnings")
@@ -91,6 +92,9 @@ local function verdict(report)
       return "nothing found, but not every handler was tested,"
     end
   end
+  if report.crashes == 0 then
+    return "nothing found, but no crash was tried,"
+  end
   return "fine"
 end
 
@@ -152,7 +156,8 @@ local function as_text(console, report, given)
     console.out(require("raft.coverage").text(report.coverage))
   end
   if report.finding then
-    console.out(finding_line(report, given) .. saved_line(report.finding))
+    console.out(finding_line(report, given) .. saved_line(report.finding)
+      .. report_story.text(report.finding.story, "    "))
     if report.commands == 0 then -- the machine could not be loaded
       return
     end

@@ -6,6 +6,7 @@
 local options = require "raft.support.options"
 local output = require "raft.support.output"
 local quantity = require "raft.support.quantity"
+local report_story = require "raft.report.story"
 local scenario_result = require "raft.scenario.result"
 local settings = require "raft.sim.settings"
 local shell = require "raft.support.shell"
@@ -95,10 +96,11 @@ local function history_line(result, base)
 end
 
 local function small_line(subject, result, base)
-  local _, message, path = shrink.run(subject, { seed = result.seed,
+  local _, message, path, story = shrink.run(subject, { seed = result.seed,
     name = result.violation.name }, base .. "-small.lua", function() end)
   return message .. (path and not subject.scenario.path
     and ("\n    run it with scenario:check { replay = %q }"):format(path) or "")
+    .. ("\n" .. report_story.text(story, "    ")):gsub("\n$", "")
 end
 
 -- Writes the files of a run that has not passed, and describes it.

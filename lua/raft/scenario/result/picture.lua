@@ -83,6 +83,9 @@ function picture.again(title, repeat_run)
     picture.mark(run, counterexample)
   end
   guilty.show(run, result)
+  if run then
+    run.story = result.story
+  end
   return run, result
 end
 

@@ -8,13 +8,13 @@
 -- lists three ways to replay the run. The first that is safe and reproduces the
 -- failure is used.
 
-local faults = require "raft.backend.faults"
 local output = require "raft.support.output"
 local processes = require "raft.scenario.processes"
 local schedule = require "raft.schedule"
 local shrink = require "raft.shrink"
 local shorten = require "raft.scenario.result.shorten"
 local source = require "raft.schedule.source"
+local story = require "raft.scenario.result.story"
 
 local shrink_command = {}
 
@@ -219,13 +219,6 @@ end
 
 local LISTED_MAX = 40 -- faults in the comment of a file
 
--- Returns whether an action only restores a setting, as cluster:heal_all does.
-local function is_reset(row)
-  local name, value = row[1], row[3] or 0
-  return faults.is_off(faults.row(name), row[3])
-    or name == "set" and (value == 0 or row[2]:find "_us$" ~= nil)
-end
-
 -- The rows of a schedule that runs the scenario's code leave out the faults of
 -- that code, although the failure may need them. Returns a remark and a comment
 -- that name those faults.
@@ -233,8 +226,7 @@ local function faults_of_code(subject, small)
   local names, counts, lines = {}, {}, {}
   for _, row in ipairs(subject.replay(small).schedule.schedule) do
     local name = row[1]
-    if row.at and not faults.row(name).is_harmless
-       and not is_reset(row) then
+    if story.is_fault(row) then
       names[#names + 1] = not counts[name] and name or nil
       counts[name] = (counts[name] or 0) + 1
       row.at, row.after = schedule.time_text(row.at --[[@as any]]), nil
@@ -256,7 +248,7 @@ end
 
 -- A scenario of raft.drive has a way of its own.
 local function run_own(subject, result, path, watch)
-  local text, summary = subject.scenario.shrink(subject, result, watch)
+  local text, summary, told = subject.scenario.shrink(subject, result, watch)
   if not text then
     return true, "not made smaller: its steps do not repeat the failure"
   end
@@ -264,7 +256,8 @@ local function run_own(subject, result, path, watch)
   if not written then
     return nil, "cannot write " .. message
   end
-  return true, ("made smaller: %s, %s"):format(written, summary), written
+  return true, ("made smaller: %s, %s"):format(written, summary), written,
+    told
 end
 
 --- Shrinks the run of a failing seed and writes the result to a file.
@@ -276,6 +269,7 @@ end
 ---@return true? ok
 ---@return string message one line about the result
 ---@return string? path of the written file
+---@return raft.Story? story of the shrunk run, if a service has failed
 function shrink_command.run(subject, failure, path, watch)
   if failure.name == "expectation" then
     return true, "not made smaller: an expectation is about the whole run"
@@ -309,8 +303,10 @@ function shrink_command.run(subject, failure, path, watch)
   if not written then
     return nil, "cannot write " .. message
   end
+  local told = subject.scenario and story.of_shrunk(
+    subject.scenario:of_schedule(small), result, subject)
   return true, ("made smaller: %s, %d rows of %d, in %d runs%s"):format(written,
-    info.rows, #first.schedule, info.runs, remark), written
+    info.rows, #first.schedule, info.runs, remark), written, told
 end
 
 return shrink_command

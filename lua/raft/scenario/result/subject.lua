@@ -34,7 +34,8 @@ function subject.of(path, loaded, given, counts_lines)
                           keep_traces = watch and picture.TRACES or nil,
                           keep_steps = watch and given.view and picture.STEPS
                             or nil,
-                          watch = watch, record = record, lines = counts_lines }
+                          story = watch ~= nil, watch = watch, record = record,
+                          lines = counts_lines }
     end,
     replay = function(given_schedule)
       return loaded:of_schedule(given_schedule):run { record = true,

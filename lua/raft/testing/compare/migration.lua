@@ -12,6 +12,7 @@ local migration = {}
 
 -- The number of the old version, which no migrate means to convert.
 local NUMBER = 1000
+migration.NUMBER = NUMBER
 
 -- Returns the encoded state without the task that computes indexes, and whether
 -- there was one.

@@ -72,7 +72,8 @@ end
 -- Returns the line that --json prints.
 ---@param files table<string, string> the paths of the written files, by kind,
 --- such as "schedule"
-local function as_json(subject, total, failure, given, files)
+---@param story raft.Story?
+local function as_json(subject, total, failure, given, files, story)
   local is_profile = subject.words[1] == "--profile"
   return results.line(failure, {
     file = not is_profile and subject.label or nil,
@@ -86,7 +87,7 @@ local function as_json(subject, total, failure, given, files)
     simulated_us = total.simulated, faults = total.faults,
     driven = total.driven, coverage = coverage.summary(total.line_hits),
     nemeses = total.nemeses, files = core.map(files), upgrades = total.upgrades,
-    command = failure and again(subject, failure, given),
+    command = failure and again(subject, failure, given), story = story,
   })
 end
 
@@ -226,13 +227,12 @@ local function run_one(io, subject, given)
     print_text(recording.remark(subject))
   end
   local of_one_seed = failure and not failure.seeds and failure or nil
+  local output_to = { io = io, print_text = print_text, progress = io.progress,
+    files = files, line_hits = total.line_hits }
   if needs_output(given, of_one_seed) then
     prints.mute(true) -- the first run has already printed the scenario's output
-    local ok, message = require("raft.cli.test.sim.views").show(
-      { io = io, print_text = print_text, progress = io.progress,
-        files = files, line_hits = total.line_hits },
-      subject,
-      failure and failure.seed or seeds.first, given, failure)
+    local ok, message = require("raft.cli.test.sim.views").show(output_to,
+      subject, failure and failure.seed or seeds.first, given, failure)
     prints.mute(false)
     if not ok then
       io.err("luaraft sim: " .. message .. "\n")
@@ -242,7 +242,7 @@ local function run_one(io, subject, given)
   end
   given.suite:add(subject.label, (problem or {}).name, (problem or {}).text)
   if given.json then
-    io.out(as_json(subject, total, failure, given, files))
+    io.out(as_json(subject, total, failure, given, files, output_to.story))
   end
   return code
 end

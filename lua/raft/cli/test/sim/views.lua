@@ -7,6 +7,7 @@
 local output = require "raft.support.output"
 local picture = require "raft.scenario.result.picture"
 local recording = require "raft.scenario.result.recording"
+local report_story = require "raft.report.story"
 local scenario_subject = require "raft.scenario.result.subject"
 local shrink_command = require "raft.scenario.result.shrink"
 
@@ -59,6 +60,7 @@ end
 local function show_page(output_to, run, subject, seed, given)
   local print_text = output_to.print_text
   local report = require "raft.report"
+  run.line_hits, run.story = output_to.line_hits, output_to.story
   if given.view == "" then -- no name was given
     local name, message = output.create(base_name(subject, seed) .. ".html",
       select(2, report.html(run)))
@@ -96,7 +98,7 @@ end
 
 local function shrink(output_to, subject, seed, failure)
   local runs = 0
-  local ok, message, path = shrink_command.run(subject, failure,
+  local ok, message, path, story = shrink_command.run(subject, failure,
     base_name(subject, seed) .. "-small.lua", function(candidate)
       runs = runs + 1
       output_to.progress(("%s: making it smaller: %d rows, run %d"):format(
@@ -104,6 +106,7 @@ local function shrink(output_to, subject, seed, failure)
     end)
   output_to.progress(nil)
   output_to.files.small = path
+  output_to.story = output_to.story and (story or output_to.story)
   if ok then
     output_to.print_text("  " .. message .. "\n")
   end
@@ -131,6 +134,9 @@ end
 
 -- ---- command --------------------------------------------------------------
 
+---@return boolean? ok
+---@return string? message
+---@return Run? run
 local function show_run(output_to, subject, seed, given)
   output_to.progress(("%s: repeating seed %.0f with its trace"):format(
     subject.label, seed))
@@ -148,19 +154,20 @@ local function show_run(output_to, subject, seed, given)
   if ok and given.trace then
     ok, message = show_trace(output_to.io, run, given)
   end
-  if ok and given.view then
-    run.line_hits = output_to.line_hits
+  output_to.story = result.story
+  if ok and given.view and not result.story then
     ok, message = show_page(output_to, run, subject, seed, given)
   end
-  return ok, message
+  return ok, message, run
 end
 
 --- Produces all outputs that the command line asks for.
 ---@param output_to { io: table, print_text: function, progress: function,
---- files: table, line_hits: raft.coverage.File[] }
+--- files: table, line_hits: raft.coverage.File[], story: raft.Story? }
 --- print_text prints human-readable lines. This function stores
 --- the path of each file that it writes in 'files', under the key history,
---- page, schedule or small (the shrunk scenario).
+--- page, schedule or small (the shrunk scenario). It sets 'story' if a service
+--- has failed.
 ---@param subject table the scenario or profile (cli/test/sim/subjects.lua)
 ---@param seed integer
 ---@param given table the parsed command line
@@ -169,10 +176,11 @@ end
 ---@return string? message
 function views.show(output_to, subject, seed, given, failure)
   local ok, message = true, nil ---@type boolean?, string?
+  local run
   local has_failed = failure and failure.code == 1 and not failure.seeds
     and failure.name ~= "determinism"
   if has_failed or given.trace or given.view or given.history then
-    ok, message = show_run(output_to, subject, seed, given)
+    ok, message, run = show_run(output_to, subject, seed, given)
   end
   if ok and given.record then
     ok, message = record(output_to.print_text, subject, seed, given.record,
@@ -181,6 +189,13 @@ function views.show(output_to, subject, seed, given, failure)
   end
   if ok and has_failed and not given.no_shrink then
     ok, message = shrink(output_to, subject, seed, failure)
+  end
+  if run and run.story then -- the page has waited for the shrunk run
+    output_to.print_text(report_story.text(output_to.story, "    "))
+    if given.view then
+      local is_shown, why = show_page(output_to, run, subject, seed, given)
+      return ok and is_shown, ok and why or message
+    end
   end
   return ok, message
 end

@@ -1,0 +1,167 @@
+-- SPDX-License-Identifier: MIT
+--
+-- story.lua - tells a failure of a service in its own terms: each call and
+-- timer, with its answer and what it changed.
+--
+-- The entries are played twice on a machine without a member. The first pass
+-- finds the rows. The second reads the state, only around the rows that are
+-- shown.
+
+local bare = require "raft.machine.bare"
+local effects = require "raft.state.story.effects"
+local scenes = require "raft.state.story.scenes"
+local version = require "raft.upgrade.version"
+local words = require "raft.state.story.words"
+
+local story = {}
+
+-- Each row reads the whole state, so a large state gets fewer rows.
+local ROWS_MAX, ROWS_MIN, READ_BYTES = 30, 3, 3 * 1024 * 1024
+
+---@class raft.story.Entry
+---@field kind "command"|"tick"|"query"|"upgrade"
+---@field index integer
+---@field time integer
+---@field random string?
+---@field bytes string? the encoded command, query or code
+---@field client string?
+---@field elapsed integer? of a tick
+---@field number integer? of an upgrade's version
+---@field is_trial boolean? that upgrade has not taken effect
+---@field title string? of that upgrade; default: its number
+---@field now integer? the time since the start of a simulated run
+---@field faults_before integer? how many of the run's faults precede it
+
+---@class raft.story.Run
+---@field machine table options for bare.open
+---@field version raft.machine.BareVersion? with which the machine begins
+---@field entries raft.story.Entry[]
+---@field faults string[]?
+---@field failure string? its text
+---@field last_index integer? of the guilty entry, if that is known
+---@field note_key string? the story ends when the machine's watcher makes this
+--- note about an invariant or a warning (testing/checks.lua)
+
+--- docs/reference/json.md describes the fields of both classes.
+---@class raft.story.Row
+---@field kind "command"|"query"|"timer"|"tick"|"upgrade"|"fault"
+---@field call string?
+---@field caller string?
+---@field answer string?
+---@field waits true?
+---@field error string?
+---@field code string?
+---@field changes string[]?
+---@field count integer
+---@field index integer?
+---@field time_us integer?
+---@field span_us integer?
+
+---@class raft.Story
+---@field rows raft.story.Row[]
+---@field omitted integer
+---@field failure string
+---@field is_reproduced boolean?
+---@field is_shrunk true?
+---@field blames_service boolean?
+
+local function look(machine)
+  local bytes = machine:look(version.encode { steps = {}, follows = true,
+    is_stable = true })
+  return bytes and version.decode(bytes)
+end
+
+---@param list raft.story.Scene[]
+local function add_changes(machine, entries, list)
+  local done, state = 0, nil
+  local function advance(last)
+    for at = done + 1, last do
+      scenes.perform(machine, entries[at])
+    end
+    done = last
+  end
+  for _, scene in ipairs(list) do
+    if scene.is_halted then
+      return
+    elseif not state or scene.first > done + 1 then
+      advance(scene.first - 1)
+      state = look(machine)
+    end
+    advance(scene.last)
+    local before, events = state, {}
+    state = look(machine)
+    if scene.row.kind ~= "query" then
+      events = scenes.deeds(machine, entries[scene.first].index).events
+    end
+    scene.row.changes = before and state
+      and effects.of(before, state, events, scene.has_fired)
+      or { "(the state cannot be read)" }
+  end
+end
+
+-- Faults after the last row are told too, unless that row is the guilty one.
+local function rows_of(run, list, has_failed)
+  local rows, faults, told = {}, run.faults or {}, 0
+  local function add_faults(last)
+    for at = told + 1, last do
+      table.insert(rows, { kind = "fault", call = faults[at], count = 1 })
+    end
+    told = last
+  end
+  for _, scene in ipairs(list) do
+    add_faults(run.entries[scene.first].faults_before or 0)
+    table.insert(rows, scene.row)
+  end
+  add_faults(has_failed and told or #faults)
+  return rows
+end
+
+local function most_rows(state)
+  local rows = math.floor(READ_BYTES / (state and #state.bytes or 1))
+  return math.max(math.min(rows, ROWS_MAX), ROWS_MIN)
+end
+
+-- Looking at a large state must not meet the limits that a test gives a call.
+local function without_limits(options)
+  return { machine = options.machine, options = options.options,
+    sandbox = options.sandbox, unsteady = options.unsteady }
+end
+
+--- Replays a run that has failed.
+---@param run raft.story.Run
+---@return raft.Story? story nil: the machine is no service, or got no call
+function story.tell(run)
+  local machine = run.entries[1] and bare.open(run.machine, run.version)
+  if not machine then
+    return nil
+  end
+  local list, has_failed, note = {}, false, nil
+  if scenes.deeds(machine).is_service then
+    if run.note_key then
+      machine:watch()
+    end
+    list, has_failed, note = scenes.of(machine, run)
+  end
+  local state = list[1] and look(machine)
+  machine:close()
+  if not list[1] then
+    return nil
+  end
+  local all, rows, is_shown, shown = rows_of(run, list, has_failed), {}, {}, {}
+  for at = math.max(#all - most_rows(state), 0) + 1, #all do
+    rows[#rows + 1], is_shown[all[at]] = all[at], true
+  end
+  for _, scene in ipairs(list) do
+    if is_shown[scene.row] then
+      table.insert(shown, scene)
+    end
+  end
+  bare.read(without_limits(run.machine), run.version, function(other)
+    add_changes(other, run.entries, shown)
+  end)
+  return { rows = rows, omitted = #all - #rows,
+    failure = words.message(note and note.brief or run.failure),
+    is_reproduced = run.note_key and note ~= nil }
+end
+
+return story

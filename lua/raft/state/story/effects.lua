@@ -1,0 +1,157 @@
+-- SPDX-License-Identifier: MIT
+--
+-- effects.lua - says how two states of a service differ. Both have the readable
+-- form of look.lua.
+
+local core = require "raft.core"
+local large = require "raft.state.large"
+local ordered = require "raft.ordered"
+local private = require "raft.machine.private"
+local service = require "raft.state.service"
+local shown = require "raft.state.shown"
+local words = require "raft.state.story.words"
+
+local effects = {}
+
+local SHOWN_MAX = 8 -- of each kind of effect, in one row
+local NONE = {}
+
+local function add(list, format, ...)
+  if #list < SHOWN_MAX then
+    list[#list + 1] = format:format(...)
+  else
+    list[SHOWN_MAX + 1] = "and more"
+  end
+end
+
+-- Iterates over the keys whose values differ, with both values.
+local function differing(old, new)
+  old, new = old or NONE, new or NONE
+  local differs = {}
+  for key, value in next, old do
+    if not shown.is_same(value, new[key]) then
+      differs[key] = true
+    end
+  end
+  for key in next, new do
+    if old[key] == nil then
+      differs[key] = true
+    end
+  end
+  local keys, at = ordered.keys(differs), 0
+  return function()
+    at = at + 1
+    if keys[at] ~= nil then
+      return keys[at], old[keys[at]], new[keys[at]]
+    end
+  end
+end
+
+local function is_table(value)
+  return type(value) == "table" and value ~= core.null
+end
+
+local function add_fields(list, place, before, after)
+  for key, old, new in differing(before, after) do
+    local inner = words.path(place, key)
+    if list[SHOWN_MAX + 1] then
+      return
+    elseif is_table(old) and is_table(new) then
+      add_fields(list, inner, old, new)
+    elseif old == nil then
+      add(list, "%s = %s", inner, words.value(new))
+    else
+      add(list, "%s: %s -> %s", inner, words.value(old),
+        new == nil and "nil" or words.value(new))
+    end
+  end
+end
+
+-- A timer with a duration gets its due time at the next tick, and a task
+-- advances with each batch. Neither is worth telling.
+local function add_timers(list, before, after, has_fired)
+  for kind, olds, news in differing(before, after) do
+    for key, old, new in differing(olds, news) do
+      local name = words.timer(kind, key ~= service.NO_KEY and key)
+      local noun = (new or old).done and "task" or "timer"
+      if not new and not has_fired[name] then
+        add(list, "cancels the %s %s", noun, name)
+      elseif not new and noun == "task" then
+        add(list, "ends the task %s", name)
+      elseif new and noun == "task" and not old then
+        add(list, "starts the task %s", name)
+      elseif new and noun == "timer"
+         and not (old and old.after and not new.clock) then
+        add(list, "sets the timer %s", name)
+      end
+    end
+  end
+end
+
+local function by_ticket(topics)
+  local waiters = {}
+  for _, queue in next, topics or NONE do
+    for _, waiter in ipairs(queue) do
+      waiters[waiter.ticket] = waiter
+    end
+  end
+  return waiters
+end
+
+local function add_waiters(list, before, after, is_tick)
+  for _, old, new in differing(by_ticket(before), by_ticket(after)) do
+    if old and new and new.called then
+      add(list, "wakes the waiting %s", words.call(new.command))
+    elseif not new and is_tick then
+      add(list, "drops the waiting %s", words.call(old.command))
+    end
+  end
+end
+
+local function decoded(answer)
+  return (select(2, assert(core.decode(answer.bytes))))
+end
+
+-- Removes the library's part from a state, and returns it.
+local function take_own(state)
+  local own = state[private.FIELD] or NONE
+  state[private.FIELD] = { maps = own.maps, tokens = own.tokens }
+  return own
+end
+
+--- Lists what some entries have done.
+---@param before raft.state.Answer
+---@param after raft.state.Answer the next look at the same machine
+---@param events { topic: string, value: any }[] that they have published
+---@param has_fired table<string, true> the timers that they have run
+---@return string[]
+function effects.of(before, after, events, has_fired)
+  local change = { before = decoded(before), after = decoded(after) }
+  local lists = { {}, {}, {}, {} }
+  large.fill(core, change, before.large, after.large)
+  if not (is_table(change.before) and is_table(change.after)) then
+    return {}
+  end
+  local old, new = take_own(change.before), take_own(change.after)
+  add_fields(lists[1], "", change.before, change.after)
+  for _, map in ipairs(after.large or NONE) do
+    if not map.differences then
+      add(lists[1], "(%s is too large to compare)", words.message(map.name))
+    end
+  end
+  add_timers(lists[2], old.timers, new.timers, has_fired)
+  for _, event in ipairs(events) do
+    add(lists[3], "publishes %s to %s", words.value(event.value),
+      words.word(event.topic))
+  end
+  add_waiters(lists[4], old.waiters, new.waiters, next(has_fired) ~= nil)
+  local all = {}
+  for _, list in ipairs(lists) do
+    for _, text in ipairs(list) do
+      all[#all + 1] = text
+    end
+  end
+  return all
+end
+
+return effects
