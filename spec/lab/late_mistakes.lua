@@ -82,6 +82,20 @@ add("7.3 asked_again", "apply_once", "a kept result of false becomes true",
 add("7.2 asked_again", "answer_after_commit", "an entry lacks its client",
   { "client = request.client, sequence = request.sequence", "" },
   { "e.client, e.sequence = r.client, r.sequence", "" })
+add("7.3 appended_twice", "apply_once", "repeats are looked for on arrival",
+  { "not last or entry.sequence > last.sequence", "true",
+    "  append({ term = state.term, command = request.command,", [[
+  local last = request.client and clients[request.client]
+  if last and request.sequence <= last.sequence then
+    return node:reply(request, last.result)
+  end
+  append({ term = state.term, command = request.command,]] },
+  { "s and e.sequence <= s.sequence", "false",
+    "    push(e); refresh()\n", [[
+    local s = r.client and seen[r.client]
+    if s and r.sequence <= s.sequence then return node:reply(r, s.result) end
+    push(e); refresh()
+]] })
 add("7.3 late_request", "apply_once", "only the latest command is a repeat",
   { "entry.sequence > last.sequence", "entry.sequence ~= last.sequence" },
   { "e.sequence <= s.sequence", "e.sequence == s.sequence" })
