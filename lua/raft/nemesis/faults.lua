@@ -158,6 +158,9 @@ local function single(kind, given, level)
       end
     end,
     lack = function (cluster, is_mixed)
+      if cluster.ids then -- see needs.stand_in
+        active_faults.of(cluster):check_names(cluster, o)
+      end
       local lack = needs.lack(kind.name, o, cluster, is_mixed)
       return lack and lack.text
     end,

@@ -11,12 +11,42 @@ local targets = require "raft.nemesis.targets"
 
 local nemesis_needs = {}
 
+local IS_OF_LINK = { partition = true, reset = true, slow_link = true }
+
+-- Returns whether a fault names the other end of its links, or may hit an
+-- application. Such a fault needs only two ends. A stand-in has no names.
+local function names_ends(o, cluster)
+  if o.from or o.to then
+    return true
+  elseif not cluster.ids then
+    return targets.is_named(o.target)
+  end
+  for _, id in ipairs(targets.all(cluster, o.target)) do
+    if id > #cluster:members() then
+      return true
+    end
+  end
+  return false
+end
+
+local function ends_need(fault, o, cluster)
+  if not (cluster.ids and IS_OF_LINK[fault.name] and fault.members) then
+    return nil
+  end
+  for _, id in ipairs(targets.all(cluster, o.target)) do
+    if targets.peers(cluster, id, o.from or o.to)[1] then
+      return nil
+    end
+  end
+  return "two different processes as the ends of a link"
+end
+
 -- Returns what the cluster lacks in size, or nil.
 local function size_need(fault, o, cluster)
   local all, spares = #cluster:members(), #cluster:spares()
   local least, got, what = fault.members, all, "members"
-  if o.from or o.to or targets.is_named(o.target) then
-    return nil -- an application's links need only one member
+  if names_ends(o, cluster) then
+    return ends_need(fault, o, cluster)
   elseif fault.voters then
     least, got = fault.voters, all - spares
   elseif fault.spares then

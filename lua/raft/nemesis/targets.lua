@@ -60,6 +60,21 @@ function targets.check(target, takes_names)
   return message
 end
 
+--- Lists the processes that a target may ever stand for.
+---@param cluster Cluster
+---@param target any
+---@return integer[]
+function targets.all(cluster, target)
+  if targets.is_named(target) then
+    return cluster:ids(target)
+  elseif is_id(target) then
+    return { target }
+  elseif target == "follower" and #cluster:members() == 1 then
+    return {}
+  end
+  return cluster:members()
+end
+
 --- Lists the other ends of the links that a fault of one process may hit.
 ---@param cluster Cluster
 ---@param id integer

@@ -112,6 +112,30 @@ describe("nemesis: a fault that a cluster can never have", function ()
   end)
 end)
 
+describe("nemesis: a fault of links that names its ends", function ()
+  local function why(members, one)
+    local result = require("raft").scenario { members = members, nemesis = one,
+      machine = "raft.kv", duration = "1ms",
+      workload = require("raft").workload.register {} }:run { seed = 1 }
+    return (result.not_applicable or ""):match "needs (.*)"
+  end
+
+  it("is not applicable without two different ends", function ()
+    local ENDS = "two different processes as the ends of a link"
+    assert.equal(ENDS, why(3, nemesis.partition { target = 2, from = 2 }))
+    assert.equal(ENDS, why(3, nemesis.reset { target = { 2 }, to = { 2 } }))
+    assert.equal(ENDS, why(1, nemesis.slow_link { to = 1 }))
+    assert.equal("at least 4 members, got 3",
+      why(3, nemesis.partition { kind = "ring", target = { 1, 2 } }))
+  end)
+
+  it("is applicable if one target has another end", function ()
+    assert.falsy(why(3, nemesis.partition { target = { 1, 2 }, from = 1 }))
+    assert.falsy(why(2, nemesis.slow_link { to = 1 }))
+    assert.falsy(why(1, nemesis.reset { kind = "clients", target = { 1 } }))
+  end)
+end)
+
 describe("nemesis: parts that a cluster can never have", function ()
   local wipe, kill = nemesis.wipe {}, nemesis.kill {}
   local NEED = "nemesis.wipe {} needs at least 3 members, got 2"
