@@ -62,7 +62,8 @@
 
 --- See machine/handle/handle.c.
 ---@class raft.core.Machine
----@field lines fun(self): raft.coverage.File[]
+---@field lines fun(self): raft.coverage.File[] # with the option 'lines': the
+--- hits of the user's lines (machine/call/lines.h)
 ---@field apply fun(self, entries: table[]): table[]?, string?, string?, table?
 ---@field query fun(self, question: any, view: table?): string?, any, string?
 ---@field digest fun(self): string?, string?, string?
@@ -76,12 +77,14 @@
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table
 ---@field warnings fun(self): string[]?
----@field watch fun(self, is_brief: boolean?)
+---@field watch fun(self, is_brief: boolean?) # starts the watcher. A brief one
+--- looks only for broken invariants and errors, which is faster.
+---@field unwatch fun(self) # suspends the watcher until the next watch()
 ---@field check_invariants fun(self, which: "all"|"paced"|"none")
----@field examine fun(self)
----@field forget fun(self)
----@field notes fun(self): table[]
----@field broken fun(self): string?
+---@field examine fun(self) # shows the watcher the state, as after a restore
+---@field forget fun(self) # drops the notes, and which entries were watched
+---@field notes fun(self): table[] # of the watcher (machine/watch/notes.h)
+---@field broken fun(self): string? # the text about a broken invariant
 ---@field shape fun(self, other: string?): string?
 ---@field code fun(self): string
 ---@field prepare fun(self, version: table): string?, string?, string?

@@ -101,6 +101,19 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(0, "t.lua")
   end)
 
+  it("compares the answers across a restore", function()
+    local own = [[function S:snapshot() return {} end
+      function S:restore() self.n = 0 end
+      function S.question:asked()
+        self.count = (self.count or 0) + 1 return self.count
+      end]]
+    service("none", own)
+    scenario('client:query { "get" }' .. RESTART)
+    expect(1, "t.lua", "restored_state", "has another answer; ")
+    scenario('client:query { "asked" }' .. RESTART)
+    assert.equal(1, expect(0, "t.lua", "changed self.count").warnings[1].count)
+  end)
+
   it("compares each member, while timers fire", function()
     local ticking = [[local count = 0
       function S.timer:beat()

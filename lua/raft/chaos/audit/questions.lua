@@ -18,10 +18,14 @@ local warnings = require "raft.testing.warnings"
 
 ---@class AuditQuestions
 ---@field file file*
+---@field ahead file* the same file, read without regard to time
+---@field samples table see Questions:sample; a list, and a set of keys
 ---@field corrections table[] notes, whose counts may be negative
 ---@field has_succeeded table<string, true> handlers that failed only here
 local Questions = {}
 Questions.__index = Questions
+
+local SAMPLES_MAX = 32
 
 ---@param file file* unbuffered
 ---@param question AuditQuestion
@@ -34,7 +38,8 @@ end
 ---@return AuditQuestions
 function Questions.open(path)
   return setmetatable({ file = assert(io.open(path, "rb")), corrections = {},
-    has_succeeded = {} }, Questions)
+    ahead = assert(io.open(path, "rb")), samples = {}, has_succeeded = {} },
+    Questions)
 end
 
 -- A question that is later, or only partly written, stays in the file.
@@ -73,6 +78,24 @@ function Questions:ask(playing, time)
       end
     end
   end
+end
+
+--- Returns the first distinct questions that members have answered so far, even
+--- if the replay has not reached their time.
+---@return AuditQuestion[]
+function Questions:sample()
+  local samples = self.samples
+  while #samples < SAMPLES_MAX do
+    local question = take_before(self.ahead, math.huge)
+    if not question then
+      break
+    end
+    local key = version.encode { value = question.value, by = question.client }
+    if not (question.failure or samples[key]) then
+      samples[#samples + 1], samples[key] = question, true
+    end
+  end
+  return samples
 end
 
 --- Returns the notes with the outcomes that the members' answers had.

@@ -72,7 +72,7 @@ end
 local function maybe_restore(self)
   if self.restored < self.snapshot and self.snapshot <= self.player.index then
     self.restored = self.snapshot
-    local difference = states.restore(self.player)
+    local difference = states.restore(self.player, self.questions:sample())
     if difference and not self.report.difference then
       self.report.difference, difference.time = difference, self.report.time
     end

@@ -2,10 +2,13 @@
 --
 -- states.lua - compares the state of the replay across a restore, and with the
 -- members. As in the simulator, the state is what digest() or snapshot()
--- returns, so a cache that they leave out may differ.
+-- returns, so a cache that they leave out may differ. Only the answers to
+-- queries show that they leave out more than a cache.
 
 local core = require "raft.core"
+local explain = require "raft.testing.compare.explain"
 local player = require "raft.upgrade.player"
+local version = require "raft.upgrade.version"
 
 local states = {}
 
@@ -30,18 +33,53 @@ local function place_of(own, other)
   return place or "the hashes differ"
 end
 
+-- No client has asked in this state, so the watcher must not see it. All errors
+-- compare equal.
+local function answer_to(playing, question)
+  playing.machine:unwatch()
+  local status, answer = playing.machine:query(question.value,
+    { index = playing.index, time = question.time, client = question.client })
+  playing.machine:watch()
+  return player.need(status, answer) == "ok" and version.encode(answer)
+end
+
+-- Returns a function that says which answer has changed since, if any. A query
+-- that changes its own answer proves nothing.
+local function keep_answers(playing, questions)
+  local answers, steady = {}, {}
+  for i, question in ipairs(questions) do
+    answers[i] = answer_to(playing, question)
+  end
+  for i, question in ipairs(questions) do
+    steady[i] = answer_to(playing, question) == answers[i]
+  end
+  local fields = questions[1] and playing.machine:view "fields"
+  return function()
+    for i, question in ipairs(questions) do
+      if steady[i] and answer_to(playing, question) ~= answers[i] then
+        local own = playing.machine:view "fields"
+        local place = own and fields and core.machine_difference(own, fields)
+        return ("the query %s has another answer%s"):format(
+          explain.show(question.value), place and "; " .. place or "")
+      end
+    end
+  end
+end
+
 --- Restores the machine of the replay from its own snapshot.
 ---@param playing raft.upgrade.Player
+---@param questions AuditQuestion[] whose answers must stay
 ---@return AuditDifference?
-function states.restore(playing)
+function states.restore(playing, questions)
   local machine = playing.machine
+  local changed_answer = keep_answers(playing, questions)
   local ok, pieces = pcall(player.save, machine)
   if not ok or not pieces then
     return nil -- the watcher has warned
   end
   local before = sample(machine)
   player.need(machine:restore(pieces))
-  local place = place_of(sample(machine), before)
+  local place = place_of(sample(machine), before) or changed_answer()
   if not place then
     return nil
   end
