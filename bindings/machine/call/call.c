@@ -54,6 +54,8 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
     if ((self->holes.events & LUA_MASKLINE) == 0) {
       return;
     }
+  } else if (debug->event == LUA_HOOKCALL && counts_lines (self)) {
+    machine_lines_call (L, self->given->lines);
   }
   if (debug->event != LUA_HOOKCOUNT) {
     bool was_counting = machine_steps_count (&self->steps, false);
@@ -113,7 +115,7 @@ void machine_reset_hook (lua_State *L, const struct lua_machine *self) {
   /* Setting a hook restarts Lua's count of instructions. So the line hook stays
   ** on while a call passes through luaraft's own files. */
   if (counts_lines (self)) {
-    mask |= LUA_MASKLINE;
+    mask |= LUA_MASKLINE | LUA_MASKCALL;
   }
   lua_sethook (L, on_hook, is_counted (self) ? mask : 0, COUNT_STEP);
 }

@@ -8,7 +8,8 @@
 
 #include "bindings/value/field.h"
 
-#define PLACES_PER_LINE 4
+#define CALLING 4 /* the counter of the place -line, after the other four */
+#define PLACES_PER_LINE 5
 
 struct file {
   size_t name, source, path; /* offsets in 'texts'; each text ends with a 0 */
@@ -20,6 +21,7 @@ void machine_lines_init (struct machine_lines *lines) {
   raft_buffer_init (&lines->texts, &raft_memory_plain);
   raft_buffer_init (&lines->places, &raft_memory_plain);
   raft_buffer_init (&lines->opened, &raft_memory_plain);
+  lines->last_line = 0;
 }
 
 void machine_lines_free (struct machine_lines *lines) {
@@ -100,19 +102,36 @@ void machine_lines_hit (lua_State *L, struct machine_lines *lines,
   int line = event->currentline;
   size_t number = PLACES_PER_LINE * (size_t)line;
   const struct file *file;
+  lines->last_line = 0;
   if (line < 1 || !lua_getinfo (L, "S", event)
       || strncmp (event->source, "@raft/", 6) == 0) {
     return;
   }
   number += line == event->linedefined ? 1u : 0u;
-  number += line == event->lastlinedefined ? 2u : 0u;
+  /* Only LuaJIT gives a file's own function a last line. */
+  number += line == event->lastlinedefined && event->linedefined > 0 ? 2u : 0u;
   for (size_t at = 0; (file = file_at (loaded, at)) != NULL; at++) {
     const char *name = text_at (lines, file->name);
     if (number < file->count && strcmp (name, event->source) == 0) {
       *place_at (lines, file->first + number) += 1;
+      if (number % PLACES_PER_LINE == 2) {
+        lines->last_line = line;
+        lines->calling = file->first + PLACES_PER_LINE * (size_t)line + CALLING;
+      }
       return;
     }
   }
+}
+
+/* The function may have returned since, and its caller makes this call. */
+void machine_lines_call (lua_State *L, struct machine_lines *lines) {
+  lua_Debug caller;
+  if (lines->last_line > 0 && lua_getstack (L, 1, &caller)
+      && lua_getinfo (L, "l", &caller)
+      && caller.currentline == lines->last_line) {
+    *place_at (lines, lines->calling) += 1;
+  }
+  lines->last_line = 0;
 }
 
 void machine_lines_push (lua_State *L, const struct machine_lines *lines) {
@@ -128,9 +147,11 @@ void machine_lines_push (lua_State *L, const struct machine_lines *lines) {
     lua_newtable (L);
     for (size_t number = 0; number < file->count; number++) {
       uint64_t total = *place_at (lines, file->first + number);
+      int line = (int)(number / PLACES_PER_LINE);
+      int counter = (int)(number % PLACES_PER_LINE);
       if (total > 0) {
         lua_pushinteger (L, (lua_Integer)total);
-        lua_rawseti (L, -2, (int)number);
+        lua_rawseti (L, -2, counter == CALLING ? -line : 4 * line + counter);
       }
     }
     lua_setfield (L, -2, "hits");

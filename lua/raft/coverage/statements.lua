@@ -40,12 +40,24 @@ local function place_of(tokens, within, line, hits)
     + (line == tokens[within.last].line and 2 or 0)
 end
 
+-- Returns whether a function hits a line even if it skips the statement there.
+-- That is so for an inner block on the line of the function's 'end'.
+local function is_hit_anyway(tokens, span, line)
+  local within = span.within
+  return within and span.block and line > within.line
+    and line == tokens[within.last].line
+    and tokens[span.block.first - 1].kind ~= ")"
+end
+
+-- Returns nil if the hits do not tell whether the statement has run.
 local function count_of(tokens, span, hits)
   local last = tokens[span.last]
   local _, breaks = (last.source or ""):gsub("\n", "") -- of a long string
   for line = tokens[span.first].line, last.line + breaks do
     local count = hits[place_of(tokens, span.within, line, hits)]
-    if count then
+    if count and count > 0 and is_hit_anyway(tokens, span, line) then
+      return span.is_call and (hits[-line] or 0) or nil
+    elseif count then
       return count
     end
   end
@@ -69,7 +81,7 @@ local function exits_of(tokens, loop, after, hits)
       return 0 -- leaving the loop is no hit of its own
     end
   end
-  return count_of(tokens, after, hits)
+  return count_of(tokens, after, hits) or 0
 end
 
 -- From Lua 5.4 on, leaving a generic 'for' hits the line of its 'end'. Returns
@@ -140,6 +152,15 @@ function statements.count(syntax, hits)
     elseif span.first > skipped_to and not may_vanish(syntax.tokens, span) then
       span.count = count
     end
+  end
+end
+
+--- Sets the hits of a line to 0. count_of then looks at no later line.
+---@param hits table<integer, integer> by place
+---@param line integer
+function statements.discount(hits, line)
+  for place = 4 * line, 4 * line + 3 do
+    hits[place] = hits[place] and 0
   end
 end
 

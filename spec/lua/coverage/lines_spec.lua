@@ -134,6 +134,48 @@ describe("the lines of a machine", function()
     end
   end)
 
+  it("tell a last branch from the function's return", function()
+    local source = SERVICE:format [[
+local function skips(n)
+  if n < 0 then
+    error "negative" end end --!
+local function takes(n)
+  if n > 0 then
+    tostring(n) end end
+local function splits(n)
+  if n < 0 then
+    error("negative", --!
+      0) end end
+local function chooses(n)
+  if n > 0 then
+    n = 0
+  else skips(n) end end --!
+function S.command:all(n)
+  skips(n) takes(n) splits(n) chooses(n) tostring(n)
+end]]
+    source = source:gsub("function S.command:add.-\nend\n", "")
+    for _, top in ipairs { "", 'require "raft.atomic" ' } do
+      check(open(top .. source), { "all", 1 })
+    end
+  end)
+
+  it("include a last line without a line feed", function()
+    local machine = open((SERVICE:format ""):sub(1, -2))
+    assert.same({ { 5, 6 } }, coverage.summary(machine:lines()).files[1].missed)
+    machine:close()
+  end)
+
+  it("leave out a last branch that makes no call", function()
+    local source = [[
+local function set(self, n)
+  if n > 0 then
+    self.n = n end end
+return { new = function() return { apply = set } end }
+]]
+    assert.equal(3, check(open(source), 0))
+    assert.equal(3, check(open(source), 1))
+  end)
+
   it("include invariants, but not their failures", function()
     check(open(SERVICE:format [[
 service.invariant(S, "inline", function(self)
