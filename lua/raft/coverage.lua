@@ -72,6 +72,19 @@ function coverage.add(all, more)
   end
 end
 
+--- Makes some lines count as never run.
+---@param all raft.coverage.File[] the sum
+---@param places { file: string?, line: integer? }[]
+function coverage.discount(all, places)
+  for _, place in ipairs(places) do
+    for _, file in ipairs(all) do
+      if file.name == place.file then
+        statements.discount(file.hits, place.line)
+      end
+    end
+  end
+end
+
 local function is_users(file)
   local _, id = core.file_look(file.path)
   for _, folder in ipairs { "", "machines/", "services/" } do

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "bindings/machine/inside.h"
+#include "bindings/system/time_limit.h"
 #include "bindings/value/field.h"
 
 #define LIST_KEY "raft.copies" /* in the registry */
@@ -19,7 +20,7 @@ void machine_copies_begin (struct lua_machine *self) {
   uint64_t share = self->options.memory_bytes / 256;
   if (self->given->notes != NULL) {
     self->compact.copies = (struct machine_copies){
-      .limit = share < BYTES_MAX ? (size_t)share : BYTES_MAX };
+      .is_open = true, .limit = share < BYTES_MAX ? (size_t)share : BYTES_MAX };
   }
 }
 
@@ -42,6 +43,7 @@ static bool push_item (lua_State *L, struct lua_machine *self,
   if (copies->bytes > copies->limit || self->bytes > self->limit / 2) {
     machine_copies_take (L, self);
     lua_pop (L, 1);
+    copies->is_open = true;
     return false;
   } else if (copies->count == 0) {
     lua_newtable (L);
@@ -95,9 +97,25 @@ void machine_copies_on_read (lua_State *L, struct lua_machine *self,
   lua_pop (L, 1);
 }
 
+static void add_writer (lua_State *L) {
+  lua_Debug at;
+  lua_getfield (L, LUA_REGISTRYINDEX, "raft.writers");
+  if (lua_istable (L, -1)) {
+    if (binding_find_user_line (L, "@raft/", &at)) {
+      lua_pushfstring (L, "%s:%d", at.short_src, at.currentline);
+    } else {
+      lua_pushliteral (L, "");
+    }
+    lua_pushboolean (L, true);
+    lua_rawset (L, -3);
+  }
+  lua_pop (L, 1);
+}
+
 void machine_copies_on_write (lua_State *L, struct lua_machine *self,
                               struct wire_view value) {
-  if (push_item (L, self, value)) {
+  add_writer (L);
+  if (self->compact.copies.count > 0 && push_item (L, self, value)) {
     lua_pop (L, 1);
   }
 }

@@ -2,7 +2,10 @@
 **
 ** copies.h - lists the tables that one call of a watched machine reads from
 ** compact maps and writes to them, for lua/raft/testing/checks/copies.lua. No
-** Lua code runs meanwhile, so the machine's count of instructions stays. */
+** Lua code runs meanwhile, so the machine's count of instructions stays.
+**
+** While the registry has a table "raft.writers", each write also adds the
+** user's "FILE:LINE" to that set, or "" if a tail call has hidden the line. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_COPIES_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_COPIES_H
@@ -16,6 +19,7 @@ struct machine_copies {
   size_t limit; /* for 'bytes'; 0: nothing is listed */
   size_t bytes;
   int count;    /* of the items of the list */
+  bool is_open; /* the call is watched, even if the list was given up */
 };
 
 RAFT_HIDDEN_BEGIN

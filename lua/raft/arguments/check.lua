@@ -133,6 +133,7 @@ function KINDS.list(wanted, value)
 end
 
 local function surplus(wanted, key)
+  running.blame(key)
   return step_to(key) .. ": expected one of the fields "
     .. table.concat(wanted.names, ", ")
 end
@@ -209,6 +210,7 @@ local function without_nulls(value)
       end
       copy[key] = kept
     elseif type(key) == "number" then
+      running.blame(value)
       return nil, step_to(key) .. ": expected a value, got nothing"
     else
       is_object = true
@@ -240,6 +242,7 @@ function check.value(wanted, value)
     return nil
   end
   if checked == nil and not problem then
+    running.blame(value)
     problem = ": expected " .. wanted.expected .. ", got " .. check.show(value)
   end
   return checked, problem

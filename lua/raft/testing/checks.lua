@@ -22,9 +22,10 @@
 
 -- Modules of raft.testing.checks, in the order in which they run.
 local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
-  "holes", "lengths", "restores", "variables", "answers", "invariants" }
+  "holes", "lengths", "restores", "variables", "answers", "schemas",
+  "invariants" }
 -- For lint's search.
-local BRIEF_CHECKS = { "undos", "errors", "answers", "invariants" }
+local BRIEF_CHECKS = { "undos", "errors", "answers", "schemas", "invariants" }
 
 local error_text = require "raft.machine.error_text"
 local loading = require "raft.machine.loading"

@@ -82,14 +82,6 @@ local TICKS_BRIEF = 100 -- the same, outside a search
 local INSTRUCTIONS_MAX = 10000000 -- more count as an infinite loop
 local SEED_MAX = 2147483647
 
--- Errors that are always failures. Each row is { substring of the error
--- message, kind of failure, explanation }.
-local MISTAKES = {
-  { "attempt to yield", "yields", "apply yields: it must answer at once" },
-  { "cannot be encoded", "unencodable", "an answer cannot be encoded" },
-  { "index is NaN", "nan", "a key is not a number (nan)" },
-}
-
 ---@param path string from subject.find
 ---@param options raft.lint.Options
 ---@return raft.testing.Runner
@@ -148,6 +140,8 @@ function Runner:failure_of(handle)
       return { kind = note.kind, text = printable.line(warnings.headline(note)),
         key = is_error and note.key or note.kind,
         traceback = note.traceback }
+    elseif note.kind == "mistake" then
+      return { kind = note.failure, key = note.failure, text = note.text }
     end
   end
 end
@@ -171,12 +165,6 @@ local function check_entry(self, entry, results)
   if results.next_tick_error or entry.elapsed and not ok then
     self:fail("tick", "a tick fails after this command: "
       .. tostring(results.next_tick_error or value))
-  elseif not ok then
-    for _, row in ipairs(MISTAKES) do
-      if tostring(value):find(row[1], 1, true) then
-        self:fail(row[2], row[3] .. ": " .. tostring(value))
-      end
-    end
   end
   self.reads:check_wakes(entry, results.woken)
 end
@@ -317,6 +305,12 @@ function Runner:finish(is_forced)
   for _, file in ipairs(self.handle:lines()) do
     for place in pairs(file.hits) do
       self:reach(file.name .. place)
+    end
+  end
+  -- Only the notes of a thorough sequence are kept.
+  for _, note in ipairs(self.handle:notes()) do
+    if note.kind == "written" then
+      self:reach(note.key)
     end
   end
   local is_compared = is_forced or self.is_new

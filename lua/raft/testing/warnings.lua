@@ -28,6 +28,8 @@ local warnings = {}
 local SHOWN_MAX = 50
 local NO_WARNINGS = { calls = true, invariant = true, suspect = true,
   woken = true, -- checks/handlers.lua
+  mistake = true, -- checks/errors.lua
+  schema = true, written = true, -- checks/schemas.lua; see warnings.of_all
   undone = true, cut = true, runaway = true } -- these three: checks/undos.lua
 
 -- A machine's texts may quote any bytes that a client has sent.
@@ -227,13 +229,46 @@ local function add_unknown(list, notes, handlers)
   end
 end
 
---- Like warnings.of, for the notes of all runs. It adds the handlers that have
---- never succeeded, which a single run of many cannot tell.
+--- Returns the writes that a schema has refused each time.
+---@param notes table[] of all runs
+---@return raft.Warning[]
+function warnings.refused_writes(notes)
+  local list, has_key = {}, {}
+  for _, note in ipairs(notes) do
+    has_key[note.key] = true
+  end
+  for _, note in ipairs(notes) do
+    if note.kind == "schema"
+       and not has_key[("written %s:%d"):format(note.file, note.line)] then
+      list[#list + 1] = printable_copy(note)
+    end
+  end
+  return list
+end
+
+-- In a timer, the refusal is a Lua error, which has a warning already.
+local function add_refused_writes(list, notes)
+  local has_error = {}
+  for _, warning in ipairs(list) do
+    if warning.kind == "error" and warning.file then
+      has_error[("%s:%d"):format(warning.file, warning.line)] = true
+    end
+  end
+  for _, warning in ipairs(warnings.refused_writes(notes)) do
+    if not has_error[("%s:%d"):format(warning.file, warning.line)] then
+      list[#list + 1] = warning
+    end
+  end
+end
+
+--- Like warnings.of, for the notes of all runs. It adds the handlers and writes
+--- that have never succeeded, which a single run of many cannot tell.
 ---@param notes table[]
 ---@param with_uncalled boolean? the runs were meant to call every handler
 ---@return raft.Warning[]
 function warnings.of_all(notes, with_uncalled)
   local list, handlers = warnings.of(notes), handlers_of(notes)
+  add_refused_writes(list, notes)
   if with_uncalled then
     add_unknown(list, notes, handlers)
   end

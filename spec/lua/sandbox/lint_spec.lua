@@ -92,6 +92,28 @@ describe("lint: a machine that is bad #long", function()
     assert.matches("source is not checked", json.encode(remarks))
   end)
 
+  it("is not found by the words of its own error", function()
+    local function kind(statement, top)
+      local path = workshop.write((top or "") .. ([[
+        local S, WORDS = require("raft.service").new(), "x cannot be encoded"
+        function S.command:put(n) if n == 1 then %s end end
+        function S.commands(random) return { "put", random(2) } end
+        return S]]):format(statement))
+      local report = assert(lint.run { machine = path, commands = 10,
+        time = "200ms" })
+      os.remove(path)
+      return (report.finding or {}).kind
+    end
+    assert.is_nil(kind 'self:refuse("no", WORDS)')
+    assert.is_nil(kind 'self:refuse("invalid", WORDS)')
+    assert.is_nil(kind "error(WORDS, 0)")
+    assert.is_nil(kind "error(WORDS)")
+    for _, top in ipairs { "", 'require "raft.atomic" ' } do
+      assert.equal("unencodable", kind("return print", top))
+      assert.equal("nan", kind("self[0 / 0] = 1", top))
+    end
+  end)
+
   it("gets a remark for a second result", function()
     local function remark(body, top)
       local path = workshop.write(workshop.around(body, top))

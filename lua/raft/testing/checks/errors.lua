@@ -13,6 +13,14 @@ local errors = {}
 local find, format, match, sub = string.find, string.format, string.match,
   string.sub
 
+-- The errors that fail lint. Lua tells them apart only by their text. Each row
+-- is { part of that text, kind of failure, explanation }.
+local MISTAKES = {
+  { "attempt to yield", "yields", "apply yields: it must answer at once" },
+  { "cannot be encoded", "unencodable", "an answer cannot be encoded" },
+  { "index is NaN", "nan", "a key is not a number (nan)" },
+}
+
 local function begins(text, prefix)
   return sub(text, 1, #prefix) == prefix
 end
@@ -65,6 +73,19 @@ local function origin_of(watcher, raised)
   return watcher.host.origin((watcher.raised_as[raised] or { raised })[1])
 end
 
+-- The user's own call of error() is none of those, whatever its text.
+local function note_mistake(watcher, text, origin)
+  if origin.thrower and not begins(origin.thrower, "raft/") then
+    return
+  end
+  for _, row in ipairs(MISTAKES) do
+    if find(text, row[1], 1, true) then
+      watcher.host.note(row[2], { kind = "mistake", key = row[2],
+        failure = row[2], text = row[3] .. ": " .. text }, 0)
+    end
+  end
+end
+
 local function check_result(watcher, call)
   local origin = origin_of(watcher, call.raised)
   if call.kind ~= "tick" then
@@ -72,6 +93,9 @@ local function check_result(watcher, call)
   end
   if not call.is_refused then
     warn(watcher, name_of(call), call.result, origin, call.handler)
+    if call.kind == "command" then
+      note_mistake(watcher, call.result, origin)
+    end
   end
 end
 

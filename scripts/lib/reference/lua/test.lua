@@ -186,7 +186,8 @@ For an introduction, see docs/debugging.md#lint.]],
 With the option 'lines', the result of scenario:run has line_hits. raft.coverage
 sums the hits of several runs, and says
 [which lines never ran](docs/reference/testing.md#code-coverage).]]),
-  { "coverage", "coverage.", as = "raft.coverage.", without = "lines" },
+  { "coverage", "coverage.", as = "raft.coverage.",
+    without = "lines discount" },
   { heading = "A summary of coverage", class = "raft.coverage.Summary" },
 }
 
