@@ -215,6 +215,8 @@ local function run_one(io, subject, given)
     io.out(json.encode { total = total, failure = failure } .. "\n")
     return code
   end
+  coverage.discount(total.line_hits,
+    machine_warnings.refused_writes(total.notes))
   local print_text, files = given.suite:tee(text_output(io, given)), {}
   local problem = failure
   if failure then
