@@ -107,8 +107,8 @@ static int started (lua_State *L, const struct client_box *box,
     [CLIENT_LANE_WAIT] = "waiting calls",
   };
   if (status == RAFT_EOVERLOADED) {
-    (void)raft_fail (detail, status, "expected at most %u %s of a client under"
-                     " way, got one more", client_lane_limit (lane),
+    (void)raft_fail (detail, status, "expected at most %u %s of a client in"
+                     " flight, got one more", client_lane_limit (lane),
                      nouns[lane]);
   } else if (status == RAFT_ETOO_LARGE) {
     (void)raft_fail (detail, status, "expected a value of at most %zu bytes,"

@@ -241,7 +241,7 @@ function checkList(list, authorities, own) {
     !parse(raw).constraints?.equals(noIntermediates));
   if (named.length === 0 && mayHaveIntermediates) return;
   if (![...named, ...authorities].some((signer) => hasSigned(signer, list))) {
-    throw new Error("revoked.crl: expected a list that an authority in ca.crt "
+    throw new Error("revoked.crl: expected a list that a CA in ca.crt "
       + "has signed");
   }
 }
@@ -320,8 +320,8 @@ function tlsOptions({ cert, key, ca, crl }) {
     if (lists.length === 0 && valid.length === authorities.length) return;
     const chain = chainOf(peer, valid);
     if (!chain) {
-      return new Error("expected only its chain in a member's .crt, up to an "
-        + "authority in ca.crt that is valid now");
+      return new Error("expected only its chain in a member's .crt, up to a "
+        + "CA in ca.crt that is valid now");
     }
     for (const { raw, issuer, subject } of chain) {
       const { serial } = parse(raw);

@@ -20,7 +20,7 @@ void binding_node_read_limits (lua_State *L, int index,
       lua_Number value = lua_tonumber (L, -1);
       if (lua_type (L, -1) != LUA_TNUMBER || !(value >= 1)
           || value > (lua_Number)RAFT_INDEX_MAX) {
-        luaL_error (L, "option limits.%s: expected a whole number from 1, "
+        luaL_error (L, "option limits.%s: expected an integer from 1, "
                     "got %s", name, luaL_typename (L, -1));
       }
       if (raft_limits_set (limits, name, (uint64_t)value) != RAFT_OK) {

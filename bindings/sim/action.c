@@ -98,7 +98,7 @@ uint64_t action_read_number (lua_State *L, int index, const char *what,
   if (lua_type (L, index) != LUA_TNUMBER || number < 0
       || number > (lua_Number)most
       || number != (lua_Number)(uint64_t)number) {
-    luaL_error (L, "%s: expected a whole number up to %f, got %s", what,
+    luaL_error (L, "%s: expected an integer up to %f, got %s", what,
                 (lua_Number)most,
                 lua_type (L, index) == LUA_TNUMBER ? lua_tostring (L, index)
                                                    : luaL_typename (L, index));

@@ -45,7 +45,7 @@ static lua_Number check_number (lua_State *L, int index, uint64_t least,
   if (!(number >= (lua_Number)least && number <= (lua_Number)most)
       || number != (lua_Number)(uint64_t)number) {
     luaL_argerror (L, index,
-                   lua_pushfstring (L, "expected a whole number %d to %f",
+                   lua_pushfstring (L, "expected an integer from %d to %f",
                                     (int)least, (lua_Number)most));
   }
   return number;

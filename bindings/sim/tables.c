@@ -18,7 +18,7 @@ static uint64_t read_number (lua_State *L, const char *path,
   if (lua_type (L, -1) != LUA_TNUMBER || number < 0
       || number > (lua_Number)RAFT_TIME_MAX
       || number != (lua_Number)(uint64_t)number) {
-    luaL_error (L, "%s.%s: expected a whole number, got %s", path, name,
+    luaL_error (L, "%s.%s: expected an integer, got %s", path, name,
                 lua_type (L, -1) == LUA_TNUMBER ? lua_tostring (L, -1)
                                                 : luaL_typename (L, -1));
   }

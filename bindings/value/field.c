@@ -152,7 +152,7 @@ static uint64_t whole (const struct field_table *table, const char *name,
   uint64_t value = 0;
   if (!to_whole (table->L, index, max, &value)) {
     char expected[64];
-    (void)snprintf (expected, sizeof expected, "a whole number from 0 to %llu",
+    (void)snprintf (expected, sizeof expected, "an integer from 0 to %llu",
                     (unsigned long long)max);
     (void)refuse (table, name, expected, index);
   }
@@ -225,7 +225,7 @@ static uint64_t bits_at (const struct field_table *table, const char *name,
 #endif
   if (!to_whole (L, index, FIELD_MAX, &value)) {
     (void)refuse (table, name,
-                  "a whole number below 2^53 or 16 hexadecimal digits",
+                  "an integer below 2^53 or 16 hexadecimal digits",
                   index);
   }
   return value;

@@ -50,7 +50,7 @@
   X(DENIED, 30, "denied", "permission denied")                               \
   X(ADDRESS_IN_USE, 31, "address_in_use", "the address is in use")           \
   X(PANIC, 32, "panic", "an internal check failed")                          \
-  X(BUSY, 33, "busy", "another change is under way, try again later")        \
+  X(BUSY, 33, "busy", "another change is in progress, try again later")      \
   X(CONFLICT, 34, "conflict", "the configuration changed in the meantime")   \
   X(REMOVED, 35, "removed", "this member was removed from the cluster")      \
   X(TOO_STALE, 36, "too_stale", "no member has a recent enough state")       \

@@ -75,7 +75,7 @@
   X(connection_bytes, 8 * RAFT_MIB, "bytes",                                  \
     "unanswered requests of one connection")                                  \
   X(http_bytes, 64 * RAFT_MIB, "bytes",                                       \
-    "bodies of all HTTP requests under way")                                  \
+    "bodies of all HTTP requests in flight")                                  \
   X(http_request_us, 10 * RAFT_SECOND, "microseconds",                        \
     "time for headers and body of an HTTP request to arrive")                 \
   X(http_idle_us, 120 * RAFT_SECOND, "microseconds",                          \

@@ -122,7 +122,7 @@ void client_expire (struct client *client, struct client_call *request) {
     client_finish (client, request, RAFT_ETIMEOUT, NULL);
   } else if (client_is_queued (request)) {
     finish (client, request, RAFT_EOVERLOADED,
-            "earlier calls of this client were under way until the deadline, "
+            "earlier calls of this client were in flight until the deadline, "
             "nothing was sent: ");
   } else if (is_slow (client, request)) {
     finish (client, request, RAFT_ETIMEOUT,

@@ -440,7 +440,7 @@ int reader_add_event (struct reader *reader,
   if (meaning.values[FIELD_PROCESS].type != WIRE_STRING
       && meaning.values[FIELD_PROCESS].type != WIRE_INTEGER) {
     return refuse (&meaning, FIELD_PROCESS,
-                   "process, a whole number or a string");
+                   "process, an integer or a string");
   }
   status = read_type (&meaning, &event.type);
   if (status == RAFT_OK) {

@@ -218,7 +218,7 @@ static int read_line (struct reader *reader) {
              ? PARSE_MORE
              : raft_fail (&parse->detail, RAFT_EMALFORMED,
                           "expected a history as JSON, as EDN or as a log of "
-                          "Jepsen, got a text without operations");
+                          "Jepsen, got input without operations");
   }
   size = end == NULL ? size : (size_t)(end - from);
   parse->size = parse->at + size - (size > 0 && from[size - 1] == '\r');

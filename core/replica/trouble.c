@@ -151,7 +151,7 @@ ROW (certificate_expired) {
   return expires_within (facts, "certificate_expires", 0)
            ? SAY ("the certificate has expired")
            : expires_within (facts, "authority_expires", 0)
-               && SAY ("the certificate of the authority has expired");
+               && SAY ("the certificate of the CA has expired");
 }
 
 ROW (certificate_expiring) {
@@ -163,7 +163,7 @@ ROW (certificate_expiring) {
 ROW (authority_expiring) {
   return expires_within (facts, "authority_expires", AUTHORITY_DAYS)
          && !expires_within (facts, "authority_expires", 0)
-         && SAY ("the certificate of the authority expires within %d days",
+         && SAY ("the certificate of the CA expires within %d days",
                  AUTHORITY_DAYS);
 }
 
@@ -290,7 +290,7 @@ ROW (service_almost_full) {
 
 ROW (waiters_almost_full) {
   return IS_NEAR_LIMIT ("service_waiters")
-         && SAY ("the service's lines are near its option waiters");
+         && SAY ("the service's wait queues are near its option waiters");
 }
 
 ROW (timers_almost_full) {

@@ -56,7 +56,7 @@
   X(removed, "members that stopped because they were removed")                 \
   X(agreements, "members that switched agreed features on")                    \
   X(versions, "highest version of the machine that became active")             \
-  X(upgrades_refused, "upgrades that members tried, with the verdict no")      \
+  X(upgrades_refused, "upgrades that members tried and refused")               \
   X(shortages, "conversions that failed for lack of memory")                   \
   X(syncs, "syncs completed")                                                  \
   X(slow_syncs, "syncs that took much longer")                                 \

@@ -320,7 +320,7 @@ static int read_all (struct configuration_reader *reader) {
       || !read_text (&reader->cursor, reader->value->name,
                      sizeof reader->value->name)) {
     return raft_fail (reader->detail, RAFT_EMALFORMED,
-                      "configuration: name must be a text of less than %d "
+                      "configuration: name must be a string of less than %d "
                       "bytes", WIRE_NAME_MAX);
   }
   reader->value->used = last_id (reader->value);

@@ -23,7 +23,7 @@ int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
           && (subject != WIRE_UPGRADE_ANSWER || report->error != 0))
       || (subject == WIRE_UPGRADE_ANSWER && report->error > UINT8_MAX)) {
     return raft_fail (detail, RAFT_EMALFORMED, "message: a report of an "
-                      "upgrade must have a subject, five numbers and a text");
+                      "upgrade must have a subject, five numbers and a string");
   }
   report->term = message->message.term;
   report->subject = (enum wire_upgrade_subject)subject;

@@ -164,5 +164,5 @@ groups:
         expr: raft_authority_expiry_timestamp_seconds - time() < 60 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} trusts an authority that expires within 60 days."
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} trusts a CA that expires within 60 days."
           runbook_url: "{{ $externalURL }}/user/luaraft/troubles.html#authority_expiring"

@@ -20,8 +20,8 @@ local arguments = {}
 ---@field min number|string|nil the lower bound. Only a duration's may be a
 --- string; default 0
 ---@field max number|string|nil the upper bound; default: see each function
----@field pattern string? a Lua pattern that must match all of a text. It needs
---- 'examples'.
+---@field pattern string? a Lua pattern that must match the whole string. It
+--- needs 'examples'.
 ---@field examples any[]? what generated calls mostly use
 ---@field from string? the command whose answers generated calls mostly use
 
@@ -46,12 +46,13 @@ local SCALAR = { min = "number", max = "number", examples = "table",
 
 -- The kinds that have bounds, with the Lua types of their options.
 local BOUNDED = {
-  whole = { "a whole number from %s to %s", max = EXACT_MAX, options = SCALAR },
+  whole = { "an integer from %s to %s", max = EXACT_MAX, options = SCALAR },
   number = { "a number from %s to %s", max = EXACT_MAX, options = SCALAR },
   duration = { "a duration from %s to %s", min = "0s", max = "3650d",
     options = SCALAR },
-  text = { "a text of %s to %s bytes", max = 1000, options = { min = "number",
-    max = "number", examples = "table", from = "string", pattern = "string" } },
+  text = { "a string of %s to %s bytes", max = 1000,
+    options = { min = "number", max = "number", examples = "table",
+      from = "string", pattern = "string" } },
   map = { "a map of %s to %s entries", max = 1000,
     options = { min = "number", max = "number" } },
   list = { "a list of %s to %s items", max = 1000,
@@ -89,7 +90,8 @@ local function bounded(kind, options)
     expect(type(value) == wanted, 2, "a " .. wanted .. " as " .. name, value)
     if wanted == "number" then
       expect(math.abs(value) <= EXACT_MAX, 2, "a bound below 2^53", value)
-      expect(kind == "number" or value % 1 == 0, 2, "a whole " .. name, value)
+      expect(kind == "number" or value % 1 == 0, 2, "an integer as " .. name,
+        value)
       expect(kind == "number" or kind == "whole" or value >= 0, 2,
         "a " .. name .. " from 0", value)
     end
@@ -146,7 +148,7 @@ local function one_of(choices)
   local shown = {}
   for i, choice in ipairs(choices) do
     expect(type(choice) == "string" or type(choice) == "number", 2,
-      "a text or a number", choice)
+      "a string or a number", choice)
     shown[i] = type(choice) == "string" and '"' .. choice .. '"'
       or tostring(choice)
   end

@@ -88,8 +88,8 @@ local function try(authority, certificate, order, expires)
   -- same period of validity, deserves no warning.
   if expires - ends > order.seconds / 1000 then
     local days = math.floor((ends - os.time()) / 86400)
-    return ("the certificate stops working in %d days, when its authority %s"
-      .. " expires: change to a new authority before then"):format(days, issuer)
+    return ("the certificate stops working in %d days, when its CA %s"
+      .. " expires: change to a new CA before then"):format(days, issuer)
   end
   for _, limit in ipairs(core.limits) do
     if limit.name == "greeting_bytes" and bytes > limit.value then
@@ -150,7 +150,7 @@ function cert.authority(given)
   end
   return folder.try(function ()
     local made = paths(o.tls, "ca")
-    local key = new_key(made, "choose another folder")
+    local key = new_key(made, "choose another directory")
     if o.from then
       made.expires = folder.share(o.tls, o.from, name)
       return made
@@ -243,7 +243,7 @@ function cert.revoke(given)
   local o = options.check("raft.cert.revoke", given, REVOKE)
   local stem = option("raft.cert.revoke", o, "name", names.stem)
   local result = { list = o.tls .. "/revoked.crl" }
-  local none = ("expected a certificate of this authority for %s in %s/issued,"
+  local none = ("expected a certificate signed by this CA for %s in %s/issued,"
     .. " got none"):format(stem, o.tls)
   return folder.try(function ()
     local issued = folder.issued(o.tls, stem)

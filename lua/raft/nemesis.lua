@@ -88,7 +88,7 @@ end
 local function check_weights(where, weights, count, level)
   for at in pairs(weights or {}) do
     if type(at) ~= "number" or at % 1 ~= 0 or at < 1 or at > count then
-      error(("%s: option weights: expected %d whole numbers, one for each"
+      error(("%s: option weights: expected %d integers, one for each"
         .. " nemesis, got weights[%s]"):format(where, count, tostring(at)),
         level + 2)
     end
@@ -96,7 +96,7 @@ local function check_weights(where, weights, count, level)
   for i = 1, count do
     local weight = weights == nil and 1 or weights[i]
     if type(weight) ~= "number" or weight < 1 or weight % 1 ~= 0 then
-      local _, message = messages.expected(("%d whole numbers from 1"):format(
+      local _, message = messages.expected(("%d integers from 1"):format(
         count), weight)
       error(where .. ": option weights: " .. message, level + 2)
     end
@@ -275,7 +275,7 @@ end
 ---@return Nemesis
 function nemesis.limit(count, one)
   if type(count) ~= "number" or count < 1 or count % 1 ~= 0 then
-    local _, message = messages.expected("a whole number from 1", count)
+    local _, message = messages.expected("an integer from 1", count)
     error("nemesis.limit: " .. message, 2)
   end
   check_nemesis("nemesis.limit", one, 1)

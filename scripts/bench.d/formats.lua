@@ -35,7 +35,7 @@ local function measure(format, width)
   client:run()
   local _, after = assert(node:status())
   local count = after.last - before.last
-  print(("format %d, %3d under way: %5.1f entries a batch, %5.1f bytes"):format(
+  print(("format %d, %3d in flight: %5.1f entries a batch, %5.1f bytes"):format(
     format, width, count / (after.syncs - before.syncs),
     (after.synced_bytes - before.synced_bytes) / count
       - #select(2, core.encode(COMMAND))))

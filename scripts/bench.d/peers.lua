@@ -45,7 +45,7 @@ local function measure(loads, case, round_count)
     end
   end
   print(("%-30s per second   p99 ms  luaraft / this"):format(
-    ("%s, %d under way"):format(case.title, case.outstanding)))
+    ("%s, %d in flight"):format(case.title, case.outstanding)))
   for _, name in ipairs(SYSTEMS) do
     if #rounds[name] > 0 then
       print_row(name, rounds[name], rounds.luaraft)

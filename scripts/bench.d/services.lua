@@ -90,7 +90,7 @@ local function compare_with_etcd(cluster, client)
   end
   etcd_load("propose", UNDER_WAY, 1) -- warms up
   load.run(client, "propose", UNDER_WAY, 1)
-  turns.compare("puts per second, 64 under way; etcd",
+  turns.compare("puts per second, 64 in flight; etcd",
     function() return load.run(client, "propose", UNDER_WAY, SECONDS).rate end,
     function() return etcd_load("propose", UNDER_WAY, SECONDS).rate end)
   turns.compare("hand-overs per second, 50 contenders; etcd",
@@ -109,7 +109,7 @@ local function rates()
   compare_with_etcd(cluster, client)
   for _, name in ipairs { "redis", "redis_pipelined" } do
     local redis = peers[name] { dir = dir, cluster = cluster }
-    turns.compare("jobs per second, 64 under way; " .. name,
+    turns.compare("jobs per second, 64 in flight; " .. name,
       function() return load.jobs(client, UNDER_WAY) end,
       function() return redis("jobs", UNDER_WAY, SECONDS).rate end)
   end
@@ -145,7 +145,7 @@ local function compare_clusters(noun, clusters, measure)
       client:close()
     end
   end
-  turns.print_row(noun .. " per second, 64 under way", by_clock[1],
+  turns.print_row(noun .. " per second, 64 in flight", by_clock[1],
     by_clock[2])
   turns.print_row(noun .. " per second of the members' processor time",
     by_processor[1], by_processor[2])
@@ -235,7 +235,7 @@ local function idle()
   local plain, busy = puts { other, cluster }
   local row = "%-48s%10.0f%16.1f"
   print(("%58s%16s"):format("per second", "us of members"))
-  print(row:format("puts, 64 under way", plain.rate, plain.us))
+  print(row:format("puts, 64 in flight", plain.rate, plain.us))
   print(row:format(("the same with %d timers, %d waiters"):format(timer_count,
     waiter_count), busy.rate, busy.us))
   for _, own in ipairs(waiters) do

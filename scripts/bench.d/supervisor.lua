@@ -52,7 +52,7 @@ end
 
 print(("puts of %d bytes, 3 members of etcd, median of %d rounds of %d s")
   :format(load.BYTES, rounds, SECONDS))
-print("  under way  supervised        puts/s  ratio")
+print("  in flight  supervised        puts/s  ratio")
 local worst = math.huge
 for _, outstanding in ipairs(OUTSTANDING) do
   for round = 1, rounds do

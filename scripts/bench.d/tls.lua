@@ -40,7 +40,7 @@ for round = 1, rounds do
   ratios[round] = sides[2].rates[round] / sides[1].rates[round]
 end
 
-print(("%d puts of %d bytes under way, 3 members, median of %d rounds of %g s")
+print(("%d puts of %d bytes in flight, 3 members, median of %d rounds of %g s")
   :format(OUTSTANDING, load.BYTES, rounds, SECONDS))
 print("            puts/s  processor us")
 for _, side in ipairs(sides) do

@@ -250,8 +250,7 @@ function SQLite:query(question)
   local sql, word = statement.bind(
     type(question) == "table" and question or { question }, {})
   if not READS[word] then
-    error("expected SELECT, VALUES or WITH as a question, got '" .. word .. "'",
-      0)
+    error("expected SELECT, VALUES or WITH as a query, got '" .. word .. "'", 0)
   end
   must(self, "PRAGMA query_only = ON")
   local rows, why = execute(self, sql, ANSWER)

@@ -193,9 +193,9 @@ describe("the manual of services #once #slow", function()
     assert.equal("no_such_queue", (select(3, unit:propose { "put", "x", 1 })))
   end)
 
-  it("is not needed to learn that a whole number begins at 0", function()
+  it("is not needed to learn that an integer begins at 0", function()
     open 'return require "raft.services"'
     local _, message = unit:propose { "set_max_length", "mail", -1 }
-    assert.matches("a whole number from 0", message)
+    assert.matches("an integer from 0", message)
   end)
 end)

@@ -157,7 +157,7 @@ describe("sim: drift #long", function ()
     for _, action in ipairs { "drift", "jump" } do
       assert.error_matches(function ()
         cluster[action](cluster, leader, 0.5)
-      end, action .. ": expected a whole number")
+      end, action .. ": expected an integer")
     end
     cluster:close()
   end)

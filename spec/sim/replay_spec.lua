@@ -246,13 +246,13 @@ describe("sim: a schedule replayed #long", function ()
       ["crash: expected a member, 1 to 3, got nothing"]
         = { at = "1s", "crash" },
       ["at: expected a duration"] = { at = "soon", "crash", 1 },
-      ["drop append: nth: expected a whole number from 0, got the number -1"]
+      ["drop append: nth: expected an integer from 0, got the number -1"]
         = { "drop", "append", nth = -1 },
       ["drop append: from: expected a member, 1 to 3, or 0 for any, got the"
         .. " number 17"] = { "drop", "append", nth = 1, from = 17, to = 1 },
-      ["delay sync: by: expected a whole number from 0, got nothing"]
+      ["delay sync: by: expected an integer from 0, got nothing"]
         = { "delay", "sync", nth = 1, member = 1 },
-      ["crash: at: expected a whole number from 0, got nothing"]
+      ["crash: at: expected an integer from 0, got nothing"]
         = { "crash", 1 },
       ['crash: unknown field the string "aftr", did you mean "after"?']
         = { at = 0, aftr = 1, "crash", 1 },

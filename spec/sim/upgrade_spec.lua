@@ -181,12 +181,13 @@ describe("sim: an upgrade", function ()
   it("excludes another upgrade, and a change of members", function ()
     open { spares = 1 }
     cluster:upgrade(leader, "endless", "beside", 500 * MS)
-    assert.same({ "busy", "another upgrade is under way" }, { upgrade "third" })
+    assert.same({ "busy", "another upgrade is in progress" },
+      { upgrade "third" })
     cluster:set_members(leader, { leader, other })
     holds(cluster:run_for(1000 * MS))
     assert.equal(0, cluster:result().configurations)
     cluster:set_members(leader, { leader, other })
-    assert.same({ "busy", "a change of members is under way" },
+    assert.same({ "busy", "a change of members is in progress" },
       { upgrade "third" })
   end)
 

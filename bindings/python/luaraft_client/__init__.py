@@ -359,7 +359,7 @@ class _Tls:
                 in link.getpeercert().get("subjectAltName", ())
                 if kind == "URI" and name.startswith("urn:luaraft:")]
         if self.has_wrong_list:
-            problem = ("revoked.crl: expected lists that an authority in ca.crt"
+            problem = ("revoked.crl: expected lists that a CA in ca.crt"
                        " has signed; copy the cluster's own file")
         elif not re.fullmatch(re.escape(self.prefix) + "[1-9][0-9]*",
                               " ".join(uris)):
@@ -414,7 +414,7 @@ def _raise_refusal(error: Error) -> None:
 
 
 class _Call:
-    """A command or question. A command without a key is safe to repeat."""
+    """A command or query. A command without a key is safe to repeat."""
 
     def __init__(self, path: str, body: bytes, key: str | None = None,
                  **parameters: str) -> None:
@@ -726,7 +726,7 @@ class _Members:
 
     def poll(self, call: _Call, timeout: float, stop: Cancel,
              wait: float) -> Any:
-        """Sends a question, and splits a long wait."""
+        """Sends a query, and splits a long wait."""
         ends = monotonic() + wait
         while True:
             began = monotonic()

@@ -359,7 +359,7 @@ bool replica_process_change (struct replica *replica) {
   if (admin->is_changing
       && (replica->role != RAFT_LEADER || replica->term != admin->term)) {
     change_end (replica, RAFT_EUNKNOWN, "leadership was lost while the "
-                "change was under way: set the same members again, at the "
+                "change was in progress: set the same members again, at the "
                 "new leader");
     return true;
   }

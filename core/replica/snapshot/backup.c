@@ -91,7 +91,7 @@ static struct replica_backup *begin (struct replica *replica,
   struct replica_backup *backup = find (replica, BACKUP_FREE, 0);
   if (backup == NULL || replica_applied (replica) == 0) {
     replica_answer_error (replica, caller, RAFT_EOVERLOADED,
-                          backup == NULL ? "too many backups are under way"
+                          backup == NULL ? "too many backups are in progress"
                                          : "this member has applied nothing");
     return NULL;
   }

@@ -179,7 +179,7 @@ static void propose (struct replica *replica) {
   }
   if (request->replaces != 0 && request->replaces != current->number) {
     status = raft_fail (&why, RAFT_ECONFLICT, "expected to replace version "
-                        "%llu, but version %llu is in force",
+                        "%llu, but version %llu is active",
                         (unsigned long long)request->replaces,
                         (unsigned long long)current->number);
     finish (replica, status, why.text);

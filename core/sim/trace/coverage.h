@@ -46,7 +46,7 @@
   X(WINDOW_CLOSED, "window_closed",                                           \
     "a leader waits, because too much is unacknowledged")                     \
   X(WINDOW_BYTES, "window_bytes",                                             \
-    "the bytes under way limit the next message, not their number")            \
+    "the bytes in flight limit the next message, not their number")            \
   X(PEER_STALLED, "peer_stalled",                                             \
     "a follower reports that its disk or state machine is slow")              \
   X(SYNC_STALL, "sync_stall", "a sync takes too long")                        \

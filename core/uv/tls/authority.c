@@ -108,7 +108,7 @@ static bool read_authority (struct work *work,
     ERR_clear_error ();
   }
   return note (work, "ca.key", raft_fail (why, RAFT_EDENIED, "expected the key "
-                                          "of an authority in ca.crt"));
+                                          "of a CA in ca.crt"));
 }
 
 int tls_make_key (struct raft_buffer *out, struct raft_detail *why) {
@@ -291,7 +291,7 @@ static int read_previous (struct work *work, const char *text,
   if (strcmp (was.client.name, identity->client.name) != 0
       || X509_check_issued (work->issuer, previous) != X509_V_OK
       || X509_check_private_key (previous, work->key) != 1) {
-    return raft_fail (why, RAFT_EDENIED, "expected one of this authority for "
+    return raft_fail (why, RAFT_EDENIED, "expected one signed by this CA for "
                       "%s and its key", identity->client.name);
   }
   *identity = was;

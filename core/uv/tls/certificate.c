@@ -156,7 +156,7 @@ static int name_issuer (const X509 *bad, int depth, struct raft_detail *why) {
   if (depth == 0 || bad == NULL) {
     return RAFT_EDENIED;
   }
-  return raft_fail (why, RAFT_EDENIED, "%s (authority %s)", what.text,
+  return raft_fail (why, RAFT_EDENIED, "%s (CA %s)", what.text,
                     tls_name_text (X509_get_subject_name (bad), subject));
 }
 
@@ -168,7 +168,7 @@ int tls_chain_fail (const X509 *bad, int depth, const char *verb,
     (void)strftime (text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &parts);
   }
   (void)raft_fail (why, RAFT_EDENIED, "expected a valid certificate, got one "
-                   "%s %s %s", depth == 0 ? "that" : "whose authority", verb,
+                   "%s %s %s", depth == 0 ? "that" : "whose CA", verb,
                    text);
   return name_issuer (bad, depth, why);
 }
@@ -226,8 +226,8 @@ int tls_chain_verify (X509_STORE_CTX *store, struct raft_detail *why) {
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-      return raft_fail (why, RAFT_EDENIED, "expected a certificate of an "
-                        "authority in ca.crt, got one of %s",
+      return raft_fail (why, RAFT_EDENIED, "expected a certificate signed by a "
+                        "CA in ca.crt, got one signed by %s",
                         tls_name_text (X509_get_issuer_name (bad), issuer));
     default:
       (void)raft_fail (why, RAFT_EDENIED, "expected a valid certificate: %s",

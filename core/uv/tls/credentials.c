@@ -71,7 +71,7 @@ int tls_credentials_context (const struct tls_credentials *set,
     X509 *issuer = sk_X509_value (set->own, i);
     if (!SSL_CTX_add1_chain_cert (context, issuer)) {
       const char *reason = library_reason ();
-      return raft_fail (why, RAFT_EDENIED, "OpenSSL cannot use its authority "
+      return raft_fail (why, RAFT_EDENIED, "OpenSSL cannot use its CA "
                         "%s: %s", tls_name_text (X509_get_subject_name (issuer),
                                                  subject), reason);
     }

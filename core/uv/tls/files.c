@@ -64,7 +64,7 @@ static int choose_certificate (DIR *folder, raft_id member,
   if (count > 1) {
     return raft_fail (why, RAFT_EDENIED, "expected the certificate of one "
                       "client, got %u: give the path of one, such as %s in "
-                      "this folder", count, name);
+                      "this directory", count, name);
   }
   if (count == 1 || match (folder, "tls.crt", name) > 0
       || (member == RAFT_ID_NONE && match (folder, "member-*.crt", name) > 0)) {
@@ -113,8 +113,8 @@ int tls_files_find (struct tls_files *files, const char *path, raft_id member,
     const char *name = slash != NULL ? slash + 1 : path;
     status = set_paths (files, path, (size_t)(name - path), name, why);
   } else {
-    status = raft_fail (why, RAFT_EDENIED, "expected a folder of certificates "
-                        "or a .crt file: %s", strerror (number));
+    status = raft_fail (why, RAFT_EDENIED, "expected a directory of "
+                        "certificates or a .crt file: %s", strerror (number));
   }
   return status == RAFT_OK ? status : blame_path (path, why);
 }

@@ -171,8 +171,8 @@ static bool has_authority (const struct tls_folder *folder,
 int tls_folder_check (struct tls_folder *folder, STACK_OF (X509) *chain,
                       struct raft_detail *why) {
   if (!has_authority (folder, chain)) {
-    return raft_fail (why, RAFT_EDENIED, "expected a certificate of an "
-                      "authority in ca.crt, got one of a former authority");
+    return raft_fail (why, RAFT_EDENIED, "expected a certificate signed by a "
+                      "CA in ca.crt, got one signed by a former CA");
   }
   if (tls_lists_check_chain (folder->lists, folder->current.authorities, chain,
                              &folder->doubt, why) != RAFT_OK) {

@@ -70,8 +70,8 @@ int tls_list_check_issuer (X509_CRL *list, STACK_OF (X509) *authorities,
           && !claims_any (list, authorities) && !claims_any (list, chain))) {
     return RAFT_OK;
   }
-  return raft_fail (why, RAFT_EDENIED, "expected a list that an authority in "
-                    "ca.crt has signed, got one of %s",
+  return raft_fail (why, RAFT_EDENIED, "expected a list that a CA in ca.crt "
+                    "has signed, got one signed by %s",
                     tls_name_text (X509_CRL_get_issuer (list), issuer));
 }
 
@@ -164,7 +164,7 @@ int tls_lists_update (STACK_OF (X509_CRL) **held, STACK_OF (X509_CRL) *read,
       X509_CRL_free (sk_X509_CRL_delete (*held, i));
     } else if (succession == SUCCESSOR_OLDER) {
       status = raft_fail (why, RAFT_EDENIED, "expected the latest list of %s, "
-                          "got an older one: the newer one stays in force "
+                          "got an older one: the newer one stays in use "
                           "until a restart",
                           tls_name_text (X509_CRL_get_issuer (list), issuer));
     }

@@ -107,7 +107,7 @@ static const char *complaint_of (unsigned long error) {
     case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
       return "it was revoked";
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-      return "it is of another authority";
+      return "it was signed by another CA";
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:

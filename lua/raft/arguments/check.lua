@@ -41,7 +41,7 @@ function check.show(value)
   if value == nil or value == null then
     return "nothing"
   elseif type(value) == "string" and #value > SHOWN_BYTES then
-    return "a text of " .. #value .. " bytes"
+    return "a string of " .. #value .. " bytes"
   elseif type(value) == "string" then
     return '"' .. value:gsub('[%c"\\\128-\255][\128-\191]*', show_character)
       .. '"'

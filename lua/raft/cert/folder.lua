@@ -98,7 +98,7 @@ end
 ---@return { certificates: string, key: string, lists: string? }
 function folder.authority(dir)
   local lists = dir .. "/revoked.crl"
-  check(core.file_look(dir .. "/ca.key"), ("expected the key of an authority in"
+  check(core.file_look(dir .. "/ca.key"), ("expected the key of a CA in"
     .. " %s/ca.key: see luaraft cert authority --help"):format(dir),
     "not_found")
   return { certificates = folder.read(dir .. "/ca.crt"),

@@ -96,11 +96,11 @@ end
 function chaos_hosts.new(given)
   local need = chaos_hosts.obstacle()
   if need then
-    fail("this computer lacks " .. need)
+    fail("this host lacks " .. need)
   end
   local namespaces, step, message = core.relay.create(given.nodes)
   if not namespaces then
-    fail("this computer lacks " .. need_of(step, message))
+    fail("this host lacks " .. need_of(step, message))
   end
   local log = given.dir .. "/relay.log"
   local relay, problem = core.process_start { process.interpreter(), "-e",

@@ -99,7 +99,7 @@ local function sum(value)
     value = 0
   elseif type(value) ~= "number" or value % 1 ~= 0
      or value <= -2 ^ 53 or value >= 2 ^ 53 then
-    return messages.expected("a whole number", value)
+    return messages.expected("an integer", value)
   end
   local bytes = {}
   for i = 1, 8 do

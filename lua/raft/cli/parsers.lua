@@ -226,7 +226,7 @@ function parsers.number(most)
     local value = tonumber(text)
     if not value or value < 1 or value > (most or quantity.MAX)
        or value % 1 ~= 0 then
-      return nil, ("expected a whole number from 1%s, got %s"):format(
+      return nil, ("expected an integer from 1%s, got %s"):format(
         most and " to " .. most or "", text)
     end
     return math.floor(value)

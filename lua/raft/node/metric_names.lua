@@ -123,7 +123,7 @@ names.PLAIN = {
   { "raft_service_limit_bytes", "gauge", "service_bytes_limit",
     "The machine option bytes: the service refuses more data beyond it." },
   { "raft_service_waiters", "gauge", "service_waiters",
-    "Commands that wait in the service's lines." },
+    "Commands in the service's wait queues." },
   { "raft_service_waiters_limit", "gauge", "service_waiters_limit",
     "The number at which the service refuses more waiters." },
   { "raft_service_timers", "gauge", "service_timers",

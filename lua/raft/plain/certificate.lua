@@ -35,10 +35,11 @@ local function choose(folder)
     or names:match "\n(tls%.crt)\n" or names:match "\n(member%-[^\n]*%.crt)\n"
   if count > 1 then
     return nil, ("%s: expected the certificate of one client, got %d: give the"
-      .. " path of one, such as %s in this folder"):format(folder, count, name)
+      .. " path of one, such as %s in this directory"):format(folder, count,
+      name)
   elseif not name then
-    return nil, folder .. ": expected a folder with client-*.crt or tls.crt, or"
-      .. " a .crt file: see luaraft cert --help"
+    return nil, folder .. ": expected a directory with client-*.crt or"
+      .. " tls.crt, or a .crt file: see luaraft cert --help"
   end
   return folder .. "/" .. name
 end

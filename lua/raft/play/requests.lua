@@ -181,7 +181,7 @@ local function perform(self, request)
   elseif self.job then
     local done, message = work(self)
     if done or name == "look" then
-      return done, message or name ~= "look" and "A replay is under way." or nil
+      return done, message or name ~= "look" and "A replay is running." or nil
     end
   end
   if handler == act and request.take ~= self.take then
@@ -249,7 +249,7 @@ end
 ---@return string? message
 function Play:save()
   if self.job then
-    return nil, "A replay is under way."
+    return nil, "A replay is running."
   end
   return (limits.interpreted(save.text, self.session))
 end

@@ -189,7 +189,7 @@ function Node:fail(request, code, text)
   local own = own_of(self, "fail")
   check_open(own, "fail", request)
   if type(code) ~= "number" or code % 1 ~= 0 then
-    expected("fail", "a whole number as the code", code)
+    expected("fail", "an integer as the code", code)
   elseif text ~= nil and type(text) ~= "string" then
     expected("fail", "a string as the text", text)
   end
@@ -208,7 +208,7 @@ end
 function Node:random(n)
   local own = own_of(self, "random")
   if type(n) ~= "number" or n % 1 ~= 0 or n < 1 or n > 2 ^ 52 then
-    expected("random", "a whole number from 1", n)
+    expected("random", "an integer from 1", n)
   end
   return own.process:random(n)
 end

@@ -96,7 +96,7 @@ local function kind_of(where, verb, given)
      or type(given.index) ~= "number" or given.index % 1 ~= 0
      or given.index < 0 or given.index >= 2 ^ 53) then
     user_line.raise(where .. ": option index: expected "
-      .. (kind == "stale" and "a whole number" or 'read = "stale" with it'))
+      .. (kind == "stale" and "an integer" or 'read = "stale" with it'))
   end
   return age and "bounded" or kind, age
 end

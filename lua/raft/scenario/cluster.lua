@@ -233,7 +233,7 @@ function Cluster:random(bound)
   elseif type(bound) ~= "number" or bound % 1 ~= 0 or bound < 1
          or bound > random_numbers.MAX then
     user_line.raise("cluster:random: " .. select(2, messages.expected(
-      "a whole number from 1 or a list that is not empty", bound)))
+      "an integer from 1 or a list that is not empty", bound)))
   end
   return self.generator:number(bound --[[@as integer]])
 end

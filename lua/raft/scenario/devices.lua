@@ -86,7 +86,7 @@ local function read_nth(where, name, value)
   elseif type(value) ~= "number" or value % 1 ~= 0 or value < 1
          or value > 2 ^ 30 then
     user_line.raise(("%s: option %s: %s"):format(where, name, select(2,
-      messages.expected("which request fails, a whole number from 1",
+      messages.expected("which request fails, an integer from 1",
         value))))
   end
   return value
@@ -192,7 +192,7 @@ function Cluster:set_back(id)
   return true
 end
 
---- Undoes cluster:set_back: gives the member its original directory back, once
+--- Reverts cluster:set_back: gives the member its original directory back, once
 --- the member has noticed the older copy and stopped with the error
 --- rolled_back.
 ---@param id integer

@@ -41,7 +41,7 @@ function Cluster:cut(from, to)
     check_side(self, "cluster:cut", to), "cut")
 end
 
---- Undoes one call of cluster:cut.
+--- Reverts one call of cluster:cut.
 ---@param from Ends
 ---@param to Ends
 function Cluster:mend(from, to)
@@ -72,7 +72,7 @@ function Cluster:partition(...)
   between_groups(self, "cluster:partition", "cut", ...)
 end
 
---- Undoes one call of cluster:partition with these groups.
+--- Reverts one call of cluster:partition with these groups.
 ---@param ... Ends as given to cluster:partition
 function Cluster:join(...)
   between_groups(self, "cluster:join", "mend", ...)

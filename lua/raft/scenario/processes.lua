@@ -260,7 +260,7 @@ local function resume(self, process)
   self.resumed = self.resumed + 1
   if self.resumed > RESUMES_MAX then
     return fail(self, process, ("more than %d waits while the clock of the run"
-      .. " stood still: an endless loop?"):format(RESUMES_MAX), true)
+      .. " stood still: an infinite loop?"):format(RESUMES_MAX), true)
   end
   local arguments, limits = process.arguments, process.limits or self.limits
   process.arguments, process.limits = { n = 0 }, nil

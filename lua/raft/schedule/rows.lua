@@ -63,19 +63,19 @@ local KINDS = {
   end, "a member, 1 to %d, or a list of them" },
   number = { function(value)
     return is_whole(value, 0, quantity.MAX)
-  end, "a whole number from 0" },
+  end, "an integer from 0" },
   signed = { function(value)
     return is_whole(value, -quantity.MAX / 4, quantity.MAX / 4)
-  end, "a whole number" },
+  end, "an integer" },
   changes = { function(value)
     return type(value) == "table" and is_set(value, 0, 65535)
-  end, "a list of whole numbers" },
+  end, "a list of integers" },
   code = { function(value)
     return type(value) == "string"
   end, "encoded code, or the name of an edition" },
   key = { function(value)
     return type(value) == "string" and #value >= 1 and #value <= 255
-  end, "a text of 1 to 255 bytes" },
+  end, "a string of 1 to 255 bytes" },
   caller = { function(value)
     return type(value) == "string" and #value <= 63 and not value:find "%c"
   end, "a name of at most 63 bytes" },

@@ -134,7 +134,7 @@ end
 ---@param _ raft.service.Methods
 ---@param topic string
 function Service.wait(_, topic)
-  local view = running.view or error("wait: expected a question; a command"
+  local view = running.view or error("wait: expected a query; a command"
     .. " waits through its guard, ready.NAME", 0)
   view.wait(values.text(topic, "topic"))
 end

@@ -85,7 +85,7 @@ function sim_options.value_of(name, value, level, alias)
     if SCHEMA[name][1] == "any" and (type(value) ~= "number" or value < 0
                                      or value % 1 ~= 0) then
       error(("option %s: %s"):format(alias or name, select(2,
-        messages.expected("a whole number from 0", value))), level + 2)
+        messages.expected("an integer from 0", value))), level + 2)
     end
     return value
   end

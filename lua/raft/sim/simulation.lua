@@ -153,7 +153,7 @@ function Simulation:cut(from, to)
   return self.handle:cut(from, to)
 end
 
---- Undoes one call of simulation:cut.
+--- Reverts one call of simulation:cut.
 ---@param from Side
 ---@param to Side
 function Simulation:mend(from, to)

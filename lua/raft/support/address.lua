@@ -59,7 +59,7 @@ function address.id(value)
   end
   if type(number) ~= "number" or number < 1 or number % 1 ~= 0
      or number > quantity.MAX then
-    return expected("a member id, a whole number from 1", value)
+    return expected("a member id, an integer from 1", value)
   end
   return math.floor(number)
 end
@@ -112,7 +112,7 @@ local function members_of_table(map, list)
   local keys = {}
   for key in pairs(map) do
     if type(key) ~= "number" then
-      return expected("a member id, a whole number from 1", key)
+      return expected("a member id, an integer from 1", key)
     end
     keys[#keys + 1] = key
   end

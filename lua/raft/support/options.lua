@@ -28,7 +28,7 @@ local function whole(value, row)
   local least, most = row.min or 0, row.max or quantity.MAX
   if type(value) ~= "number" or value % 1 ~= 0 or value < least
      or value > most then
-    local range = ("a whole number from %.0f"):format(least)
+    local range = ("an integer from %.0f"):format(least)
     if row.max then
       range = range .. (" to %.0f"):format(most)
     end
@@ -97,7 +97,7 @@ local TYPES = {
   lease = change.lease,
   list = function (value)
     if type(value) ~= "string" and type(value) ~= "table" then
-      return expected("a text or a table", value)
+      return expected("a string or a table", value)
     end
     return value
   end,

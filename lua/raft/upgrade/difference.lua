@@ -76,7 +76,7 @@ end
 ---@param now raft.upgrade.InForce
 ---@return string
 function difference.text(machine, code, now)
-  local stored = ("version %.0f (in force since entry %.0f)"):format(now.number,
+  local stored = ("version %.0f (active since entry %.0f)"):format(now.number,
     now.index)
   local text = ("%s differs from %s"):format(machine, stored)
   if not code then

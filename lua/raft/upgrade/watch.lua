@@ -173,7 +173,7 @@ local function limit_hold(self, ask, status)
     self.holds_until = core.now() + HOLD_US
   elseif self.is_holding and core.now() > self.holds_until then
     admit(self, ask)
-    report(self, status, ("%s is not known to be in force yet; this member"
+    report(self, status, ("%s is not known to be active yet; this member"
       .. " serves clients meanwhile"):format(self.given.machine))
   end
 end

@@ -185,7 +185,7 @@ describe("raft.core", function()
     raises("event: expected a table, got nothing", step(nil))
     raises("event.kind: expected one of time message", step { now = 1 })
     raises('got "tim"', step { kind = "tim", now = 1 })
-    raises("event.now: expected a whole number from 0 to 9007199254740991,"
+    raises("event.now: expected an integer from 0 to 9007199254740991,"
       .. " got nothing", step { kind = "time" })
     raises("got -1", step { kind = "time", now = -1 })
     raises("got 0.5", step { kind = "time", now = 0.5 })
@@ -202,10 +202,10 @@ describe("raft.core", function()
     raises("event.message.entries: expected entry_count entries, got 0",
       message { kind = "append", from = 2, to = 1, term = 1,
         entry_count = 2 })
-    raises("event.entries[2].size: expected a whole number from 0 to "
+    raises("event.entries[2].size: expected an integer from 0 to "
       .. "4294967295", step { kind = "propose", now = 0,
         entries = { {}, { size = 2 ^ 33 } } })
-    raises("event.random: expected a whole number below 2^53 or 16 "
+    raises("event.random: expected an integer below 2^53 or 16 "
       .. 'hexadecimal digits, got "12"',
       step { kind = "time", now = 1, random = "12" })
   end)

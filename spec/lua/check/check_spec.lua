@@ -139,7 +139,7 @@ describe("history:check", function ()
       { "register", { "add", 1 }, "expected one of get, put, read, write of"
         .. ' model register, got the string "add"' },
       { "kv", { "put", 7 }, "expected a string, got the number 7" },
-      { "counter", { "add", 0.5 }, "expected a whole number, got the number"
+      { "counter", { "add", 0.5 }, "expected an integer, got the number"
         .. " 0.5" },
       { "cas-register", { "cas", 1 }, "expected { old, new }, got the number"
         .. " 1" },

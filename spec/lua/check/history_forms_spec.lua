@@ -135,7 +135,7 @@ describe("a file with a history", function ()
       { log .. "0\t:ok\t:write\t[3\n", "FILE:2: expected a ], got the end of"
         .. " the line" },
       { "hello\nworld\n", "FILE:3: expected a history as JSON, as EDN or as a"
-        .. " log of Jepsen, got a text without operations" },
+        .. " log of Jepsen, got input without operations" },
       { "JEPSEN\0\0\0\1", "FILE:1: expected a history as text, got Jepsen's"
         .. " binary file: history.edn beside it has the same history" },
       { "\31\139\8", "FILE:1: expected a history as text, got a compressed"

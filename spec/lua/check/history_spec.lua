@@ -178,7 +178,7 @@ describe("history: files", function ()
       { call:gsub("invoke", "call"), "FILE:1: expected type, one of invoke,"
         .. ' ok, fail, info, got "call"' },
       { call:gsub('"process":1,', ""),
-        "FILE:1: expected process, a whole number or a string, got nothing" },
+        "FILE:1: expected process, an integer or a string, got nothing" },
       { call:gsub('"read"', "7"),
         "FILE:1: expected f, the name of the operation, got 7" },
       { call:gsub("}", ',"age":-1}'),

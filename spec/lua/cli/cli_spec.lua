@@ -38,7 +38,7 @@ describe("luaraft", function()
           "1=a:1" }, "option '--id' must be used" },
       { { "query", "--to", "a:1", "--timeout", "0s", "1" },
         "--timeout: expected a duration above 0, got 0s" },
-      { { "init", "--id", "x" }, '--id: expected a member id, a whole number'
+      { { "init", "--id", "x" }, '--id: expected a member id, an integer'
         .. ' from 1, got the string "x"' },
       { { "init", "--id", "-1" }, 'from 1, got the string "-1"' },
       { { "init", "--id", "1", "--di", "d" }, ", did you mean" },
@@ -93,7 +93,7 @@ describe("luaraft", function()
       { { "serve", "kv", "--dir", "d", "--limits", '{"snapshot_byte":1}' },
         '--limits: unknown option "snapshot_byte", did you mean' },
       { { "serve", "kv", "--dir", "d", "--limits", '{"sessions":0}' },
-        "--limits: option sessions: expected a whole number from 1" },
+        "--limits: option sessions: expected an integer from 1" },
       { { "members", "--dir", "d", "--learners", "1" },
         "members: --learners needs --voters" },
       { { "members", "--dir", "d", "--lease", "off", "--learners", "1" },
@@ -158,7 +158,7 @@ describe("luaraft", function()
     fake.answers.propose = { true, 1 }
     assert.equal(0, (run("propose", "-.5", "--to", "a:1")))
     assert.equal(-0.5, fake.asked[2][2])
-    local number = "expected a whole number from 1, got "
+    local number = "expected an integer from 1, got "
     for _, row in ipairs {
       { { "query", "1", "--to", "a:1", "--index", "-5" },
         "--index: " .. number .. "-5" },
@@ -169,7 +169,7 @@ describe("luaraft", function()
         "wal: VERB: expected one of list, verify, dump, got -5" },
       { { "wal", "list" }, "wal: expected a directory, got none: --dir DIR" },
       { { "sim", "x.lua", "--nodes", "20" },
-        "--members: expected a whole number from 1 to 15, got 20" },
+        "--members: expected an integer from 1 to 15, got 20" },
       { { "-5" }, "unknown command '-5'; see luaraft --help" },
     } do
       assert.same({ 2, "", "luaraft: " .. row[2] .. "\n" },

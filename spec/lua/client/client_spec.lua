@@ -238,7 +238,7 @@ describe("raft.client: without a reachable member", function()
       end)
     end
     client:step()
-    assert.same({ ["expected at most 1024 calls of a client under way,"
+    assert.same({ ["expected at most 1024 calls of a client in flight,"
       .. " got one more"] = "overloaded" }, refused)
   end)
 

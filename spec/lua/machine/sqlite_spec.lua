@@ -205,9 +205,9 @@ describe("sqlite: a query", function ()
       "SELECT datetime('now') > '2020-01-01' x"))
     for sql, why in pairs {
       ["INSERT INTO t VALUES (1)"] = "expected SELECT, VALUES or WITH as a"
-        .. " question, got 'INSERT'",
+        .. " query, got 'INSERT'",
       ["PRAGMA query_only = OFF"] = "expected SELECT, VALUES or WITH as a"
-        .. " question, got 'PRAGMA'",
+        .. " query, got 'PRAGMA'",
       ["WITH x (a) AS (SELECT 1) INSERT INTO t SELECT a FROM x"] =
         "attempt to write a readonly database",
     } do

@@ -99,7 +99,7 @@ describe("raft.node and raft.init: limits", function ()
   it("name the bound and the given value in errors", function ()
     refuses("limits: option entry_bytes: expected a size of at least 1KiB, "
       .. "got the number 1", node, { limits = { entry_bytes = 1 } })
-    refuses("limits: option reads: expected a whole number from 1 to 1000000,"
+    refuses("limits: option reads: expected an integer from 1 to 1000000,"
       .. " got the number 0", node, { limits = { reads = 0 } })
     refuses("raft.init: limits: option segment_bytes: expected a size of at "
       .. "most 1GiB", raft.init, { id = 1, dir = "nowhere",

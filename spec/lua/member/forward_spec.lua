@@ -7,7 +7,7 @@ local raft = require "raft"
 local request = require "raft.admin.request"
 
 local UNKNOWN = { nil, "the leader has not answered", "unknown" }
-local BUSY = { nil, "another request is under way", "busy" }
+local BUSY = { nil, "another request is in progress", "busy" }
 local DONE = { true, { index = 12 } }
 
 local function configuration(index, ...)

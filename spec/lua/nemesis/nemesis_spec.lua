@@ -324,8 +324,8 @@ describe("nemesis: mistakes", function ()
       refusal(function ()
         nemesis.mix { nemesis.kill {}, nemesis.kill {}, weights = { 1 } }
       end))
-    assert.matches(NAME .. "nemesis.mix: option weights: expected 1 whole"
-      .. " numbers, one for each nemesis, got weights%[2%]",
+    assert.matches(NAME .. "nemesis.mix: option weights: expected 1"
+      .. " integers, one for each nemesis, got weights%[2%]",
       refusal(function ()
         nemesis.mix { nemesis.kill {}, weights = { 1, 2 } }
       end))
@@ -343,7 +343,7 @@ describe("nemesis: mistakes", function ()
       end))
     assert.matches("nemesis: option target: expected a member, 1 to 5, got the"
       .. " number 9", refusal(attack, nemesis.partition { target = 9 }))
-    assert.matches(NAME .. "nemesis.limit: expected a whole number from 1",
+    assert.matches(NAME .. "nemesis.limit: expected an integer from 1",
       refusal(function ()
         nemesis.limit(0, nemesis.kill {})
       end))

@@ -18,7 +18,7 @@ describe("raft.scenario: a mistake in the options #long", function()
   for _, row in ipairs {
     { 'FILE:2: raft.scenario: unknown option "machin", did you mean'
       .. ' "machine"?', in_file 'machin = "raft.kv"' },
-    { "FILE:2: raft.scenario: option nodes: expected a whole number from 1 to"
+    { "FILE:2: raft.scenario: option nodes: expected an integer from 1 to"
       .. ' 15, got the string "5"', in_file 'nodes = "5"' },
     { "FILE:2: raft.scenario: option run: expected a function, got the number"
       .. " 7", in_file "run = 7" },
@@ -88,7 +88,7 @@ describe("raft.scenario: a mistake in the options #long", function()
       "schedule = { { at = '1s', 'partition', { 1 }, nil, { nil, 2 } } }" },
     { "FILE:2: raft.scenario: option machine_options: value: a function cannot"
       .. " be encoded", in_file "run = print, machine_options = print" },
-    { "FILE:2: option loss: expected a whole number from 0, got the number -5",
+    { "FILE:2: option loss: expected an integer from 0, got the number -5",
       in_file "run = print, options = { loss = -5 }" },
     { "FILE:2: option limits.snapshot_bytes: expected a size such as"
       .. ' "512KiB" or "64MiB", got the string "16KB"', in_file

@@ -84,7 +84,7 @@ describe("raft.scenario: a mistake in run #long", function()
       .. " 1", "cluster:partition({ 1 })" },
     { "FILE:4: cluster:sleep: expected a duration such as"
       .. ' "150ms", "5s" or "2min", got the number 5', "cluster:sleep(5)" },
-    { "FILE:4: cluster:random: expected a whole number from 1 or a list that"
+    { "FILE:4: cluster:random: expected an integer from 1 or a list that"
       .. " is not empty, got the number 0", "cluster:random(0)" },
     { 'FILE:4: cluster:network: unknown option "los", did you mean "loss"?',
       "cluster:network { los = 3 }" },

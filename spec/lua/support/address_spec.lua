@@ -37,14 +37,14 @@ describe("address.parse", function ()
 end)
 
 describe("address.id", function ()
-  it("is a whole number from 1, also as digits", function ()
+  it("is an integer from 1, also as digits", function ()
     assert.equal(1, address.id(1))
     assert.equal(12, address.id("12"))
     for _, bad in ipairs { 0, -1, 1.5, 2 ^ 53, 1 / 0, "0", "-1", "1.0", "x",
       "", "0x1", {}, true } do
       local id, message = address.id(bad)
       assert.is_nil(id)
-      assert.matches("expected a member id, a whole number from 1, got ",
+      assert.matches("expected a member id, an integer from 1, got ",
         message, 1, true)
     end
     assert.is_nil((address.id(0 / 0)))
@@ -67,8 +67,8 @@ describe("address.members", function ()
       .. 'string ""' },
     { "1=a:1,", 'got the string ""' },
     { "a:1", 'got the string "a:1"' },
-    { "0=a:1", 'a whole number from 1, got the string "0"' },
-    { "x=a:1", 'a whole number from 1, got the string "x"' },
+    { "0=a:1", 'an integer from 1, got the string "0"' },
+    { "x=a:1", 'an integer from 1, got the string "x"' },
     { "2=a", 'member 2: expected an address "host:port", got the string "a"' },
     { "1=a:1,1=b:1", "member 1 is named twice" },
     { "1=a:1,2=a:1", "members 1 and 2 have the same address a:1" },

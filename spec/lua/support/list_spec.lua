@@ -25,7 +25,7 @@ describe("list.read", function ()
       ["[1,2]"] = "[1", ["1,2\160" .. "3"] = "2\160" .. "3" } do
       local items, message = list.read(text, IDS, address.id)
       assert.is_nil(items)
-      assert.matches('expected a member id, a whole number from 1, got the'
+      assert.matches('expected a member id, an integer from 1, got the'
         .. ' string "' .. part .. '"', message, 1, true)
       assert.matches("; example: 1,2,4", message, 1, true)
     end

@@ -96,17 +96,17 @@ describe("options.check", function ()
       .. "deadline are the same: expected one of them, got both with "
       .. "different values" },
     { { dir = "d", deadline = 5 }, "option deadline: expected a duration" },
-    { { dir = "d", limit = 0 }, "option limit: expected a whole number from "
+    { { dir = "d", limit = 0 }, "option limit: expected an integer from "
       .. "1 to 1000, got the number 0" },
-    { { dir = "d", limit = 1.5 }, "option limit: expected a whole number "
+    { { dir = "d", limit = 1.5 }, "option limit: expected an integer "
       .. "from 1 to 1000, got the number 1.5" },
     { { dir = "d", limit = 1001 }, "got the number 1001" },
     { { dir = "d", read = "lease" }, "option read: expected one of linear, "
       .. 'stale, got the string "lease"' },
     { { dir = "d", insecure = "yes" }, "option insecure: expected true or "
       .. 'false, got the string "yes"' },
-    { { dir = "d", id = 0 }, "option id: expected a member id, a whole "
-      .. "number from 1, got the number 0" },
+    { { dir = "d", id = 0 }, "option id: expected a member id, an "
+      .. "integer from 1, got the number 0" },
     { { dir = "d", done = {} }, "option done: expected a function, got a "
       .. "table" },
     { { dir = "d", listen = "localhost" }, "option listen: expected an "

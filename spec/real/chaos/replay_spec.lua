@@ -34,9 +34,9 @@ return raft.scenario { members = 1, duration = "1s", concurrency = 1,
     local code, said = runs:run "down.lua --shrink 8 --tls"
     assert.equal(1, code, said)
     assert.matches("same faults: luaraft chaos down-1-chaos/replay.lua --tls\n"
-      .. "  made smaller: down-1-chaos/replay-small.lua, 1 of 2 faults", said,
-      1, true)
-    assert.matches("it fails again in 2 of 2 runs", said)
+      .. "  shrunk to 1 of 2 faults", said, 1, true)
+    assert.matches("runs: down-1-chaos/replay-small.lua; it fails again in 2 of"
+      .. " 2 runs", said, 1, true)
     code, said = runs:run "down-1-chaos/replay-small.lua"
     assert.equal(1, code, said)
     assert.matches("down.lua:8: down.*nemeses: kill 1\n", said)

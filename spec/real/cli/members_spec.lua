@@ -348,7 +348,7 @@ describe("luaraft members #once", function ()
       end)
       -- Member 5 is now a learner, so the configuration has a new index.
       before.index = seen(leader).index
-      refused("another change is under way, try again later", "busy",
+      refused("another change is in progress, try again later", "busy",
         admin:set { voters = { 1, 2 } })
     end)
 
@@ -391,7 +391,7 @@ describe("luaraft members #once", function ()
     cluster:wait("the change to begin", function ()
       return seen(leader).changing
     end)
-    refused("1,2", "another change is under way, try again later (busy)")
+    refused("1,2", "another change is in progress, try again later (busy)")
     local client = assert(raft.core.ask(at(leader), "status", "\144", 5e6))
     assert.equal("leader", client.role)
     local _, _, code = raft.core.ask(at(leader), "members", "\144", 5e6)

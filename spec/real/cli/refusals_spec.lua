@@ -87,7 +87,7 @@ describe("luaraft init and serve", function ()
 
   it("refuse id 0, an unlisted id and an invalid member list",
     function ()
-      refuses(2, "expected a member id, a whole number from 1",
+      refuses(2, "expected a member id, an integer from 1",
         "init --id 0 --dir", folder .. "/1", "--members", members(7101))
       refuses(1, "expected the id of one of the 1 members, got 2",
         "init --id 2 --dir", folder .. "/1", "--members", members(7101))

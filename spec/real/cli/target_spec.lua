@@ -103,7 +103,7 @@ describe("the target of a command", function ()
       site:wait("the change", function ()
         return select(2, raft.admin(site:dir_of(1)):members()).changing
       end)
-      assert.matches("another request is under way %(busy%)",
+      assert.matches("another request is in progress %(busy%)",
         (select(3, luaraft("transfer", "--dir", site:dir_of(2)))))
       local second = add(3)
       assert.matches("has taken over this change %(unknown%)", first:read "*a")

@@ -120,8 +120,8 @@ describe("a client of services", function()
     for _ = 1, 12288 do
       client:send_query({ "holder", "free", 0 }, { wait = "1min" })
     end
-    assert.same({ nil, "expected at most 12288 waiting calls of a client under"
-      .. " way, got one more", "overloaded", { client_is_full = true } },
+    assert.same({ nil, "expected at most 12288 waiting calls of a client in"
+      .. " flight, got one more", "overloaded", { client_is_full = true } },
       { client:watch("quiet", error):wait() })
   end)
 end)

@@ -47,7 +47,7 @@ local SESSION = {
     '{"items":[{"cups":1,"drink":"tea"}],"room":"101"}' },
   { 'order 101 [{"drink": "tea", "cups": 12}]',
     "refused (invalid): "
-      .. "items[1].cups: expected a whole number from 1 to 9, got 12" },
+      .. "items[1].cups: expected an integer from 1 to 9, got 12" },
   { 'order 101 [{"drink": "tea", "sugar": true}]',
     "refused (invalid): "
       .. "items[1].sugar: expected one of the fields cups, drink" },
@@ -77,7 +77,7 @@ describe("luaraft dev with declared arguments", function()
       assert.equal(row[2], dev:type(row[1]))
     end
     dev:type "help"
-    dev:expect "items%[%].cups: a whole number from 1 to 9; default: 1"
+    dev:expect "items%[%].cups: an integer from 1 to 9; default: 1"
 
     local order = 'order 7 [{"drink": "tea"}]'
     Runner.edit(dir .. "/cafe.lua", "args.string", "args.integer")

@@ -246,7 +246,7 @@ describe("luaraft chaos on a user's service #slow", function()
     expect(1, "t.lua --strict", "failures: warning 1")
   end)
 
-  it("warns of a Lua error in a question", function()
+  it("warns of a Lua error in a query", function()
     service "question"
     scenario(STORY, "expect = { warnings = 0 },")
     expect(1, "t.lua", "s.lua:13: Lua error in the question get", "(once)")
@@ -257,7 +257,7 @@ describe("luaraft chaos on a user's service #slow", function()
       .. " await_faults(cluster) "
     service "question"
     scenario(jump .. STORY)
-    expect(1, "t.lua --strict", "s.lua:13: Lua error in a question")
+    expect(1, "t.lua --strict", "s.lua:13: Lua error in a query")
     service("none", "function S.question:get() return ({ 1, 2 })[self.n] + 1"
       .. " end")
     expect(0, "t.lua --strict")

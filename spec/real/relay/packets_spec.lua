@@ -190,7 +190,7 @@ return raft.scenario { driver = driver, members = 1, settle = false,
     assert.matches("nemesis.network on peer needs " .. NEED, said, 1, true)
     code, said = runs:run(path .. " --namespaces", FORBIDDEN)
     assert.equal(1, code, said)
-    assert.matches("this computer lacks " .. NEED, said, 1, true)
+    assert.matches("this host lacks " .. NEED, said, 1, true)
     code, said = runs:run(scenario(text:format [[raft.nemesis.mix { loss, kill,
       every = "1ms" }]]), FORBIDDEN)
     assert.equal(0, code, said)

@@ -97,7 +97,7 @@ describe("certificates", function ()
     local code, out = site:sh(ca .. " -revoke middle.crt && " .. ca
       .. " -gencrl -crldays 1 -out revoked.crl")
     assert.equal(0, code, out)
-    assert.matches("whose authority was revoked",
+    assert.matches("whose CA was revoked",
       (select(2, site:ask(crt, "status"))))
   end)
 
@@ -110,7 +110,7 @@ describe("certificates", function ()
     end
     local list = read(site.tls .. "/d")
     assert.matches("was revoked", answer(list))
-    assert.matches("an authority in ca.crt has signed",
+    assert.matches("a CA in ca.crt has signed",
       answer(list:sub(1, -2) .. string.char(255 - list:byte(-1))))
   end)
 
@@ -131,7 +131,7 @@ describe("certificates", function ()
     refused(site:crt(2), "tls.crt: subject CN=2,OU=member,O=spec: expected the"
       .. " certificate of member 1, got that of member 2")
     refused(site:crt "admin", "tls.crt: .* got that of client admin")
-    refused(site:foreign() .. "/member-1.crt", ours .. ".* authority in ca.crt")
+    refused(site:foreign() .. "/member-1.crt", ours .. ".* CA in ca.crt")
     refused(site:forge("old", { role = "member", name = "1", seconds = 0 }),
       ours .. "expected a valid certificate, got one that expired at")
     refused(site:openssl("x", { "subjectAltName=URI:urn:luaraft:b:member:1" }),
@@ -144,7 +144,7 @@ describe("certificates", function ()
     refused(own, "tls.crt: .* a damaged one", "tls.crt", read(own):sub(1, 200))
     refused(own, "ca.crt: expected a certificate in PEM", "ca.crt", "")
     assert(raft.cert.revoke { tls = site:foreign(), name = 1 })
-    refused(own, "revoked.crl: expected a list that an authority in ca.crt",
+    refused(own, "revoked.crl: expected a list that a CA in ca.crt",
       "revoked.crl", read(site:foreign() .. "/revoked.crl"))
     assert(raft.cert.revoke { tls = site.tls, name = 1 })
     refused(own, ours .. ".* was revoked", "revoked.crl",
@@ -200,6 +200,6 @@ describe("certificates", function ()
     assert(site:client(site:crt "read"):status(1))
     write(own .. "/ca.crt", new)
     assert.equal("denied", (select(3, site:ask(site:crt "read", "status"))))
-    site:traced(1, "got one of a former authority")
+    site:traced(1, "got one signed by a former CA")
   end)
 end)

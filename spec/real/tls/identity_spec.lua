@@ -18,7 +18,8 @@ describe("a member with TLS", function ()
     { "another authority",
       function () return { crt = site:foreign() .. "/client-admin.crt" } end,
       "ALERT_UNKNOWN_CA", "from 127.0.0.1: subject CN=admin,OU=admin,O=spec:"
-        .. " expected a certificate of an authority in ca.crt, got one of CN" },
+        .. " expected a certificate signed by a CA in ca.crt, got one signed by"
+      .. " CN" },
     { "a client in plain text", function () return { plain = true } end,
       "[30, 'status: expected TLS", "status: expected TLS" },
     { "another cluster", function ()

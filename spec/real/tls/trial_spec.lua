@@ -80,7 +80,7 @@ describe("a certificate #long", function ()
         "extendedKeyUsage=clientAuth" })
       local crt = site:openssl("member-1", { MEMBER }, "middle")
       write(crt, read(crt) .. read(middle))
-      assert.matches("also serverAuth %(authority CN=middle%)",
+      assert.matches("also serverAuth %(CA CN=middle%)",
         (select(2, site:start(1))))
     end)
   end)
@@ -94,7 +94,7 @@ describe("a certificate #long", function ()
 
     it("is not stored if its authority cannot be used", function ()
       request("ca", "ed25519 -addext basicConstraints=CA:FALSE")
-      assert.matches("^1 .*the new certificate.*authority CN=ca,O=spec",
+      assert.matches("^1 .*the new certificate.*CA CN=ca,O=spec",
         member())
       local key = assert(raft.core.cert_key())
       write(site.tls .. "/ca.key", key)
@@ -104,7 +104,7 @@ describe("a certificate #long", function ()
       site:wait("the authority to expire", function ()
         return os.time() > expires
       end)
-      assert.matches("^1 .*whose authority expired at", member())
+      assert.matches("^1 .*whose CA expired at", member())
       assert.is_nil((raft.core.file_look(site.tls .. "/member-2.key")))
     end)
 
@@ -118,7 +118,7 @@ describe("a certificate #long", function ()
 
     it("comes with a warning if it outlives its authority", function ()
       request("ca", "ed25519 -days 30 -addext basicConstraints=CA:TRUE")
-      assert.matches("^0 .*warning: .* in %d%d days, when its authority CN=ca",
+      assert.matches("^0 .*warning: .* in %d%d days, when its CA CN=ca",
         member())
       assert(raft.cert.revoke { tls = site.tls, name = 2 })
     end)

@@ -173,7 +173,7 @@ describe("raft.atomic on real members #slow", function()
       file(ATOMIC), cluster:dir_of(1))
     assert.equal(1, code, out)
     local lines = {}
-    for line in out:gmatch "would be undone: bank.lua:([^\n]*)" do
+    for line in out:gmatch "would be rolled back: bank.lua:([^\n]*)" do
       lines[#lines + 1] = line
     end
     return lines, out

@@ -178,7 +178,7 @@ describe("a real member #long", function ()
     start { machine = path }
     propose "a"
     start { machine = ledger.write(cluster, 2) }
-    await_line("ledger.lua differs from version 1 %(in force since entry %d+%):"
+    await_line("ledger.lua differs from version 1 %(active since entry %d+%):"
       .. " luaraft upgrade %S+/ledger.lua %-%-dir ")
     assert.equal(1, propose("b")[2])
     start { machine = path, upgrade = true }

@@ -21,13 +21,13 @@ local ECHO = [[
 
 -- A type, a right answer, a wrong answer, and a part of its message.
 local CASES = {
-  { "INT", "9", "10", "answer: expected a whole number from 0 to 9, got 10" },
+  { "INT", "9", "10", "answer: expected an integer from 0 to 9, got 10" },
   { "INT", "4 / 2", "0.5", "got 0.5" },
   { "args.number()", "0.5", "0 / 0", "expected a number" },
   { "args.boolean()", "false", "nil", "expected true or false" },
   { "args.duration()", "5", "'5s'", "in microseconds" },
   { "args.enum { 'a', 1 }", "1", "'1'", 'expected "a" or 1' },
-  { "args.string { max = 1 }", "'a'", "'ab'", "expected a text" },
+  { "args.string { max = 1 }", "'a'", "'ab'", "expected a string" },
   { "args.string { pattern = 'a', examples = { 'a' } }", "'a'", "'ab'",
     "that matches" },
   { "args.optional(INT)", "raft.null", "false", "got false" },

@@ -270,7 +270,7 @@ describe("replica: calls", function ()
     for _, row in ipairs {
       { "propose", {}, "propose: expected" },
       { "query", { "q", "fast" }, "got \"fast\"" },
-      { "query", { "q", "linear", 1, 1 }, "expected [question, \"stale\"" },
+      { "query", { "q", "linear", 1, 1 }, "expected [query, \"stale\"" },
       { "close_session", { "x" }, "close_session: expected" },
       { "close_session", { 0 }, "close_session: expected" },
       { "status", { 1, 2 }, "status: expected" },

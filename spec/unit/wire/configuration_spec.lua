@@ -212,10 +212,10 @@ describe("wire_configuration: what is refused", function ()
     assert.matches("lease_us must be", refusal(value { lease_us = 0.5 }))
     assert.matches("members must be an array",
       refusal(value { members = { x = 1 } }))
-    assert.matches("name must be a text", refusal(value { name = 5 }))
-    assert.matches("name must be a text",
+    assert.matches("name must be a string", refusal(value { name = 5 }))
+    assert.matches("name must be a string",
       refusal(value { name = ("n"):rep(64) }))
-    assert.matches("name must be a text", refusal(value { name = "a\0" }))
+    assert.matches("name must be a string", refusal(value { name = "a\0" }))
     assert.equal(("n"):rep(63), probe.configuration_decode(
       pack(value { name = ("n"):rep(63) })).name)
   end)

@@ -54,7 +54,7 @@ static const char *read_parameter (const char *name, const char *text,
     return read_kind (text, &to->query.read);
   }
   if (strcasecmp (name, "index") == 0) {
-    return http_read_number (text, &to->query.index) ? NULL : "a whole number";
+    return http_read_number (text, &to->query.index) ? NULL : "an integer";
   }
   if (strcasecmp (name, "follow") == 0) {
     return wire_follow_parse (text, strlen (text), &to->query.follow)

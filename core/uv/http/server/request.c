@@ -139,7 +139,7 @@ static bool store_body (struct http_connection *connection, const char *data,
        && daemon->body_bytes + size
             > daemon->context->options->limits.http_bytes)
       || raft_buffer_append (&request->bytes, data, size) != RAFT_OK) {
-    http_interrupt (connection, 0, RAFT_EOVERLOADED, "the requests under way "
+    http_interrupt (connection, 0, RAFT_EOVERLOADED, "the requests in flight "
                     "have reached the limit http_bytes, try again later");
     return false;
   }

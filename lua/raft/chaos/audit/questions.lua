@@ -58,7 +58,7 @@ local function correct(self, failure, count)
   if file then
     warnings.merge(self.corrections, { { kind = "error", count = count,
       key = ("error %s:%s "):format(file, line), file = file,
-      line = tonumber(line), text = "Lua error in a question: " .. text } })
+      line = tonumber(line), text = "Lua error in a query: " .. text } })
   end
 end
 

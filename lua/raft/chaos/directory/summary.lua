@@ -148,7 +148,7 @@ local function add_guilty(add, run, operation)
 end
 
 local FILES = [[
-  page.html      messages and log lines around that time; latency and rate
+  page.html      messages and log lines around that time; latency, throughput
   trace.txt      the records of all members, sorted by time; also trace.jsonl
   all.log        the same for the whole run, one line per record
   history.edn    what clients did and saw, with the faults; also history.jsonl

@@ -43,8 +43,8 @@ local RETURNS = {
   setup = { "a table of words, or nil", function(words)
     return not words or is_words(words)
   end },
-  files = { "a table of texts by file name", is_table },
-  environment = { "a table of texts by name", is_table },
+  files = { "a table of strings by file name", is_table },
+  environment = { "a table of strings by name", is_table },
   leads = { "false, true or a term", is_term },
   encode = { "a string", function(bytes)
     return type(bytes) == "string"

@@ -62,7 +62,7 @@ local function find_account(self)
   local uid, gid = select(2, shell.finish("id -u -- %s; id -g -- %s", user,
     user)):match "^(%d+)\n(%d+)$"
   if not uid then
-    refuse(self, "user", "a user of this computer", user)
+    refuse(self, "user", "a user of this host", user)
   end
   local real = { "setpriv", "--reuid=" .. uid, "--regid=" .. gid,
                  "--clear-groups" }
@@ -102,7 +102,7 @@ local function wrap(self, place, words)
       refuse(self, "environment", "the name of a variable", name)
     end
     line[#line + 1] = name .. "=" .. (fields.text(value)
-      or refuse(self, "environment: " .. name, "a text", value))
+      or refuse(self, "environment: " .. name, "a string", value))
   end
   for _, word in ipairs(words) do
     line[#line + 1] = word
@@ -236,7 +236,7 @@ local function write_file(self, place, name, given)
   end
   local text = type(given) == "table" and table.concat(given, "\n") .. "\n"
     or fields.text(given)
-    or refuse(self, "files: " .. name, "a text or a list of lines", given)
+    or refuse(self, "files: " .. name, "a string or a list of lines", given)
   local path = place.dir .. "/" .. name
   local old = input.read(path)
   if old ~= text and not (old and self.driver.keeps_files) then

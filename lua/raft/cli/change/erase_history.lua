@@ -26,7 +26,7 @@ local REMAINS = [[
 luaraft erase-history: these may still hold a deleted value:
   events of topics, such as the store's "changes": see luaraft drop-events
   the names of topics, which stay when their events are dropped
-  timers and tasks, also failed ones, and commands that wait in a line
+  timers and tasks, also failed ones, and commands in wait queues
   backups, such as before-version-N.backup on the host that ran an upgrade
   removed members, copies of directories, and freed disk blocks
 ]]

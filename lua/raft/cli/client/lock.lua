@@ -9,7 +9,7 @@ local target = require "raft.cli.target"
 local function exit_code(text)
   local code = text:find "^%d+$" and tonumber(text)
   if not code or code > 255 then
-    return nil, "expected a whole number from 0 to 255, got " .. text
+    return nil, "expected an integer from 0 to 255, got " .. text
   end
   return code
 end
@@ -17,7 +17,7 @@ end
 local function holders(text)
   local count = #text <= 9 and text:find "^%d+$" and tonumber(text)
   if not count or count == 0 then
-    return nil, "expected a whole number from 1, got " .. text
+    return nil, "expected an integer from 1, got " .. text
   end
   return count
 end

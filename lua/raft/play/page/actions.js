@@ -9,11 +9,11 @@
 const ACTING_KEYS = [["c", "crash or start the member"],
   ["r", "restart the member"], ["p", "pause or resume the member"],
   ["i", "isolate or reconnect the member"],
-  ["l 1 … 9", "cut or mend its link to another member"],
+  ["l 1 … 9", "cut or heal its link to another member"],
   ["t z", "make the member leader; take a snapshot"],
   ["x w", "drop the message; make it wait"],
-  ["x f g", "cut or mend the link: both ways; one way"],
-  ["h", "mend all links"],
+  ["x f g", "cut or heal the link: both ways; one way"],
+  ["h", "heal all links"],
   ["/", "type a command"], ["a", "send the command"],
   ["v", "change the members"], ["o", "open a story or a challenge"],
   ["s S", "save a scenario; share a page"]];
@@ -57,7 +57,7 @@ function messageActions(stage, { id }) {
 function linkActions(stage, { from, to }) {
   const moment = stage.player.moment();
   const button = (name, key, isCut, request) => actionButton(stage,
-    (isCut ? "Mend " : "Cut ") + name, key,
+    (isCut ? "Heal " : "Cut ") + name, key,
     { do: isCut ? "mend" : "cut", ...request });
   const oneWay = (a, b, key) => button(`${a} → ${b}`, key, moment.isCut(a, b),
     { from: a, to: b, both: false });
@@ -74,7 +74,7 @@ function drawChoiceActions(stage) {
 
 function drawClusterActions(stage) {
   return h("div.buttons",
-    actionButton(stage, "Mend all", "h", { do: "heal" },
+    actionButton(stage, "Heal all links", "h", { do: "heal" },
       { disabled: !stage.player.moment().cuts.length }),
     stage.can().members
       && keyButton("Members…", "v", () => stage.openDialog("members")));

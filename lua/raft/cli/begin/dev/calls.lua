@@ -111,8 +111,9 @@ local function send(session, forced, text)
   end
   if handler and not handler.takes_more and #value - 1 > #handler.parameters
   then
-    session.terminal:fail("warning: %s has no parameter for %s; put a text with"
-      .. " spaces in quotes", name, json.encode(value[#handler.parameters + 2]))
+    session.terminal:fail("warning: %s has no parameter for %s; put a string"
+      .. " with spaces in quotes", name,
+      json.encode(value[#handler.parameters + 2]))
   end
   if not (forced or noun or is_plain(session)) then
     return unknown(session, type(name) == "string" and name or text)

@@ -33,7 +33,7 @@ local PATIENCE_US, PAUSE_US = 30 * 1000 * 1000, 20 * 1000
 local INSTRUCTIONS = 100 * 1000 * 1000
 -- This file has the ports of the last start, and marks the directory as ours.
 local PORTS = "/dev-ports"
-local ALL_STOPPED = "a command that stops the members stays in their log: mend"
+local ALL_STOPPED = "a command that stops the members stays in their log: fix"
   .. " the file, and erase the state (:reset)"
 
 ---@param given { scratch: string, dir: string, terminal: raft.dev.Terminal,

@@ -13,8 +13,8 @@ local version = require "raft.upgrade.version"
 local words = {}
 
 local HELP = [[
-Arguments are words, numbers, "quoted texts" or JSON. ? before a line makes it
-a query, and ! a command. Saving a file upgrades the cluster.
+Arguments are words, numbers, "quoted strings" or JSON. ? before a line makes
+it a query, and ! a command. Saving a file upgrades the cluster.
   as [NAME]     sends the next lines as this caller; default: without a name
   state [PATH]  shows the state, or a part of it
   status        shows the members

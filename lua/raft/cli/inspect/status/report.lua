@@ -255,7 +255,7 @@ local function page(row)
   line("elections", "%.0f begun, %.0f won, %.0f leaders seen", row.elections,
     row.leaderships, row.leader_changes)
   if row.certificate_expires then
-    line("tls", "certificate expires %s, authority %s; %.0f connections, %.0f"
+    line("tls", "certificate expires %s, CA %s; %.0f connections, %.0f"
       .. " plain, %.0f denied", os.date(UTC, row.certificate_expires),
       os.date(UTC, row.authority_expires), row.tls_connections,
       row.plain_connections, row.denied)

@@ -34,7 +34,7 @@ local function runner(io, run, given)
   local count, dir = 0, run.dir .. "/again"
   return function(plan)
     count = count + 1
-    io.progress(("%s: making it smaller: %d faults, run %d of %d"):format(
+    io.progress(("%s: shrinking: %d faults, run %d of %d"):format(
       run.subject.label, #plan.faults, count, given.shrink))
     assert(shell.finish("rm -rf -- %s && mkdir -- %s", dir, dir))
     local ok, result = pcall(chaos.run,
@@ -58,17 +58,18 @@ local function shrink(io, run, given)
     end })
   io.progress(nil)
   if not ok and core.sim_interrupted() then
-    io.text(path and ("  made smaller so far: %s\n"):format(path) or "")
+    io.text(path and ("  shrunk so far: %s\n"):format(path) or "")
     return { file = path, interrupted = true }
   elseif not ok then
     error(found, 0)
   end
   local rate = ("fails again in %d of %d runs"):format(found.failed,
     found.measured)
-  io.text(path and ("  made smaller: %s, %d of %d faults, %.1f s of %.1f s, in"
-    .. " %d runs; it %s\n"):format(path, #found.best.faults, #plan.faults,
-    found.best.duration_us / 1e6, plan.duration_us / 1e6, found.runs, rate)
-    or ("  not made smaller in %d runs; %s %s\n"):format(found.runs, WHOLE,
+  io.text(path and ("  shrunk to %d of %d faults, %.1f s of %.1f s, in %d"
+    .. " runs: %s; it %s\n"):format(#found.best.faults, #plan.faults,
+    found.best.duration_us / 1e6, plan.duration_us / 1e6, found.runs, path,
+    rate)
+    or ("  not shrunk in %d runs; %s %s\n"):format(found.runs, WHOLE,
       rate))
   return { file = path, faults = #found.best.faults, runs = found.runs,
            measured = found.measured, failed = found.failed }
@@ -89,7 +90,7 @@ function replay.save(io, run, given)
     and not run.result.interrupted
   if not plan then
     if is_shrunk then
-      io.text "  not made smaller: only the faults of a nemesis can be\n"
+      io.text "  not shrunk: only the faults of a nemesis can be\n"
     end
     return nil
   end

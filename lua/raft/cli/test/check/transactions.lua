@@ -59,7 +59,7 @@ local function as_text(io, path, result, count, ms)
     io.out(("%s: %s %s\n"):format(path, summary, figures))
   end
   if result.reason == "no_level" then
-    io.out "  for a verdict, give the claimed level: --isolation LEVEL\n"
+    io.out "  inconclusive without the claimed level: --isolation LEVEL\n"
   end
   if result.counterexample then
     io.out("\n" .. result.counterexample.text:gsub("[^\n]+", "  %0") .. "\n\n")
