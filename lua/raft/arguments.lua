@@ -287,7 +287,7 @@ end
 
 local function declare(noun, part, name, ...)
   expect(type(part) == "table" and rawget(part, "_parts"), 2, "a service", part)
-  expect(type(name) == "string", 2, "the name of a " .. noun, name)
+  expect(type(name) == "string", 2, "the name of a handler", name)
   local list, count = {}, select("#", ...)
   local last = count > 0 and select(count, ...)
   if type(last) == "table" and last.is_answer == true then

@@ -164,7 +164,7 @@ describe("the command #once", function()
         for n = 1, 9 do client:try("propose", { type = "add", n = n }) end
       end }]])
     local _, out = command:sim "it.lua"
-    local small = assert(out:match "made smaller: (%S+),", out)
+    local small = assert(out:match "shrunk to .- runs: ([^%s;]+)", out)
     assert.equal(2, select(2, command:read(small):gsub('"invoke"', "")))
     _, out = command:sim "it.lua --no-shrink --trace text"
     assert.matches('"type":"add"', out, 1, true)

@@ -40,7 +40,7 @@ for name, expected in pairs(EXAMPLES) do
       command:write("it.lua", read(path))
       local code, out = command:sim "it.lua --seeds 1..100"
       assert.equal(1, code, out)
-      local small, rows = out:match "made smaller: (%S+), (%d+) rows"
+      local rows, small = out:match "shrunk to (%d+) of .- runs: ([^%s;]+)"
       assert.is_true(tonumber(rows) <= 25, out)
       code, out = command:sim(small .. " --no-shrink --trace text --view")
       assert.equal(1, code, out)

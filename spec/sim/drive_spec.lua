@@ -64,7 +64,7 @@ describe("luaraft sim on a machine #once", function()
     assert.matches("nemeses: crash %d+, .*partition isolate %d+, pause %d+,"
       .. " snapshot %d+\n", out)
     assert.matches("commands: %d+ of %d+ succeeded %(hold %d%d+, pay %d%d+%)\n"
-      .. "  questions: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
+      .. "  queries: %d%d+ of %d+ answered\n  timers: expire %d%d+\n"
       .. "lines: 26 of 26 ran %(100%%%)\n2 seeds ran", out)
     is_as_in_guide(out:gsub("2 seeds", "5 seeds"), "$ luaraft sim shop.lua\n")
   end)
@@ -112,7 +112,7 @@ describe("luaraft sim on a machine #once", function()
     local code, out = command:sim "shop.lua"
     assert.equal(1, code, out)
     assert.matches("stays taken.*\nluaraft sim shop.lua %-%-seed 1\n", out)
-    assert.matches('shop%-1%-small.lua, 3 steps of %d+, in %d+ runs\n'
+    assert.matches('shrunk to 3 of %d+ steps in %d+ runs: shop%-1%-small.lua\n'
       .. "    hold %d+ %-%-> 1 [^\n]*\n    pay 1 %-%-> null [^\n]*\n"
       .. "    %w+: timer expire%(1%) ", out)
     is_as_in_guide(out, "matter:\n\n```")

@@ -98,7 +98,7 @@ end }
     for _ = 1, 2 do
       local code, out = command:sim "c.lua"
       assert.equal(1, code)
-      assert.matches("  made smaller: c-1-small-2.lua, ", out, 1, true)
+      assert.matches("  shrunk to .- runs: c%-1%-small%-2.lua", out)
     end
     assert.equal(STORY, command:read "c-1-small.lua")
   end)

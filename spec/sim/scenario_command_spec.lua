@@ -393,8 +393,8 @@ describe("luaraft sim #once", function()
   it("shrinks a failure into a file that fails the same way", function()
     local code, out = sim "tight.lua"
     assert.equal(1, code)
-    local path = out:match("  made smaller: (%S+), %d+ rows of %d+, in %d+"
-      .. " runs\n1 seed ran; failures: memory 1\n$")
+    local path = out:match("  shrunk to %d+ of %d+ rows in %d+ runs: (%S+)"
+      .. "\n1 seed ran; failures: memory 1\n$")
     assert.equal("tight-1-small.lua", path)
     local again, small = sim(path .. " --no-shrink")
     assert.equal(1, again)

@@ -51,7 +51,7 @@ if probe.bugs then
         "stale.lua --seeds 1..40 --bug read_without_round"
       assert.equal(1, code, out)
       assert.matches("^stale.lua: seed %d+: linearizable: ", out)
-      local small, rows = out:match("made smaller: (%S+), (%d+) rows")
+      local rows, small = out:match "shrunk to (%d+) of .- runs: ([^%s;]+)"
       assert.is_true(tonumber(rows) <= 25, rows)
       code, out = command:sim(small .. " --no-shrink")
       assert.equal(1, code, out)

@@ -129,8 +129,8 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     local code, out = command:sim(path .. " --seeds 1..50")
     assert.equal(1, code, out)
     local name = out:match("^%S+: seed %d+: ([%w_]+): ")
-    local small, rows, before = out:match(
-      "\n  made smaller: (%S+), (%d+) rows of (%d+), in %d+ runs")
+    local rows, before, small = out:match(
+      "\n  shrunk to (%d+) of (%d+) rows in %d+ runs: ([^%s;]+)")
     assert.is_not_nil(small, out)
     return name, small, tonumber(rows), tonumber(before)
   end

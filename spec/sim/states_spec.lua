@@ -99,7 +99,7 @@ describe("states in lint", function()
   it("differ in the answers of a restored machine", function()
     local finding = lint.run { machine = FOLDER .. "forgets2.lua",
       commands = 20 }.finding
-    assert.matches("^a restored machine answers the question .* differently;"
+    assert.matches("^a restored machine answers the query .* differently;"
       .. " dead%[1%] is nil, not %d; see snapshot%(%) at forgets2.lua:16$",
       finding.text)
     assert.equal(1, finding.index)
@@ -120,7 +120,8 @@ describe("failing commands", function()
     local code, out = command_line.run { "lint", machine(FAILING),
       "--commands", "40" }
     assert.equal(1, code)
-    assert.matches("not fine .*; 38 of 40 commands failed, 38 with", out)
+    assert.matches("failed after 40 commands.*; 38 of 40 commands failed, 38"
+      .. " with", out)
   end)
 
   it("are not called fine by lint if most fail", function()

@@ -159,8 +159,9 @@ end
 ---@param given DriveSearch
 ---@param new fun(options: DriveOptions): Scenario
 ---@return string? text of the file; nil: the steps do not repeat the failure
----@return string? summary what follows the file's name in the message
+---@return string? summary such as "3 of 81 steps in 36 runs"
 ---@return raft.Story? story
+---@return string? steps lines that list the steps, if there is no story
 function drive_shrink.run(given, new)
   local search, first = cut.shallow(given), given.first
   search.new, search.runs, search.events = new, 0, 0
@@ -178,9 +179,9 @@ function drive_shrink.run(given, new)
   until #search.options.steps >= count
   local told = story.of_shrunk(search.smallest, first, given.subject)
   return text_of(search.options, search.texts),
-    ("%d steps of %d, in %d runs%s"):format(count, #first.driven.steps,
-      search.runs,
-      told and "" or steps_text(search.options.steps, search.texts)), told
+    ("%d of %d steps in %d runs"):format(count, #first.driven.steps,
+      search.runs),
+    told, told and "" or steps_text(search.options.steps, search.texts)
 end
 
 return drive_shrink

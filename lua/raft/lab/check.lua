@@ -142,7 +142,7 @@ local function reduced(scenario, first, progress)
     return (shrink_command.repeating(subject, first))
   end
   return (shrink_command.smallest(subject, first,
-    function() progress "making the run smaller" end, SHRINK_EVENTS))
+    function() progress "shrinking the run" end, SHRINK_EVENTS))
 end
 
 local function examine(scenario, first, progress)

@@ -34,7 +34,7 @@ local function is_id(value)
   return is_whole(value) and value >= 1 and value <= 15
 end
 
-local WHOLE = { is_whole, "a whole number from 0" }
+local WHOLE = { is_whole, "an integer from 0" }
 local BOOLEAN = { function(value)
   return type(value) == "boolean"
 end, "true or false" }

@@ -108,7 +108,7 @@ local function story_text(failure)
       and finding.time or result.violation.time)
   local is_smaller = failure.small and not result.memory.sent -- no script
   local parts = { ("The run%s, with %d member%s%s:\n"):format(
-    is_smaller and ", made smaller" or "", result.nodes,
+    is_smaller and ", shrunk" or "", result.nodes,
     result.nodes == 1 and "" or "s",
     left_out > 0 and (" (%d lesser steps are left out)"):format(left_out)
       or "") }

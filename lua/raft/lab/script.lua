@@ -156,7 +156,7 @@ function Script:freeze(id)
   look(self)
 end
 
---- Undoes free and freeze.
+--- Reverts free and freeze.
 ---@param id integer
 function Script:as_usual(id)
   self.timers[id] = nil

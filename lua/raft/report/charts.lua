@@ -284,7 +284,7 @@ function charts.figures(calls, faults, fates)
   return writes
     .. figure("Latency", marks(calls, x, latency, SERIES, series_of), latency)
     .. figure("Latency quantiles", quantiles(calls, x, latency, steps), latency)
-    .. figure("Rate", rates(calls, x, steps))
+    .. figure("Throughput", rates(calls, x, steps))
 end
 
 return charts

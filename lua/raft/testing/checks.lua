@@ -42,6 +42,7 @@ local LIBRARY = "raft/service/"
 
 ---@class raft.watch.Call
 ---@field kind "command"|"question"|"tick"|"restore"|"upgrade"
+---@field noun string? what a message calls its kind
 ---@field index number? of the entry; for a question, of the last entry
 ---@field value any the command or the question
 ---@field name string? of the service's handler, if it has that one
@@ -166,7 +167,8 @@ local function run_checks(self, moment, instance)
 end
 
 function Watcher:before(instance, kind, index, value)
-  self.call = { kind = kind, index = index, value = value }
+  self.call = { kind = kind, noun = kind == "question" and "query" or kind,
+    index = index, value = value }
   find_handler(self, instance, self.call)
   run_checks(self, "before", instance)
 end

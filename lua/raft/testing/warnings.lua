@@ -196,6 +196,10 @@ function warnings.timers_of(notes)
   return counts
 end
 
+local function word_for(noun)
+  return noun == "question" and "query" or noun
+end
+
 local function why_not(handler)
   if handler.closed_by then
     return "callers.allow has no row for it; add one, with the rule false if"
@@ -224,7 +228,7 @@ local function add_unknown(list, notes, handlers)
       list[#list + 1] = { kind = "never_succeeded", count = note.count,
         key = "no handler " .. note.noun, call = note.call,
         text = ("the generator has made a %s that has no handler; define it as"
-          .. " function S.%s:NAME"):format(note.noun, note.noun) }
+          .. " function S.%s:NAME"):format(word_for(note.noun), note.noun) }
     end
   end
 end
@@ -278,8 +282,8 @@ function warnings.of_all(notes, with_uncalled)
       list[#list + 1] = { kind = "never_succeeded", count = handler.count,
         key = "never_succeeded " .. handler.name, file = handler.file,
         line = handler.line, call = handler.failure and handler.failure.call,
-        text = ("the %s never succeeded: %s"):format(handler.name,
-          why_not(handler)) }
+        text = ("the %s %s never succeeded: %s"):format(word_for(handler.noun),
+          handler.kind, why_not(handler)) }
     end
   end
   return list

@@ -85,11 +85,11 @@ describe("raft.node and raft.init: limits", function ()
   it("all have bounds", function ()
     for _, limit in ipairs(core.limits) do
       if limit.name ~= "query_time_us" then -- there, 0 means no limit
-        refuses("raft.node: limits: option " .. limit.name .. ": expected a ",
+        refuses("raft.node: limits: option " .. limit.name .. ": expected a",
           node, { limits = { [limit.name] = limit.unit == "microseconds"
             and "0s" or 0 } })
       end
-      refuses("raft.node: limits: option " .. limit.name .. ": expected a ",
+      refuses("raft.node: limits: option " .. limit.name .. ": expected a",
         node, { limits = { [limit.name] = limit.unit == "microseconds"
           and (limit.name == "key_expire_us" and "721h" or "2h")
           or limit.name == "snapshot_bytes" and 2 ^ 41 or 2 ^ 31 } })

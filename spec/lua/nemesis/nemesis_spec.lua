@@ -320,7 +320,7 @@ describe("nemesis: mistakes", function ()
       .. " nemesis.kill {}, got the string \"kill\"", refusal(function ()
         nemesis.mix { "kill" }
       end))
-    assert.matches(NAME .. "nemesis.mix: option weights: expected 2 whole",
+    assert.matches(NAME .. "nemesis.mix: option weights: expected 2 integers",
       refusal(function ()
         nemesis.mix { nemesis.kill {}, nemesis.kill {}, weights = { 1 } }
       end))

@@ -37,7 +37,7 @@ local BAD = {
     plain = true },
   { "weak", "diverges", "another member answers differently",
     plain = true },
-  { "asked", "query", "the question .+ changed the state", 3 },
+  { "asked", "query", "the query .+ changed the state", 3 },
   { "forgetful", "diverges", "a restored machine answers differently: 1,"
     .. " not 31", 31 },
   { "unrestored", "snapshot", "unrestored.lua:21: attempt to index", 30 },
@@ -155,7 +155,7 @@ describe("lint: a machine that is bad #long", function()
     local report = assert(lint.run { machine = path, commands = 60 })
     os.remove(path)
     assert.is_true(report.ok)
-    assert.matches("^no question was answered; the first: .*:3: attempt to",
+    assert.matches("^no query was answered; the first: .*:3: attempt to",
       report.remarks[#report.remarks].text)
   end)
 end)

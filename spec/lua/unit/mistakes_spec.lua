@@ -67,7 +67,7 @@ describe("raft.unit raises an error", function()
 
   it("for each Lua error in a command or question, with a traceback", function()
     local shop = raft.unit(files.service(TYPOS))
-    assert.matches("^unit:query: [^:]*:2: Lua error in the question price: "
+    assert.matches("^unit:query: [^:]*:2: Lua error in the query price: "
       .. "attempt to index.*\n  at [^:]*:2, from [^:]*:4\n",
       raised_by(function() shop:query { "price" } end))
     assert.matches("^unit:propose: [^:]*:2: again, ",

@@ -90,7 +90,7 @@ describe("a question that changes the state", function ()
     machine.handle:query { "peek" }
     machine.handle:query { "ready", { "take" } }
     assert.same({
-      "1: the question peek changed self.seen, on one member only x1",
+      "1: the query peek changed self.seen, on one member only x1",
       "2: the guard of take changed self.asked, on one member only x1",
     }, machine:lines())
   end)

@@ -54,7 +54,7 @@ describe("an error in a watched service", function ()
     end
     machine.handle:query { "show", "b" }
     assert.same({ "1: Lua error in the command buy: no order a1 x300",
-      "2: Lua error in the question show: no order b x1" }, machine:lines())
+      "2: Lua error in the query show: no order b x1" }, machine:lines())
     assert.equal(300, warnings.count_raised(machine.handle:notes()))
   end)
 

@@ -249,7 +249,7 @@ describe("luaraft chaos on a user's service #slow", function()
   it("warns of a Lua error in a query", function()
     service "question"
     scenario(STORY, "expect = { warnings = 0 },")
-    expect(1, "t.lua", "s.lua:13: Lua error in the question get", "(once)")
+    expect(1, "t.lua", "s.lua:13: Lua error in the query get", "(once)")
   end)
 
   it("believes the member if a clock misplaces a question", function()

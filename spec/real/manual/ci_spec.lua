@@ -82,7 +82,7 @@ print(steps[-1]["with"]["name"])']]
     local code, out = project:shell(PATH .. page:match "```sh\n(.-)\n```")
     assert.equal(1, code)
     for line in page:match "reports:\n\n```\n(.-)```":gmatch "[^\n]+" do
-      assert.matches((line:gsub("…$", "")), out, 1, true)
+      assert.matches((line:gsub("%p", "%%%0"):gsub("…", "[^\n]*")), out)
     end
     for _, command in ipairs { "luaraft sim failures/failover-1-small.lua",
       out:match "repeat it: (luaraft [^\n]*)" } do

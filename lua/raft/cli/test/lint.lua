@@ -16,7 +16,8 @@ local warnings = require("raft.testing.warnings")
 ---@class raft.cli.command.lint: raft.cli.Command
 local command = {
   name = "lint", group = "test",
-  summary = "Test whether a state machine is deterministic.",
+  summary = "Test a state machine with random calls: invariants, determinism,"
+    .. " snapshots.",
   flags = {
     flags.MACHINE,
     { "--commands N", "How many random commands to apply. With --replay: how"
@@ -75,15 +76,12 @@ local function finding_line(report, given)
       given.strict and " --strict" or "")
 end
 
--- Returns the verdict for the summary line. The lint sends test commands to the
--- machine, and a command that fails exercises little of the machine's code. So
--- the verdict is not "fine" if half or more of them failed.
+-- Returns the verdict for the summary line, if nothing was found. A command
+-- that fails exercises little of the machine's code. So the verdict is not
+-- "fine" if half or more of the test commands failed.
 ---@param report table see raft/lint.lua
 ---@return string
 local function verdict(report)
-  if not report.ok then
-    return "not fine"
-  end
   if 2 * report.errors >= math.max(report.commands, 1) then
     return "nothing found, but little was tested,"
   end
@@ -111,6 +109,23 @@ local function counts(report)
     text = ("%s; warnings: %d"):format(text, #report.warnings)
   end
   return text
+end
+
+local function summary_line(report)
+  if report.ok then
+    return ("%s: %s after %d commands to three members and %d to a cluster"
+      .. " with crashes; the longest took about %d thousand instructions%s\n")
+      :format(report.machine, verdict(report), report.commands,
+        report.cluster_commands, math.floor(report.instructions / 1000),
+        counts(report))
+  end
+  local text = ("%s: failed after %d command%s"):format(report.machine,
+    report.commands, report.commands == 1 and "" or "s")
+  if report.cluster_commands > 0 then
+    text = ("%s to three members and %d to a cluster with crashes"):format(text,
+      report.cluster_commands)
+  end
+  return text .. counts(report) .. "\n"
 end
 
 local function save_spec(console, report)
@@ -162,11 +177,7 @@ local function as_text(console, report, given)
       return
     end
   end
-  console.out(("%s: %s after %d commands to three members and %d to a cluster"
-    .. " with crashes; the longest took about %d thousand instructions%s\n")
-    :format(report.machine, verdict(report),
-      report.commands, report.cluster_commands,
-      math.floor(report.instructions / 1000), counts(report)))
+  console.out(summary_line(report))
 end
 
 local function as_json(console, report)

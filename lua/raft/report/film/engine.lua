@@ -278,7 +278,7 @@ local function of_process(event, before, after)
       :format(after.id, after.base)
   elseif event.records["replica.link_down"] and before.timer and after.timer
          and after.timer[2] < before.timer[2] then
-    return ("%d shortens its election timer: the leader's computer refuses"
+    return ("%d shortens its election timer: the leader's host refuses"
       .. " connections, so the leader is gone"):format(after.id)
   end
 end

@@ -80,7 +80,7 @@ local function faults_of(cluster, read)
 end
 
 local LOST = "recovery could not be measured, because the trace has lost the"
-  .. " first faults: shorten the run, or use a ready-made nemesis"
+  .. " first faults: shorten the run, or use a built-in nemesis"
 
 --- Adds the statistics to a result, and checks the scenario's expectations
 --- unless the run has failed already.

@@ -248,15 +248,16 @@ end
 
 -- A scenario of raft.drive has a way of its own.
 local function run_own(subject, result, path, watch)
-  local text, summary, told = subject.scenario.shrink(subject, result, watch)
+  local text, summary, told, steps = subject.scenario.shrink(subject, result,
+    watch)
   if not text then
-    return true, "not made smaller: its steps do not repeat the failure"
+    return true, "not shrunk: its steps do not repeat the failure"
   end
   local written, message = output.create(path, text)
   if not written then
     return nil, "cannot write " .. message
   end
-  return true, ("made smaller: %s, %s"):format(written, summary), written,
+  return true, ("shrunk to %s: %s%s"):format(summary, written, steps), written,
     told
 end
 
@@ -272,7 +273,7 @@ end
 ---@return raft.Story? story of the shrunk run, if a service has failed
 function shrink_command.run(subject, failure, path, watch)
   if failure.name == "expectation" then
-    return true, "not made smaller: an expectation is about the whole run"
+    return true, "not shrunk: an expectation is about the whole run"
   end
   local result = subject.run(failure.seed, nil, true)
   if subject.scenario and subject.scenario.shrink then
@@ -281,7 +282,7 @@ function shrink_command.run(subject, failure, path, watch)
   local first = result.schedule
   local small, info = shrink_command.smallest(subject, result, watch)
   if not small then
-    return true, "not made smaller: " .. info
+    return true, "not shrunk: " .. info
   end
   small.name = ("%s, seed %.0f: %s"):format(subject.label, failure.seed,
     failure.name)
@@ -305,8 +306,8 @@ function shrink_command.run(subject, failure, path, watch)
   end
   local told = subject.scenario and story.of_shrunk(
     subject.scenario:of_schedule(small), result, subject)
-  return true, ("made smaller: %s, %d rows of %d, in %d runs%s"):format(written,
-    info.rows, #first.schedule, info.runs, remark), written, told
+  return true, ("shrunk to %d of %d rows in %d runs: %s%s"):format(info.rows,
+    #first.schedule, info.runs, written, remark), written, told
 end
 
 return shrink_command

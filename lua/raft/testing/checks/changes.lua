@@ -36,7 +36,7 @@ local function warn_of_command(watcher, call, names)
 end
 
 local function warn_of_question(watcher, call, names)
-  local culprit, handler = "the question " .. call.name, call.handler
+  local culprit, handler = "the query " .. call.name, call.handler
   local guarded = call.name == "ready" and call.value[2]
   if type(guarded) == "table" and watcher.class.ready[guarded[1] or false] then
     culprit, handler = "the guard of " .. guarded[1],

@@ -64,9 +64,9 @@ end
 
 local function name_of(call)
   if call.name then
-    return format("the %s %s", call.kind, call.name)
+    return format("the %s %s", call.noun, call.name)
   end
-  return "a " .. call.kind
+  return "a " .. call.noun
 end
 
 local function origin_of(watcher, raised)

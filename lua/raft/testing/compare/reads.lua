@@ -59,13 +59,13 @@ function Reads:check_state()
   if not self.state then
     return
   end
-  local handle, culprit = self.runner.handle, "a question, a guard or next_tick"
+  local handle, culprit = self.runner.handle, "a query, a guard or next_tick"
   if self.runner.has_ticks then
     handle:apply {} -- calls next_tick
   end
   if handle:digest() ~= self.state then
     if #self.recent == 1 then
-      culprit = "the question " .. explain.show(self.recent[1].value)
+      culprit = "the query " .. explain.show(self.recent[1].value)
         .. (self.runner.has_ticks and " or next_tick" or "")
     end
     self.runner:fail("query", culprit .. " changed the state")
@@ -95,7 +95,7 @@ function Reads:check_wakes(entry, woken)
       table.remove(self.parked, i)
     else
       return self.runner:fail("lost_wake", ("%sthis command ends the wait of"
-        .. " the question %s, but does not wake its topic"):format(
+        .. " the query %s, but does not wake its topic"):format(
         entry.elapsed and "a tick after " or "", explain.show(one.step.value)))
     end
   end

@@ -121,7 +121,7 @@ local function ask_restored(replicas, index)
       if answer_to(restored, step) ~= answer
          and is_steady(replicas, index, step, answer) then
         return { kind = "diverges", key = "diverges", index = index,
-          text = "a restored machine answers the question "
+          text = "a restored machine answers the query "
             .. explain.show(step.value) .. " differently"
             .. explain.states(restored, original, "snapshot") }
       end

@@ -183,7 +183,7 @@ local function check_powers(list, warn)
     then
       last_line = token.line
       warn("power", token.line, "x ^ y may be rounded differently on another"
-        .. " processor or C library; multiply in a loop, or use math.sqrt")
+        .. " CPU or C library; multiply in a loop, or use math.sqrt")
     end
   end
 end

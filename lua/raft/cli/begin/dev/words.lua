@@ -49,7 +49,8 @@ function words.help(session)
   for _, noun in ipairs { "command", "question" } do
     for i, handler in ipairs(session.handlers[noun]) do
       if i == 1 then
-        session.terminal:say("The %ss:", noun)
+        session.terminal:say(noun == "command" and "The commands:"
+          or "The queries:")
       end
       local parameters = table.concat(handler.parameters, " "):upper()
       session.terminal:say("  %s", (handler.name .. " " .. parameters)

@@ -170,7 +170,7 @@ local function driven_lines(driven, notes)
     text = ("%s, %d of them with the answer false"):format(text,
       counts.declined)
   end
-  text = ("%s\n  questions: %d of %d answered\n%s"):format(text,
+  text = ("%s\n  queries: %d of %d answered\n%s"):format(text,
     counts.answered, counts.questions, timers_line(notes))
   if driven.is_guessed then
     return text .. "  the commands were guessed; for better ones, give the"

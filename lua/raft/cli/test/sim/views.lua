@@ -90,7 +90,7 @@ local function record(print_text, subject, seed, path, failure)
   end)
   if ok then
     print_text(("  schedule: %s%s%s\n"):format(path, message,
-      unchecked and "; it cannot repeat the failure, so it has no verdict"
+      unchecked and "; it cannot repeat the failure, so it is inconclusive"
         or ""))
   end
   return ok, message
@@ -101,7 +101,7 @@ local function shrink(output_to, subject, seed, failure)
   local ok, message, path, story = shrink_command.run(subject, failure,
     base_name(subject, seed) .. "-small.lua", function(candidate)
       runs = runs + 1
-      output_to.progress(("%s: making it smaller: %d rows, run %d"):format(
+      output_to.progress(("%s: shrinking: %d rows, run %d"):format(
         subject.label, #candidate.schedule, runs))
     end)
   output_to.progress(nil)
