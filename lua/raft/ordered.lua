@@ -272,8 +272,7 @@ function ordered.count(t, kind)
 end
 
 --- A compact map with the pairs of a table, for large states; see
--- docs/reference/machines.md. Outside of a machine the result is the table
--- itself.
+-- docs/machines.md. Outside of a machine the result is the table itself.
 ---@param t table? default: no pairs. A compact map is returned as it is
 ---@return table
 function ordered.compact(t)
