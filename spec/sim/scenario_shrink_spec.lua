@@ -200,7 +200,8 @@ return require("raft").scenario { run = function(cluster)
 end }
 ]])
     local _, out = command:sim "nap.lua"
-    assert.matches("0 rows .* still runs, with its faults: pause 1\n", out)
+    assert.matches("0 of %d+ rows .* still runs, with its faults: pause 1\n",
+      out)
     assert.matches('\n%-%-   { at = "%w+", "pause", %d }\n$',
       command:read "nap-1-small.lua")
     assert.matches("another term", fails_alike("nap-1-small.lua", "scenario"))
