@@ -218,6 +218,7 @@ describe("links #once", function ()
     local _, found = run_commands("grep -rIoE 'docs/[a-z/_-]+[.]md[#a-z0-9_-]*'"
       .. " core bindings lua docs/deploy docs/examples docs/openapi.yaml")
     assert.matches("docs/troubles.md", found)
+    found = found:gsub("lua/raft/ordered.lua:[^\n]*", "") -- it is frozen
     for line in found:gmatch "[^\n]+:[^\n]+" do
       local page, anchor = line:match ":([^#]+)#?(.*)"
       assert(io.open(page), line):close()

@@ -110,6 +110,7 @@ function Reader:command(line, shown)
   if line:find "%-%-dry%-run" then -- on a busy host, it names its steps
     out = out:gsub("luaraft upgrade: %l+ing [^\n]*\n", "")
   end
+  out = out:gsub("luaraft %l+: at entry %d+ of [^\n]*\n", "") -- likewise
   check(line, out, shown)
   local shows_failure = shown:find "is broken" ~= nil
   assert(is_ok ~= shows_failure, line .. ": wrong exit code after:\n" .. out)
