@@ -114,6 +114,19 @@ describe("a write that a schema refuses", function()
     assert.same({}, lines_of(machine.handle:notes()))
   end)
 
+  it("has none at another line, after many caught errors", function()
+    assert.same({}, lines_of(notes_of([[pcall(function()
+      self.rooms:update(1, { free = a - 1 }) end)
+      for i = 1, 20 do pcall(error, i .. "") end]], { { 0 }, { 5 } })))
+  end)
+
+  it("does not keep the refused values in the machine's memory", function()
+    local machine = open([[function S.command:try() for i = 1, 200 do
+      pcall(self.rooms.update, self.rooms, 1, { state = ("x"):rep(1e5) .. i })
+    end end]], { memory = 16 * 1024 * 1024 })
+    assert.equal("ok", machine:propose("try").status)
+  end)
+
   it("has only the warning of an error in a timer", function()
     local machine = open [[function S.command:try() self:after("1s", "x", 1) end
       function S.timer:x() self.rooms:update(1, { state = "hold" }) end]]

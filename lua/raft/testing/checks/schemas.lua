@@ -82,7 +82,9 @@ end
 local function note_misfit(watcher, call, misfit)
   local origin = watcher.host.origin("refused(invalid): " .. misfit.text)
   local file, line = origin.file, origin.line
-  if not file and call.name then -- a tail call has hidden the line
+  if not origin.thrower then -- later errors have replaced this one's origin
+    return
+  elseif not file and call.name then -- a tail call has hidden the line
     file, line = watcher.place_of(call.handler)
   end
   if file and is_authors(watcher.host, call, misfit) then
@@ -110,16 +112,15 @@ function schemas.new(watcher)
   local check = {}
   function check.before(_, call)
     if call.kind ~= "question" then
-      running.misfits, registry["raft.writers"] = {}, {}
+      running.misfit, registry["raft.writers"] = {}, {}
     end
   end
   function check.after(_, call)
-    local misfits, writers = running.misfits, registry["raft.writers"]
-    running.misfits, running.blamed, registry["raft.writers"] = nil, nil, nil
-    if not misfits then
+    local misfit, writers = running.misfit, registry["raft.writers"]
+    running.misfit, running.blamed, registry["raft.writers"] = nil, nil, nil
+    if not misfit then
       return
-    end
-    for _, misfit in ipairs(misfits) do
+    elseif misfit.text then
       note_misfit(watcher, call, misfit)
     end
     local places = {}
