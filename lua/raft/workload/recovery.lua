@@ -66,7 +66,8 @@ local function note_of(seen, place, limit_us)
       text, last)
   else
     note.text = ("%s; the last error: %s. If the application needs longer,"
-      .. " raise the option converge. If it may stay broken, set settle = false"
+      .. " raise the option converge. If it has refused, let call return the"
+      .. ' code "failed". If it may stay broken, set settle = false'
       ):format(text, last)
   end
   return note

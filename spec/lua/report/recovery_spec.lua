@@ -79,6 +79,11 @@ describe("an application after the faults #long", function()
     end
   end)
 
+  it("is told how to mark a refusal that no request shows", function()
+    assert.matches('return the code "failed"',
+      run(function() return false, "sold out" end).violation.text)
+  end)
+
   it("cannot hide an outage behind refusals", function()
     local count = 0
     for _, broken in ipairs { refused "not_ready",
