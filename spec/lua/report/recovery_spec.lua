@@ -69,6 +69,10 @@ describe("an application after the faults #long", function()
   it("may be sold out, and gets a remark", function()
     for _, sold_out in ipairs { refused "sold_out",
         function() return nil, "no seat", "failed" end,
+        refused(nil),
+        function(client, seconds)
+          return refused(seconds > 20 and "sold_out" or "not_ready")(client)
+        end,
         function(_, seconds)
           return nil, "no seat", seconds > 20 and "failed" or "timeout"
         end } do

@@ -61,6 +61,7 @@ end
 local PASSED_ON = {
   { "self.rooms:update(1, { state = a })", "hold" },
   { "self.rooms:update(1, { free = a })", -1 },
+  { "self.rooms:update(1, { free = a })", 0 / 0 },
   { "self.rooms:update(1, { [a] = 1 })", "stat" },
   { "self.rooms:update(1, { tags = a })", { "a", "b", "c" } },
   { "self.rooms:update(1, { tags = { a.tag } })", { tag = "large" } },
@@ -112,6 +113,16 @@ describe("a write that a schema refuses", function()
     assert.same({ LINE + 2 }, lines_of(machine.handle:notes()))
     assert.equal("ok", machine:propose("try", 9000).status)
     assert.same({}, lines_of(machine.handle:notes()))
+  end)
+
+  it("is judged by the inner command if the client may wait", function()
+    local machine = open [[function S.command:try(a)
+      self.rooms:put { state = "held", fre = a }
+    end
+    function S.command:pass(a) self.rooms:put { free = 1, state = a } end]]
+    machine:propose("line.try", { "try", 1 })
+    machine:propose("line.try", { "pass" })
+    assert.same({ LINE + 1 }, lines_of(machine.handle:notes()))
   end)
 
   it("has none at another line, after many caught errors", function()

@@ -69,14 +69,10 @@ local function is_sent(host, sent, value, seen)
   return sent[LIST] or sent[OBJECT]
 end
 
--- A command that has waited runs in the entry of another one, with arguments
--- that are unknown here.
+-- A timer has no client. A command without a handler has unknown arguments.
 local function is_authors(host, call, misfit)
-  if not misfit.name then
-    return true -- a timer
-  end
-  return call.name == misfit.name
-    and not is_sent(host, sent_with(host, call), misfit.value, {})
+  return call.kind == "tick"
+    or call.name and not is_sent(host, sent_with(host, call), misfit.value, {})
 end
 
 local function note_misfit(watcher, call, misfit)
