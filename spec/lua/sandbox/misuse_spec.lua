@@ -23,28 +23,39 @@ describe("a function of the sandbox that is called wrongly #slow", function()
   for _, case in ipairs {
     { semantics = 5, release = "1.1.0", wrap_line = 87 },
     { semantics = 6, release = "1.2.0", wrap_line = 107 },
+    { semantics = 7, release = "1.3.0" },
   } do
-    it(("has the texts of %s under semantics %d"):format(case.release,
-      case.semantics), function()
-      local rows = misuse.run(case.semantics)
-      local named = positions(rows)
-      if not rawget(_G, "jit") then -- its tail calls leave no line
-        assert.is_true(named["raft/machine/atomic.lua:" .. case.wrap_line])
-      end
-      local recorded = input.read(misuse.path(case.semantics)) or ""
-      if recorded:match "^[^\n]*" == misuse.release() then
+    describe("under semantics " .. case.semantics, function()
+      local rows
+
+      lazy_setup(function()
+        rows = misuse.run(case.semantics)
+      end)
+
+      it("has the texts of " .. case.release, function()
+        local recorded = input.read(misuse.path(case.semantics)) or ""
+        if recorded:match "^[^\n]*" ~= misuse.release() then
+          pending("there is no recording for " .. misuse.release())
+          return
+        end
         assert.equal(#rows + 1, select(2, recorded:gsub("\n", "")))
         for _, row in ipairs(rows) do
           assert(recorded:find(row.hash .. " " .. row.name .. "\n", 1, true),
             row.name .. " has other texts:\n" .. table.concat(row.texts, "\n"))
         end
+      end)
+
+      if not case.wrap_line then
+        it("names no line of luaraft", function()
+          assert.is_true(#rows > 250)
+          assert.same({}, positions(rows))
+        end)
+      elseif not rawget(_G, "jit") then -- its tail calls leave no line
+        it("names the old line of coroutine.wrap", function()
+          assert.is_true(
+            positions(rows)["raft/machine/atomic.lua:" .. case.wrap_line])
+        end)
       end
     end)
   end
-
-  it("names no line of luaraft under semantics 7", function()
-    local rows = misuse.run(7)
-    assert.is_true(#rows > 250)
-    assert.same({}, positions(rows))
-  end)
 end)

@@ -4,6 +4,7 @@
 -- raft.atomic counts may change only with a new revision of the sandbox.
 
 local added = require "spec.fixture.semantics.6.steps"
+local added_in_7 = require "spec.fixture.semantics.7.steps"
 local recorded = require "spec.fixture.semantics.5.steps"
 local workshop = require "spec.support.workshop"
 
@@ -37,10 +38,12 @@ local function result_of(body, levels)
   return assert(machine:apply { { command = { body, levels } } })[1].value
 end
 
-local function check(rows, measure)
+-- 'changed' replaces the numbers of some rows, by their code.
+local function check(rows, measure, changed)
   for _, row in ipairs(rows) do
     if row[LUA] ~= false then
-      assert.equal(row[LUA] or row[1], measure(row[2]), row[2])
+      assert.equal(changed and changed[row[2]] or row[LUA] or row[1],
+        measure(row[2]), row[2])
     end
   end
 end
@@ -60,8 +63,10 @@ local function most_for(body, fails, message)
   return fits
 end
 
-for semantics = 5, 6 do
+for semantics = 5, 7 do
   describe("raft.atomic under semantics " .. semantics, function()
+    local changed = semantics >= 7 and added_in_7.changed
+
     before_each(function()
       machine = assert(workshop.open(MACHINE, { semantics = semantics }))
     end)
@@ -70,13 +75,13 @@ for semantics = 5, 6 do
     end)
 
     it("counts the recorded steps", function()
-      check(recorded.steps, result_of)
+      check(recorded.steps, result_of, changed)
     end)
 
     it("allows the recorded depths", function()
       local rows = {}
       for i, row in ipairs(recorded.depths) do
-        local depth = semantics == 6 and added.depths[row[2]]
+        local depth = semantics >= 6 and added.depths[row[2]]
         rows[i] = depth and { depth, row[2] } or row
       end
       check(rows, function(call)
@@ -91,11 +96,12 @@ for semantics = 5, 6 do
         result_of "atomic.limit(9) repeat until false")
     end)
 
-    if semantics == 6 then
-      it("has the steps and the errors that it adds", function()
+    if semantics >= 6 then
+      it("has the steps and the errors that 6 adds", function()
         machine:close()
-        machine = assert(workshop.open(SINCE_6 .. MACHINE, { semantics = 6 }))
-        check(added.steps, result_of)
+        machine = assert(workshop.open(SINCE_6 .. MACHINE,
+          { semantics = semantics }))
+        check(added.steps, result_of, changed)
         check(added.errors, function(body)
           return (result_of(body):gsub("^%(load%):1: ", ""))
         end)
@@ -107,6 +113,12 @@ for semantics = 5, 6 do
             .. call .. " end end f(40, unpack(list, 1, n))", 32768,
             "too many values on the stack: pass a table instead of '...'")
         end)
+      end)
+    end
+
+    if semantics >= 7 then
+      it("has the steps that 7 adds", function()
+        check(added_in_7.steps, result_of)
       end)
     end
   end)
