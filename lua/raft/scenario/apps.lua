@@ -167,6 +167,8 @@ local function count(cluster, call, status, message, code)
   if not is_ok then
     evidence.count_error(cluster.errors, message, code,
       status and status < 500 and not IS_OUTAGE[status])
+  elseif status < 300 then
+    evidence.note_answer(cluster.errors)
   end
   if call then
     call.status = status

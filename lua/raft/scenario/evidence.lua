@@ -14,6 +14,12 @@ local READS = { read = true, get = true, peek = true }
 local KINDS_MAX = 100 -- distinct errors that are counted
 local TEXT_MAX = 200 -- bytes of an error that are quoted
 
+--- Notes a command that has succeeded. Its answer may still be "sold out".
+---@param errors table as for evidence.count_error
+function evidence.note_answer(errors)
+  errors.last_refusal = errors.last_refusal or "an answer without an error"
+end
+
 --- Counts a failed command. Errors that differ only in numbers count as one,
 --- except for HTTP statuses. The latest error also becomes errors.last_refusal
 --- or errors.last_outage.

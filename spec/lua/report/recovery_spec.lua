@@ -83,6 +83,15 @@ describe("an application after the faults #long", function()
     end
   end)
 
+  it("may say in a successful answer that it is sold out", function()
+    local result = run(function(client)
+      return client:try("propose", { "offer" }) and false
+    end)
+    assert(result.ok, tostring(result))
+    assert.matches("recovery is not proven; .*an answer without an error",
+      warnings.remarks(result.watched)[1].text)
+  end)
+
   it("is told how to mark a refusal that no request shows", function()
     assert.matches('return the code "failed"',
       run(function() return false, "sold out" end).violation.text)

@@ -77,6 +77,8 @@ local function finish(call, results)
     local code = results[3]
     evidence.count_error(call.client.errors, results[2], code,
       code == "apply_failed" or results[4].refused and code ~= "not_ready")
+  elseif results[1] and call.verb == "propose" then
+    evidence.note_answer(call.client.errors)
   end
   for _, process in ipairs(call.waiting) do
     call.client.processes:wake(process)
