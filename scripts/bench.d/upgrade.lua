@@ -3,8 +3,8 @@
 -- upgrade.lua [RECORDS...] - the longest wait of a client during an upgrade.
 --
 -- Three members hold a collection with a schema and three indexes. One command
--- and one query are always in flight while luaraft upgrade runs, with its
--- default backup. The members share this computer's processors.
+-- and one query are always in flight while luaraft upgrade runs, with or
+-- without its backup. The members share this host's CPUs.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
@@ -45,6 +45,7 @@ function S.command:sell(id) self.orders:update(id, { state = "sold" }) end
 function S.question:get(id) return self.orders:get(id) end
 return S]]
 local UPGRADES = {
+  { "only code, no backup", "-- another comment", "--no-backup" },
   { "only code", "-- a comment" },
   { "a new optional field", "note = args.optional(args.string())" },
 }
@@ -75,12 +76,12 @@ local function longest_waits(client, size, is_done)
 end
 
 -- Starts an upgrade, and returns a function that tells whether it has ended.
-local function start_upgrade(cluster)
+local function start_upgrade(cluster, flags)
   local ended = cluster.dir .. "/ended"
   os.remove(ended)
-  assert(shell.run("(%s upgrade %s --dir %s/%d --timeout 10min > %s.log 2>&1;"
-    .. " echo $? > %s) &", cluster.command, PATH, cluster.dir,
-    cluster:wait_leader(), ended, ended))
+  assert(shell.run("(%s upgrade %s --dir %s/%d --timeout 10min %s > %s.log"
+    .. " 2>&1; echo $? > %s) &", cluster.command, PATH, cluster.dir,
+    cluster:wait_leader(), flags, ended, ended))
   return function()
     local code = tonumber(input.read(ended) or "")
     if code and code ~= 0 then
@@ -111,7 +112,7 @@ local function measure(size)
   row("none", function() return Cluster.now() > ends end)
   for _, upgrade in ipairs(UPGRADES) do
     write_version(upgrade[2])
-    row(upgrade[1], start_upgrade(cluster))
+    row(upgrade[1], start_upgrade(cluster, { upgrade[3] }))
   end
   client:close()
   cluster:stop()
