@@ -62,7 +62,9 @@ local function conclude(self, where, ok, ...)
   end
   local mistakes = self.findings:mistakes(failure)
   if failure then
-    self.broken_state = self.member:broken_state()
+    if where ~= "unit:upgrade" then -- the member still has the old state
+      self.broken_state = self.member:broken_state()
+    end
     close(self, "the machine has failed before: " .. failure)
   end
   if mistakes then

@@ -117,6 +117,17 @@ describe("raft.unit raises an error", function()
       raised_by(function() bank:propose { "open" } end))
   end)
 
+  it("for the state, if an upgrade has broken an invariant", function()
+    local bank = raft.unit(files.service "function S:init() self.n = 1 end")
+    local broken = files.service [[
+      function S:migrate(image) self:restore(image); self.n = -1 end
+      service.invariant(S, "solvent", function(s) return s.n ~= -1 end)]]
+    assert.matches("is broken after an upgrade",
+      raised_by(function() bank:upgrade(broken) end))
+    assert.matches("the machine has failed before",
+      raised_by(function() bank:state() end))
+  end)
+
   it("for an endless loop, and at each later call", function()
     local spinner = raft.unit(files.service [[
       function S.command:spin() while true do end end]],
