@@ -72,7 +72,7 @@ local function look(machine)
 end
 
 ---@param list raft.story.Scene[]
-local function add_changes(machine, entries, list)
+local function add_changes(machine, entries, list, is_shown)
   local done, state = 0, nil
   local function advance(last)
     for at = done + 1, last do
@@ -80,26 +80,29 @@ local function add_changes(machine, entries, list)
     end
     done = last
   end
-  for _, scene in ipairs(list) do
-    if scene.is_halted then
-      return
-    elseif not state or scene.first > done + 1 then
+  local function changes_of(scene)
+    if not state or scene.first > done + 1 then
       advance(scene.first - 1)
       state = look(machine)
     end
     advance(scene.last)
     local before, events = state, {}
     state = look(machine)
-    if scene.row.kind ~= "query" then
+    if not (before and state) then
+      return { "(the state cannot be read)" }
+    elseif scene.row.kind ~= "query" then
       events = scenes.deeds(machine, entries[scene.first].index).events
     end
-    scene.row.changes = before and state
-      and effects.of(before, state, events, scene.has_fired)
-      or { "(the state cannot be read)" }
+    return effects.of(before, state, events, scene.has_fired)
+  end
+  for _, scene in ipairs(list) do
+    if is_shown[scene.row] and not scene.is_halted then
+      scene.row.changes = changes_of(scene)
+    end
   end
 end
 
--- Faults after the last row are told too, unless that row is the guilty one.
+-- Returns the rows, and the faults that follow the guilty row.
 local function rows_of(run, list, has_failed)
   local rows, faults, told = {}, run.faults or {}, 0
   local function add_faults(last)
@@ -113,7 +116,7 @@ local function rows_of(run, list, has_failed)
     table.insert(rows, scene.row)
   end
   add_faults(has_failed and told or #faults)
-  return rows
+  return rows, table.concat(faults, ", ", told + 1)
 end
 
 local function most_rows(state)
@@ -121,47 +124,48 @@ local function most_rows(state)
   return math.max(math.min(rows, ROWS_MAX), ROWS_MIN)
 end
 
--- Looking at a large state must not meet the limits that a test gives a call.
-local function without_limits(options)
-  return { machine = options.machine, options = options.options,
-    sandbox = options.sandbox, unsteady = options.unsteady }
-end
-
---- Replays a run that has failed.
----@param run raft.story.Run
----@return raft.Story? story nil: the machine is no service, or got no call
-function story.tell(run)
-  local machine = run.entries[1] and bare.open(run.machine, run.version)
-  if not machine then
+-- Both passes have the limits of the run, which end a loop in a query or in a
+-- snapshot as soon as they did there.
+local function tell(machine, run)
+  if not scenes.deeds(machine).is_service then
+    return nil
+  elseif run.note_key then
+    machine:watch()
+  end
+  local list, has_failed, note = scenes.of(machine, run)
+  local all, later_faults = rows_of(run, list, has_failed)
+  if not all[1] then
     return nil
   end
-  local list, has_failed, note = {}, false, nil
-  if scenes.deeds(machine).is_service then
-    if run.note_key then
-      machine:watch()
-    end
-    list, has_failed, note = scenes.of(machine, run)
-  end
-  local state = list[1] and look(machine)
-  machine:close()
-  if not list[1] then
-    return nil
-  end
-  local all, rows, is_shown, shown = rows_of(run, list, has_failed), {}, {}, {}
-  for at = math.max(#all - most_rows(state), 0) + 1, #all do
+  local rows, is_shown = {}, {}
+  for at = math.max(#all - most_rows(look(machine)), 0) + 1, #all do
     rows[#rows + 1], is_shown[all[at]] = all[at], true
   end
-  for _, scene in ipairs(list) do
-    if is_shown[scene.row] then
-      table.insert(shown, scene)
-    end
-  end
-  bare.read(without_limits(run.machine), run.version, function(other)
-    add_changes(other, run.entries, shown)
+  bare.read(run.machine, run.version, function(other)
+    add_changes(other, run.entries, list, is_shown)
   end)
-  return { rows = rows, omitted = #all - #rows,
-    failure = words.message(note and note.brief or run.failure),
+  local failure = words.message(note and note.brief or run.failure)
+  if later_faults ~= "" then
+    failure = ("%s (later faults: %s)"):format(failure,
+      words.message(later_faults))
+  end
+  return { rows = rows, omitted = #all - #rows, failure = failure,
     is_reproduced = run.note_key and note ~= nil }
+end
+
+--- Replays a run that has failed. It raises no error, which would hide that
+--- failure.
+---@param run raft.story.Run
+---@return raft.Story? story nil: the machine is no service, or nothing happened
+function story.tell(run)
+  local ok, told = pcall(bare.read, run.machine, run.version, function(machine)
+    return tell(machine, run)
+  end)
+  if ok then
+    return told
+  end
+  return { rows = {}, omitted = 0, failure = ("%s (the calls cannot be shown:"
+    .. " %s)"):format(words.message(run.failure), words.message(told)) }
 end
 
 return story

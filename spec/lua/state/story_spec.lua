@@ -9,16 +9,20 @@ local version = require "raft.upgrade.version"
 
 local SECOND = 1000000
 
--- A call is a command with an optional 'client', or the seconds of a tick.
+-- A call is a command with an optional 'client', the seconds of a tick, or an
+-- entry.
 local function tell(source, calls, run)
   local time = 1767225600 * SECOND
   run = run or {}
-  run.machine, run.entries = { machine = files.service(source) }, {}
-  run.failure = "the end"
+  run.machine = run.machine or {}
+  run.machine.machine = files.service(source)
+  run.entries, run.failure = {}, "the end"
   for index, call in ipairs(calls) do
     local entry = { kind = "command", index = index }
     if type(call) == "number" then
       entry.kind, entry.elapsed = "tick", call * SECOND
+    elseif call.kind then
+      entry, call.index = call, index
     else
       entry.client, call.client = call.client, nil
       entry.bytes = version.encode(call)
@@ -142,6 +146,19 @@ describe("a story", function()
     }, { lines[30], lines[31] })
   end)
 
+  it("takes no timer of a repeated row for a cancelled one", function()
+    local told = tell([[
+      function S.command:go()
+        for key = 1, 3 do self:at(self:time "1s", "beat", key) end
+        self:at(self:time "1500ms", "once", 1)
+        self:at(self:time "3500ms", "once", 2)
+      end
+      function S.timer:beat(key) self:at(self:time "1s", "beat", key) end
+      function S.timer:once() end]], { { "go" }, 2, 2, { "go" } })
+    assert.equal(2, told.rows[2].count)
+    assert.not_matches("cancels", report_story.text(told, ""))
+  end)
+
   it("has fewer rows if each has to read a large state", function()
     local told = tell([[
       function S:init() self.text = ("x"):rep(900000) end
@@ -154,6 +171,55 @@ describe("a story", function()
     local told = tell("function S.command:go() end", { { "go" } },
       { note_key = "invariant other" })
     assert.matches("the end\n%(These calls alone do not cause the failure",
+      report_story.text(told, ""))
+  end)
+
+  it("tells keys that no snapshot can hold, and no false change", function()
+    assert.same({ "go --> null | m[true] = 1; sets the timer late(1.5)",
+      "1s: timer late(1.5) | m[true]: 1 -> nil",
+    }, lines_of(tell([[
+      function S:init() self.m = { ["$a"] = 1, ["[b]"] = 2 } end
+      function S.command:go()
+        self.m[true] = 1; self:after("1s", "late", 1.5)
+      end
+      function S.timer:late() self.m[true] = nil end]], { { "go" }, 0, 1 })))
+  end)
+
+  it("keeps the limits of the run, which end a slow snapshot", function()
+    assert.same({ "go --> null | (the state cannot be read)" }, lines_of(tell([[
+      function S.command:go() end
+      function S:snapshot() for _ = 1, 3000000 do end return self end]],
+      { { "go" } }, { machine = { instructions = 1000000 } })))
+  end)
+
+  it("shows what an upgrade has changed that breaks an invariant", function()
+    local bare = require "raft.machine.bare"
+    local function code_of(source)
+      return bare.read({ machine = files.service(source) }, nil,
+        function(machine) return machine:code() end)
+    end
+    local told = tell("", { { kind = "upgrade", number = 2, is_trial = true,
+      bytes = code_of [[
+        function S:migrate(image) self:restore(image); self.n = -1 end
+        service.invariant(S, "plus", function(s) return s.n ~= -1 end)]] } },
+      { note_key = "invariant plus",
+        version = { code = code_of "function S:init() self.n = 1 end" } })
+    assert.same({ "n: 1 -> -1" }, told.rows[1].changes)
+  end)
+
+  it("names the faults after the guilty call, or without any call", function()
+    local source = "function S.command:go() end"
+    local told = tell(source, { { "go" } },
+      { faults = { "snapshot 1", "crash 1" }, last_index = 1 })
+    assert.same({ 1, "the end (later faults: snapshot 1, crash 1)" },
+      { #told.rows, told.failure })
+    assert.same({ "fault: crash 1" },
+      lines_of(tell(source, {}, { faults = { "crash 1" } })))
+  end)
+
+  it("does not hide the failure behind an error of its own", function()
+    local told = tell("function S.command:go() end", { { kind = "upgrade" } })
+    assert.matches("^the end %(the calls cannot be shown: .+%)\n$",
       report_story.text(told, ""))
   end)
 

@@ -51,13 +51,13 @@ local function is_table(value)
   return type(value) == "table" and value ~= core.null
 end
 
-local function add_fields(list, place, before, after)
+local function add_fields(list, place, before, after, is_shown)
   for key, old, new in differing(before, after) do
-    local inner = words.path(place, key)
+    local inner = words.path(place, key, is_shown)
     if list[SHOWN_MAX + 1] then
       return
     elseif is_table(old) and is_table(new) then
-      add_fields(list, inner, old, new)
+      add_fields(list, inner, old, new, is_shown)
     elseif old == nil then
       add(list, "%s = %s", inner, words.value(new))
     else
@@ -69,10 +69,10 @@ end
 
 -- A timer with a duration gets its due time at the next tick, and a task
 -- advances with each batch. Neither is worth telling.
-local function add_timers(list, before, after, has_fired)
+local function add_timers(list, before, after, has_fired, is_shown)
   for kind, olds, news in differing(before, after) do
     for key, old, new in differing(olds, news) do
-      local name = words.timer(kind, key ~= service.NO_KEY and key)
+      local name = words.timer(kind, key ~= service.NO_KEY and key, is_shown)
       local noun = (new or old).done and "task" or "timer"
       if not new and not has_fired[name] then
         add(list, "cancels the %s %s", noun, name)
@@ -108,8 +108,14 @@ local function add_waiters(list, before, after, is_tick)
   end
 end
 
-local function decoded(answer)
-  return (select(2, assert(core.decode(answer.bytes))))
+-- A state that cannot be encoded comes in the shown form, which renames some
+-- keys. The other state then needs that form too.
+local function decoded(answer, is_shown)
+  local _, state = assert(core.decode(answer.bytes))
+  if is_shown and not answer.is_shown then
+    return (shown.of(core, state, {}))
+  end
+  return state
 end
 
 -- Removes the library's part from a state, and returns it.
@@ -126,27 +132,29 @@ end
 ---@param has_fired table<string, true> the timers that they have run
 ---@return string[]
 function effects.of(before, after, events, has_fired)
-  local change = { before = decoded(before), after = decoded(after) }
-  local lists = { {}, {}, {}, {} }
+  local is_shown = before.is_shown or after.is_shown
+  local change = { before = decoded(before, is_shown),
+    after = decoded(after, is_shown) }
+  local fields, timers, published, waiters = {}, {}, {}, {}
   large.fill(core, change, before.large, after.large)
   if not (is_table(change.before) and is_table(change.after)) then
     return {}
   end
   local old, new = take_own(change.before), take_own(change.after)
-  add_fields(lists[1], "", change.before, change.after)
+  add_fields(fields, "", change.before, change.after, is_shown)
   for _, map in ipairs(after.large or NONE) do
     if not map.differences then
-      add(lists[1], "(%s is too large to compare)", words.message(map.name))
+      add(fields, "(%s is too large to compare)", words.message(map.name))
     end
   end
-  add_timers(lists[2], old.timers, new.timers, has_fired)
+  add_timers(timers, old.timers, new.timers, has_fired, is_shown)
   for _, event in ipairs(events) do
-    add(lists[3], "publishes %s to %s", words.value(event.value),
+    add(published, "publishes %s to %s", words.value(event.value),
       words.word(event.topic))
   end
-  add_waiters(lists[4], old.waiters, new.waiters, next(has_fired) ~= nil)
+  add_waiters(waiters, old.waiters, new.waiters, next(has_fired) ~= nil)
   local all = {}
-  for _, list in ipairs(lists) do
+  for _, list in ipairs { fields, timers, published, waiters } do
     for _, text in ipairs(list) do
       all[#all + 1] = text
     end

@@ -40,7 +40,10 @@ function scenes.perform(machine, entry)
     local ok, message = machine:prepare { code = entry.bytes,
       index = entry.index, number = entry.number, time = entry.time,
       random = entry.random }
-    if ok and entry.is_trial and not machine:broken() then
+    if machine:broken() then -- the second pass must show the broken state
+      entry.is_trial = false
+    end
+    if ok and entry.is_trial then
       machine:discard()
       return "failed", "it did not take effect"
     elseif ok then
@@ -141,6 +144,9 @@ local function append(list, scene, fault_between)
   if one and is_repetition(other, one)
      and not fault_between(one.last, other.first) then
     one.last, one.row.count = other.last, one.row.count + 1
+    for name in next, other.has_fired do -- a row names only the first ones
+      one.has_fired[name] = true
+    end
     one.row.span_us = other.row.time_us - one.row.time_us
     list[#list] = nil
   end

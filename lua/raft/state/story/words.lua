@@ -93,21 +93,32 @@ function words.call(call)
   return cut(table.concat(parts, " "), MESSAGE_BYTES)
 end
 
+-- The shown form (shown.lua) has an unusual key in brackets already: "[1.5]".
+local function key_text(key, is_shown)
+  if is_shown and type(key) == "string" and key:sub(1, 1) == "[" then
+    return cut(key:sub(2, -2), STRING_BYTES)
+  end
+  return words.value(key)
+end
+
 --- Writes a timer, such as: expire(1)
 ---@param kind string
 ---@param key any false or nil: it has none
+---@param is_shown boolean? the key has the shown form
 ---@return string
-function words.timer(kind, key)
-  return words.word(kind) .. (key and "(" .. words.value(key) .. ")" or "")
+function words.timer(kind, key, is_shown)
+  return words.word(kind)
+    .. (key and "(" .. key_text(key, is_shown) .. ")" or "")
 end
 
 --- Adds a key to a path, such as: orders[1].state
 ---@param place string "" for the whole state
 ---@param key any
+---@param is_shown boolean? the key has the shown form
 ---@return string
-function words.path(place, key)
+function words.path(place, key, is_shown)
   if not is_name(key) then
-    return ("%s[%s]"):format(place, words.value(key))
+    return ("%s[%s]"):format(place, key_text(key, is_shown))
   end
   return place == "" and key or place .. "." .. key
 end
