@@ -112,7 +112,7 @@ local function rows_of(run, list, has_failed)
     told = last
   end
   for _, scene in ipairs(list) do
-    add_faults(run.entries[scene.first].faults_before or 0)
+    add_faults(scene.faults_before)
     table.insert(rows, scene.row)
   end
   add_faults(has_failed and told or #faults)

@@ -103,7 +103,7 @@ describe("a story", function()
       function S.ready:enter() return self.is_open == true, "door" end
       function S.command:enter() return "in" end
       function S.command:open() self.is_open = true; self:wake "door" end]],
-      { { "line.try", { "enter" } }, { "open" } }))
+      { { "line.try", { "enter" } }, { "open" }, 0, 600 }))
     assert.same({ "enter waits",
       "open --> null | is_open = true; wakes the waiting enter" }, lines)
   end)
@@ -157,6 +157,17 @@ describe("a story", function()
       function S.timer:once() end]], { { "go" }, 2, 2, { "go" } })
     assert.equal(2, told.rows[2].count)
     assert.not_matches("cancels", report_story.text(told, ""))
+  end)
+
+  it("joins no calls that have a fault between them", function()
+    local calls = {}
+    for i, faults in ipairs { 0, 1, 1 } do
+      calls[i] = { kind = "command", bytes = version.encode { "go" },
+        faults_before = faults }
+    end
+    assert.same({ "go --> null", "fault: crash 1", "go --> null",
+      "go --> null" }, lines_of(tell("function S.command:go() end", calls,
+      { faults = { "crash 1" } })))
   end)
 
   it("has fewer rows if each has to read a large state", function()

@@ -98,16 +98,6 @@ local function by_ticket(topics)
   return waiters
 end
 
-local function add_waiters(list, before, after, is_tick)
-  for _, old, new in differing(by_ticket(before), by_ticket(after)) do
-    if old and new and new.called then
-      add(list, "wakes the waiting %s", words.call(new.command))
-    elseif not new and is_tick then
-      add(list, "drops the waiting %s", words.call(old.command))
-    end
-  end
-end
-
 -- A state that cannot be encoded comes in the shown form, which renames some
 -- keys. The other state then needs that form too.
 local function decoded(answer, is_shown)
@@ -152,7 +142,11 @@ function effects.of(before, after, events, has_fired)
     add(published, "publishes %s to %s", words.value(event.value),
       words.word(event.topic))
   end
-  add_waiters(waiters, old.waiters, new.waiters, next(has_fired) ~= nil)
+  for _, was, is in differing(by_ticket(old.waiters), by_ticket(new.waiters)) do
+    if was and is and is.called then
+      add(waiters, "wakes the waiting %s", words.call(is.command))
+    end
+  end
   local all = {}
   for _, list in ipairs { fields, timers, published, waiters } do
     for _, text in ipairs(list) do

@@ -19,6 +19,7 @@ local CLAIM = "line.claim" -- the kind of the wait queues' own timers
 ---@field row raft.story.Row
 ---@field first integer
 ---@field last integer
+---@field faults_before integer
 ---@field has_fired table<string, true> by the name of a timer
 ---@field is_halted boolean? the machine has no state afterwards
 
@@ -72,20 +73,16 @@ end
 local function describe_timers(scene, fired)
   local names = {}
   for _, timer in ipairs(fired) do
-    local name = words.timer(timer.kind, timer.key)
-    scene.has_fired[name] = true
     if timer.kind ~= CLAIM then
-      names[#names + 1] = name
+      names[#names + 1] = words.timer(timer.kind, timer.key)
+      scene.has_fired[names[#names]] = true
     end
   end
-  if scene.row.kind ~= "tick" or not names[1] then
-    return
-  end
-  scene.row.kind = "timer"
-  scene.row.call = table.concat(names, ", ", 1, math.min(#names, NAMED_MAX))
-  if #names > NAMED_MAX then
-    scene.row.call = ("%s and %d more"):format(scene.row.call,
-      #names - NAMED_MAX)
+  if scene.row.kind == "tick" and names[1] then
+    local more = #names - NAMED_MAX
+    scene.row.kind = "timer"
+    scene.row.call = table.concat(names, ", ", 1, math.min(#names, NAMED_MAX))
+      .. (more > 0 and (" and %d more"):format(more) or "")
   end
 end
 
@@ -111,7 +108,7 @@ local function play(machine, entry, at)
     caller = entry.client and words.word(entry.client), count = 1,
     waits = status == "ok" and topic and true or nil }
   local scene = { row = row, first = at, last = at, has_fired = {},
-    is_halted = not status }
+    faults_before = entry.faults_before or 0, is_halted = not status }
   if entry.kind == "upgrade" then
     row.call = entry.title or ("to version %.0f"):format(entry.number)
   elseif entry.kind ~= "tick" then
@@ -135,14 +132,13 @@ local function is_repetition(scene, earlier)
       return false
     end
   end
-  return true
+  return scene.faults_before == earlier.faults_before
 end
 
 -- The last scene stands alone, since it may be the guilty one.
-local function append(list, scene, fault_between)
+local function append(list, scene)
   local one, other = list[#list - 1], list[#list]
-  if one and is_repetition(other, one)
-     and not fault_between(one.last, other.first) then
+  if one and is_repetition(other, one) then
     one.last, one.row.count = other.last, one.row.count + 1
     for name in next, other.has_fired do -- a row names only the first ones
       one.has_fired[name] = true
@@ -169,16 +165,13 @@ end
 ---@return table? note that of run.note_key
 function scenes.of(machine, run)
   local list = {}
-  local function fault_between(one, other)
-    return run.entries[one].faults_before ~= run.entries[other].faults_before
-  end
   for at, entry in ipairs(run.entries) do
     local scene = play(machine, entry, at)
     local note = note_of(machine, run.note_key)
     local has_failed = scene.is_halted or note ~= nil
       or entry.index == run.last_index
     if has_failed or scene.row.kind ~= "tick" or scene.row.error then
-      append(list, scene, fault_between)
+      append(list, scene)
     end
     if has_failed then
       return list, true, note
