@@ -56,7 +56,8 @@ describe("luaraft sim #once", function()
   end)
 
   it("shrinks a wrong migration to a file that tests the fix", function()
-    assert.matches("2 of %d+ steps .* upgrade to version 2\n[^\n]*is broken",
+    assert.matches(
+      "2 of %d+ steps .* upgrade to version 2 +twice = 0\n[^\n]*is broken",
       expect(1, "", UPGRADE))
     assert.matches("is broken after an upgrade",
       expect(1, "", "new-1-small.lua --no-shrink"))
