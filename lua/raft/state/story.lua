@@ -143,6 +143,7 @@ local function tell(machine, run)
   end
   bare.read(run.machine, run.version, function(other)
     add_changes(other, run.entries, list, is_shown)
+    return true
   end)
   local failure = words.message(note and note.brief or run.failure)
   if later_faults ~= "" then

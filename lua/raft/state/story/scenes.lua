@@ -48,9 +48,10 @@ function scenes.perform(machine, entry)
       machine:discard()
       return "failed", "it did not take effect"
     elseif ok then
-      ok, message = machine:switch()
+      local has_switched, why = machine:switch()
+      return has_switched and "ok" or "failed", why
     end
-    return ok and "ok" or "failed", message
+    return "failed", message
   end
   local results, message = machine:apply { { index = entry.index,
     time = entry.time, random = entry.random, client = entry.client,
