@@ -67,7 +67,10 @@ local EXPECTS_BODY = { PATCH = true, POST = true, PUT = true }
 
 -- Lists the header lines of a request. The caller's replace the default ones.
 local function header_lines(conn, method, body, headers)
-  local lines = { ("Host: %s:%d"):format(conn.place.host, conn.port) }
+  local lines = { "Host: " .. conn.place.host }
+  if conn.port then -- the functions of bytes.offer know no member
+    lines[1] = ("%s:%d"):format(lines[1], conn.port)
+  end
   local has_length = false
   for name, value in ordered.pairs(headers) do
     local lower = name:lower()
