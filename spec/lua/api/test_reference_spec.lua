@@ -39,7 +39,7 @@ local FUNCTIONS = {
   ["raft.drive."] = { (require "raft.drive") },
   ["raft.lab."] = { (require "raft.lab") },
   ["raft.lint."] = { (require "raft.lint") },
-  ["raft.coverage."] = { require "raft.coverage", "lines" },
+  ["raft.coverage."] = { require "raft.coverage", "discount lines" },
 }
 
 -- By heading: a function, and the name of its schema.

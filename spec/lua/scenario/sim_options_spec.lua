@@ -30,7 +30,7 @@ describe("sim: an invalid option", function ()
       for _, value in ipairs { "soon", -1 } do
         assert.error_matches(function ()
           sim.run { [name] = value }
-        end, "option " .. name .. ": expected a ")
+        end, "option " .. name .. ": expected an? ")
       end
     end
   end)

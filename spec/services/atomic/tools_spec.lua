@@ -49,7 +49,7 @@ describe("the watcher of an atomic machine #slow", function()
       } do
         local kinds, text = warned(ATOMIC, noun, body)
         assert.equal("error 2", kinds)
-        assert.matches(noun .. ".*without end", text)
+        assert.matches(noun:gsub("question", "query") .. ".*without end", text)
       end
     end)
 

@@ -116,8 +116,8 @@ local function summary_line(report)
     return ("%s: %s after %d commands to three members and %d to a cluster"
       .. " with crashes; the longest took about %d thousand instructions%s\n")
       :format(report.machine, verdict(report), report.commands,
-        report.cluster_commands, math.floor(report.instructions / 1000),
-        counts(report))
+        report.cluster_commands,
+        math.max(math.floor(report.instructions / 1000), 1), counts(report))
   end
   local text = ("%s: failed after %d command%s"):format(report.machine,
     report.commands, report.commands == 1 and "" or "s")
