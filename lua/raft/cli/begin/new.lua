@@ -28,9 +28,9 @@ local command = {
   name = "new", group = "begin",
   summary = "Make a project: a small service with its tests.",
   flags = {
-    { "directory DIR", "Its directory. No file in it is replaced. An existing"
+    { "folder DIR", "Its directory. No file in it is replaced. An existing"
       .. " `README.md` stays, and a `.gitignore` gets more lines.",
-      read = parsers.directory },
+      read = parsers.directory, label = "directory" },
   },
   exit_codes = {
     [1] = "A file of the project exists already, or cannot be written.",
@@ -96,7 +96,7 @@ end
 
 ---@type raft.cli.Run
 function command.run(console, given, context)
-  local dir = given.directory:gsub("/*$", "/", 1)
+  local dir = given.folder:gsub("/*$", "/", 1)
   local written, message, code = create(dir)
   if not written then
     return context:fail(message, code)
@@ -112,7 +112,7 @@ function command.run(console, given, context)
       :format(why))
   end
   console.err(("\nRun it on three members:\n  cd %s && luaraft dev\n"):format(
-    shell.typed(given.directory)))
+    shell.typed(given.folder)))
   return 0
 end
 
