@@ -128,51 +128,20 @@ describe("a live port", function ()
       end
     end)
 
-  -- Connects while the member gets no more memory, and again afterwards.
-  local function connect_during_shortage()
-    local function allow(bytes)
-      assert.equal(0, (Cluster.sh(("prlimit --data=%s:unlimited --pid %d")
-        :format(bytes, cluster.pids[1]))))
-    end
-    local function count_answers()
-      local count = 0
-      for _, socket in ipairs(sockets) do
-        if probe.socket_receive(socket, 10) then
-          count = count + 1
-        end
-      end
-      return count
-    end
-    allow "1"
-    repeat
-      for _ = 1, 50 do
-        local socket = assert(probe.socket_connect(cluster.host, PORT))
-        sockets[#sockets + 1] = socket
-        assert(probe.socket_send(socket, ASK))
-      end
-    until count_answers() < #sockets
-    allow "unlimited"
-    local socket = assert(probe.socket_connect(cluster.host, PORT))
-    sockets[#sockets + 1] = socket
-    assert(probe.socket_send(socket, ASK))
-    assert.truthy(probe.socket_receive(socket, 60000))
-    assert.is_true((raft.admin(cluster:dir_of(1)):members()))
-  end
-
   it("accepts connections again after running out of memory #once", function ()
-    start {}
-    local ok, problem = pcall(connect_during_shortage)
-    -- The Lua program around the member needs memory too, for example to print
-    -- a log line. If it gets none, it ends, and the test starts over.
-    if not ok and cluster:log_of(1):find ": not enough memory\n$" then
-      cluster:wait_end(1)
-      cluster:start(1)
-      cluster:ready()
-      connect_during_shortage()
-    elseif not ok then
-      error(("%s\n%s"):format(type(problem) == "table" and problem.message
-        or tostring(problem), cluster:logs()))
+    cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+    local trigger = cluster.dir .. "/no-memory"
+    cluster:preload("no_memory", "SPEC_NO_MEMORY=" .. trigger)
+    cluster:start_all()
+    cluster:ready()
+    assert(io.open(trigger, "w")):close()
+    for i = 1, 2 do
+      sockets[i] = assert(probe.socket_connect(cluster.host, PORT))
+      assert(probe.socket_send(sockets[i], ASK))
+      assert.matches("leader", probe.socket_receive(sockets[i], 60000))
     end
+    assert.is_nil((io.open(trigger)), "no allocation has failed")
+    assert.is_true((raft.admin(cluster:dir_of(1)):members()))
   end)
 
   it("disconnects a client that never reads its answers", function ()
