@@ -155,7 +155,8 @@ static void read_activity (struct simulation *sim, void *argument) {
   raft_assert (leader != NULL);
   activity->leader = leader->id;
   activity->term = sim->checks->members[leader->id].term;
-  activity->answers = sim->counters.acknowledged + sim->counters.reads_done;
+  activity->answers = sim->counters.acknowledged + sim->counters.reads_done
+                      + sim->partial_heal.excused;
 }
 
 /* Makes each client of the random workload send a read and, if it has a

@@ -133,6 +133,21 @@ describe("sim: the checks", function()
     assert.is_nil(result.violation)
   end)
 
+  -- The client sends its last write to the old leader, which stays cut off.
+  it("let a write fail whose session a clock jump has expired", function()
+    local result = sim.replay { members = 3, machine = "register",
+      seed = 168991826569004,
+      sim_options = { clients = 2, duration_us = 3820057, heal = "some",
+        settings = 2 },
+      schedule = {
+        { at = "0s", "partition", { 1 }, { 2, 3 } },
+        { at = "0s", "invoke", 1, "write", { "set", "k2", 51 } },
+        { at = "870ms", "jump", 3, 148655076212 },
+        { at = "2510ms", "jump", 2, 180299673881 },
+      } }
+    assert.is_nil(result.violation)
+  end)
+
   it("name the cause if a whole cluster was wiped", function()
     local result = replay(1, { duration = "300ms" },
       { { at = "100ms", "crash", 1 }, { at = "100ms", "wipe", 1 } })

@@ -255,5 +255,10 @@ void sim_check_done (struct simulation *sim, struct sim_client *client,
   } else {
     sim->counters.unknowns++;
     sim->counters.too_stale += operation->status == RAFT_ETOO_STALE;
+    /* A fault that is not healed can swallow a write. If a clock jump has
+    ** expired the session, the client cannot safely repeat that write. */
+    sim->partial_heal.excused += operation->status == RAFT_ESESSION_EXPIRED
+                                 && sim->partial_heal.members != 0
+                                 && sim->counters.jumps > 0;
   }
 }

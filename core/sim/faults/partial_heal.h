@@ -45,6 +45,7 @@ struct sim_partial_heal {
   uint32_t members; /* bit i: member i is not healed */
   uint32_t cut_off; /* flapping members that are cut off now */
   uint32_t draws;
+  uint32_t excused; /* calls that had to fail because of the remaining fault */
 };
 
 RAFT_HIDDEN_BEGIN
