@@ -21,7 +21,7 @@ local stages = {}
 ---@field budget { name: string, minutes: number }? shared by several stages
 
 --- The minutes that each level should take on two cores, without downloads.
-stages.GOALS = { quick = 1, default = 6, all = 60, full = 120 }
+stages.GOALS = { quick = 1, default = 8, all = 60, full = 120 }
 
 -- The minutes of processor time for each part of the level "full".
 local BUDGETS = {
