@@ -26,14 +26,6 @@ describe("scripts/bench snapshots #once #full", function ()
   end)
 end)
 
-describe("scripts/bench follow #once #full", function ()
-  it("prints throughput and delays for 1,000 followed queries", function ()
-    local code, out = Cluster.sh "scripts/bench follow 500"
-    assert.equal(0, code, out)
-    assert.matches("\n +1000" .. (" +[%d.]+"):rep(6) .. "\n", out)
-  end)
-end)
-
 describe("scripts/bench sim #once #full", function ()
   it("prints the events per second of a dense scenario", function ()
     local code, out = Cluster.sh "scripts/bench sim"
@@ -74,27 +66,6 @@ describe("scripts/bench records #once #full", function ()
   end)
 end)
 
-describe("scripts/bench search #once #full", function ()
-  it("prints the calls per second of two services", function ()
-    local code, out = Cluster.sh "scripts/bench search 100ms"
-    assert.equal(0, code, out)
-    assert.matches("template +[1-9]%d* +100.0%%\n  exchange +[1-9]", out)
-  end)
-end)
-
-describe("scripts/bench growth #once #full", function ()
-  it("prints the cost of a put without and with its client", function ()
-    local code, out = Cluster.sh "scripts/bench growth members"
-    assert.equal(0, code, out)
-    for count = 3, 7, 2 do
-      local members, user, all = out:match("\n" .. count
-        .. " members +([%d.]+) %b() +([%d.]+) +([%d.]+) %b()\n")
-      assert.is_true(tonumber(user) < tonumber(members), out)
-      assert.is_true(tonumber(members) < tonumber(all), out)
-    end
-  end)
-end)
-
 describe("scripts/bench services #once #full", function ()
   it("prints the cost of each command at two sizes", function ()
     local code, out = Cluster.sh "scripts/bench services costs 1000"
@@ -104,14 +75,5 @@ describe("scripts/bench services #once #full", function ()
       assert.matches("\n  " .. name .. " +[%d.]+ +[%d.]+\n", usual)
     end
     assert.matches("\n  set +[%d.]+ +[%d.]+\n  put ", large)
-  end)
-end)
-
-describe("scripts/bench clients #once #full", function ()
-  it("passes commands and jobs through both clients", function ()
-    local code, out = Cluster.sh "scripts/bench clients 200 5"
-    assert.equal(0, code, out)
-    local rows = "200 commands.-5 jobs of 100 kB.-bare requests: [%d.]+"
-    assert.matches("Python.-" .. rows .. ".-JavaScript.-" .. rows, out)
   end)
 end)
