@@ -165,16 +165,6 @@ void other (int a) {
     assert.equal("", complaints(root))
   end)
 
-  it("follow renamed identifiers", function ()
-    local root = checkout(SOURCE:gsub("is_mine", "is_ours"):gsub("int a",
-      "int all"):gsub("= a;", "= all;"):gsub("a == b", "all == b"),
-      { equal = EQUAL })
-    assert.equal(1, (patches.refresh(root)))
-    assert.equal("", complaints(root))
-    assert.matches("\n%-  return all == b;\n%+  return all != b;\n",
-      read(root .. "/spec/bugs/some/equal.patch"))
-  end)
-
   it("need a manual update if the patched lines have changed", function ()
     local root = checkout(SOURCE:gsub("a == b", "b == a"), { equal = EQUAL })
     local count, found = patches.refresh(root)

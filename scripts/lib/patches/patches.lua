@@ -10,7 +10,6 @@
 
 local diff = require "scripts.lib.patches.diff"
 local input = require "raft.support.input"
-local renamed = require "scripts.lib.patches.renamed"
 local shell = require "raft.support.shell"
 local switched = require "scripts.lib.patches.switched"
 
@@ -208,8 +207,6 @@ local function find(root, sources, path, hunk)
   local lines = sources(path)
   local edits = lines and (diff.place(lines, hunk) or diff.search(lines, hunk)
     or diff.place(lines, hunk, true))
-  local now = lines and not edits and renamed(lines, hunk)
-  edits = edits or now and diff.place(lines, now, true)
   if edits then
     return path, edits
   end
