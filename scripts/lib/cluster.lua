@@ -17,7 +17,6 @@ local shell = require("raft.support.shell")
 ---@field command string[] the words that run luaraft
 ---@field machine string
 ---@field flags string[] extra arguments for luaraft serve
----@field tls string? a folder of certificates, for members and clients
 ---@field hosts table? network namespaces, see raft/chaos/hosts.lua
 ---@field addresses string[] by member id
 ---@field pids table<integer, string> processes that run, by member id
@@ -65,7 +64,7 @@ function Cluster.new(given)
   local self = setmetatable({
     dir = given.dir, machine = given.machine or "raft.kv",
     command = given.command or LUARAFT,
-    hosts = given.hosts, flags = given.flags or {}, tls = given.tls,
+    hosts = given.hosts, flags = given.flags or {},
     addresses = {}, pids = {}, rows = {}, asked = {}, lives = {},
   }, Cluster)
   local host, members = random_host(), {}
@@ -88,7 +87,7 @@ end
 ---@param timeout string? default: that of raft.client
 ---@return raft.Client
 function Cluster:client(timeout)
-  local given = { timeout = timeout, tls = self.tls }
+  local given = { timeout = timeout }
   for id, at in ipairs(self.addresses) do
     given[id] = at
   end
@@ -103,8 +102,8 @@ end
 local function serve(self, id)
   return shell.run("%s serve %s --dir %s/%d %s >> %s/%d.log 2>&1"
     .. " < /dev/null & echo $! > %s/%d.pid", self.command, self.machine,
-    self.dir, id, { self.flags, self.tls and { "--tls", self.tls }
-      or self.hosts and "--insecure" }, self.dir, id, self.dir, id)
+    self.dir, id, { self.flags, self.hosts and "--insecure" },
+    self.dir, id, self.dir, id)
 end
 
 --- Starts the process of a member; does not wait until it answers.
