@@ -6,14 +6,12 @@ local chaos = require "raft.chaos"
 local core = require "raft.core"
 local raft = require "raft"
 local shell = require "raft.support.shell"
+local whole_file = require "spec.support.whole_file"
 
 local dir
 
 local function write(name, text)
-  local file = assert(io.open(dir .. "/" .. name, "wb"))
-  file:write(text)
-  file:close()
-  return dir .. "/" .. name
+  return whole_file.write(dir .. "/" .. name, text)
 end
 
 local function scenario(program, given)

@@ -6,6 +6,7 @@ local course = require "raft.lab.course"
 local languages = require "raft.lab.languages"
 local rules = require "raft.lab.rules"
 local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
 
 local function solution(stage, from, to)
   local source = languages.solution(languages.all[1], stage)
@@ -46,9 +47,7 @@ describe("luaraft lab #once", function()
   it("prints the failure of the manual, and commands that work", function()
     write(solution(2, " and is_free", ""))
     local code, out = lab "check 2"
-    local file = assert(io.open "docs/learning.md")
-    local page = file:read "*a"
-    file:close()
+    local page = whole_file.read "docs/learning.md"
     assert.equal(1, code)
     assert.equal(page:match "```\n(Stage 2: .-)```", out)
     code, out = command:shell("cd 'my raft'; "

@@ -4,13 +4,9 @@
 
 local scenario_file = require "raft.scenario.file"
 local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 -- The violation of each example, and the hash of seed 1 on every Lua.
 local EXAMPLES = {

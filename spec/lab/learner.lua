@@ -7,6 +7,7 @@ local course = require "raft.lab.course"
 local folder = require "raft.lab.folder"
 local helper = require "spec.support.helper"
 local languages = require "raft.lab.languages"
+local whole_file = require "spec.support.whole_file"
 
 local Learner = {}
 Learner.__index = Learner
@@ -40,9 +41,7 @@ function Learner:write(stage, changes, raft)
     assert(from and not source:find(changes[i], to, true), changes[i])
     source = source:sub(1, from - 1) .. changes[i + 1] .. source:sub(to + 1)
   end
-  local file = assert(io.open(self.dir .. "my_raft.lua", "wb"))
-  file:write(source)
-  file:close()
+  whole_file.write(self.dir .. "my_raft.lua", source)
 end
 
 function Learner:scenario(stage, name)

@@ -10,6 +10,7 @@ local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local process = require "spec.real.process"
+local whole_file = require "spec.support.whole_file"
 
 local Runs = {}
 Runs.__index = Runs
@@ -25,10 +26,7 @@ end
 --- Writes a file of Lua. @return its path
 function Runs:write(name, text)
   local path = ("%s/%s.lua"):format(self.dir, name)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-  return path
+  return whole_file.write(path, text)
 end
 
 -- Defines three functions for scenarios. Their code is joined into the

@@ -7,6 +7,7 @@ local Rig = require "spec.services.rig"
 local inspect = require "raft.inspect"
 local player = require "raft.upgrade.player"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local kept = { LIMITS = { segment_bytes = 32768 } }
 
@@ -22,9 +23,7 @@ end
 
 --- Returns what the clients were told.
 function kept.known(folder)
-  local file = assert(io.open(folder .. "/known", "rb"))
-  local bytes = file:read "*a"
-  file:close()
+  local bytes = whole_file.read(folder .. "/known")
   return (select(2, assert(raft.core.decode(bytes))))
 end
 

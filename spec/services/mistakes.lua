@@ -4,14 +4,13 @@
 -- of one function.
 
 local shell = require "raft.support.shell"
+local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
 local mistakes = {}
 
 local function replaced(path, right, wrong)
-  local file = assert(io.open(path))
-  local text = file:read "*a"
-  file:close()
+  local text = whole_file.read(path)
   local from, to = text:find(right, 1, true)
   assert(from, path .. " no longer has: " .. right)
   return text:sub(1, from - 1) .. wrong .. text:sub(to + 1)

@@ -8,15 +8,14 @@ local raft = require "raft"
 local shell = require "raft.support.shell"
 local situations = require "spec.services.situations"
 local story = require "spec.ticks.story"
+local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
 local LOCKS = "docs/examples/locks.lua"
 local storm = dofile "spec/services/storm.lua"
 
 local function replaced(path, old, new)
-  local file = assert(io.open(path))
-  local text = file:read "*a"
-  file:close()
+  local text = whole_file.read(path)
   local from, to = text:find(old, 1, true)
   assert(from, old)
   return text:sub(1, from - 1) .. new .. text:sub(to + 1)

@@ -5,6 +5,7 @@
 
 local helper = require("spec.support.helper")
 local raft = require("raft")
+local whole_file = require("spec.support.whole_file")
 
 local nemesis, workload = raft.nemesis, raft.workload
 
@@ -108,10 +109,7 @@ describe("chaos: the checks find #long", function ()
 
   local function wrong_machine(source)
     local path = os.tmpname() .. ".lua"
-    local file = assert(io.open(path, "wb"))
-    file:write(source)
-    file:close()
-    return path
+    return whole_file.write(path, source)
   end
 
   local SET = [=[

@@ -3,14 +3,11 @@
 -- scripts/seeds --coverage lists the branches that no run takes, and
 -- spec/coverage.md explains them. The names on that page must exist.
 
+local whole_file = require "spec.support.whole_file"
+
 local PAGE = "spec/coverage.md"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 local function said(command)
   local pipe = assert(io.popen(command .. " 2>&1; echo status=$?"))
@@ -45,9 +42,7 @@ branch  1 taken 2
 describe("scripts/seeds: coverage #once", function ()
   it("lists and counts lines with untaken branches", function ()
     local path = os.tmpname()
-    local file = assert(io.open(path, "w"))
-    file:write(GCOV)
-    file:close()
+    whole_file.write(path, GCOV)
     local text = said("lua5.4 scripts/lib/seeds.lua branches < " .. path)
     os.remove(path)
     assert.equal("core/raft/a.c:20: 2 of 2: if (unseen) {\n"

@@ -6,14 +6,10 @@ local drive = require "raft.drive"
 local json = require "raft.support.json"
 local lint = require "raft.lint"
 local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 local SHOP = read "docs/examples/shop.lua"
 local FORGETS_TIMER = SHOP:gsub('  self:cancel%("expire", id%)\n', "")

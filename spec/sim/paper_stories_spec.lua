@@ -8,6 +8,7 @@ local core = require "raft.core"
 local helper = require "spec.support.helper"
 local ordered = require "raft.ordered"
 local scenario_file = require "raft.scenario.file"
+local whole_file = require "spec.support.whole_file"
 
 local FOLDER, LINES = "scripts/paper/", 65
 local SEEDS = helper.full and 20 or 8 -- seeds tried to find a failure
@@ -94,10 +95,7 @@ end
 table.sort(names)
 
 local function source_of(name)
-  local file = assert(io.open(FOLDER .. name .. ".lua"))
-  local text = file:read "*a"
-  file:close()
-  return text
+  return whole_file.read(FOLDER .. name .. ".lua")
 end
 
 local function load_story(name)
@@ -126,9 +124,7 @@ describe("the paper's stories #long", function()
   end)
 
   it("are all in the page on learning", function()
-    local file = assert(io.open "docs/reference/learning.md")
-    local text = file:read "*a"
-    file:close()
+    local text = whole_file.read "docs/reference/learning.md"
     for _, name in ipairs(names) do
       assert(text:find("\n| `" .. name .. "` |", 1, true), name)
     end
@@ -179,9 +175,7 @@ describe("the paper's stories #long", function()
       .. ' assert(cluster:client():query { "get", "x" } == 1)'
       .. ' do return end %0')
     local path = os.tmpname()
-    local file = assert(io.open(path, "w"))
-    file:write(text)
-    file:close()
+    whole_file.write(path, text)
     local violation = fails(assert(scenario_file.load(path)))
     os.remove(path)
     assert(not violation, violation and violation.text)

@@ -7,6 +7,7 @@ local command_line = require("spec.support.command_line")
 local history = require("raft.history")
 local json = require("raft.support.json")
 local sim_command = require("spec.support.sim_command")
+local whole_file = require("spec.support.whole_file")
 
 -- The fifth read returns a wrong value, which only the history check detects.
 local WRONG = [[
@@ -42,9 +43,7 @@ describe("luaraft sim: progress", function()
   local path = os.tmpname()
 
   setup(function()
-    local file = assert(io.open(path, "wb"))
-    file:write(HOLDS)
-    file:close()
+    whole_file.write(path, HOLDS)
   end)
 
   -- Runs luaraft sim. Passing a 'progress' function simulates a terminal.

@@ -4,13 +4,9 @@
 -- definitions must agree.
 
 local schedule_rows = require("raft.schedule.rows")
+local whole_file = require("spec.support.whole_file")
 
-local function source(path)
-  local file = assert(io.open(path))
-  local text = file:read("*a")
-  file:close()
-  return text
-end
+local source = whole_file.read
 
 -- Returns the error if a row has an unknown keyword. Other errors give nil.
 local function unknown(row)

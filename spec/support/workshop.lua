@@ -7,6 +7,7 @@
 --   try   applies one command to a machine, given only the body of its apply
 
 local probe = require("raft.probe")
+local whole_file = require("spec.support.whole_file")
 
 local workshop = {}
 
@@ -14,10 +15,7 @@ local workshop = {}
 -- "/".
 function workshop.write(source, path)
   path = path or os.tmpname()
-  local file = assert(io.open(path, "wb"))
-  file:write(source)
-  file:close()
-  return path
+  return whole_file.write(path, source)
 end
 
 --- Opens a machine from source text. Returns the machine and the path of its

@@ -7,12 +7,11 @@ local helper = require "spec.support.helper"
 local judge = require "spec.tla.judge"
 local rules = require "raft.lab.rules"
 local runs = require "spec.tla.runs"
+local whole_file = require "spec.support.whole_file"
 
 describe("Raft.tla #once", function()
   it("names the course's safety rules up to restarts, and no others", function()
-    local file = assert(io.open("spec/tla/Raft.tla"))
-    local text = file:read("*a")
-    file:close()
+    local text = whole_file.read("spec/tla/Raft.tla")
     -- Three rules describe what a step does, so its comment names them. Three
     -- concern clients, which Raft.tla does not have.
     local named = { answer_after_commit = true, refuse_without_effect = true,

@@ -6,6 +6,7 @@ local doctored = require "spec.tla.doctored"
 local events_of = require "spec.tla.events"
 local runs = require "spec.tla.runs"
 local steps = require "spec.tla.steps"
+local whole_file = require "spec.support.whole_file"
 
 local JAR = os.getenv("TLC_JAR") or ""
 local PASSED = "Model checking completed. No error has been found."
@@ -29,9 +30,7 @@ end
 -- expects a text in TLC's output.
 local function expect(wanted, module, name, text)
   local dir = output_of("mktemp -d"):match("^(/.-)\n$")
-  local file = assert(io.open(dir .. "/" .. name, "w"))
-  file:write(text)
-  file:close()
+  whole_file.write(dir .. "/" .. name, text)
   local output = output_of(("dir='%s' module=%s; "):format(dir, module)
     .. SCRIPT)
   assert(output:find(wanted, 1, true), ("expected %q, got:\n%s\n…\n%s"):format(

@@ -5,6 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local modules = require "spec.support.modules"
+local whole_file = require "spec.support.whole_file"
 
 local VERSION = require("raft")._VERSION .. "\n"
 
@@ -15,18 +16,8 @@ local function line(command)
   return text:match("^[^\n]*")
 end
 
-local function read(path)
-  local file = assert(io.open(path))
-  local text = file:read("*a")
-  file:close()
-  return text
-end
-
-local function write(path, text)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-end
+local read = whole_file.read
+local write = whole_file.write
 
 local HERE = line "pwd"
 

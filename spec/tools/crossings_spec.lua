@@ -2,12 +2,9 @@
 --
 -- Checks the tables of spec/crossings.md.
 
-local function read(path)
-  local file = assert(io.open(path))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local whole_file = require "spec.support.whole_file"
+
+local read = whole_file.read
 
 -- Returns the cells of each table on the page, without the headings.
 local function tables_of(page)

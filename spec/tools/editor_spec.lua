@@ -4,6 +4,7 @@
 -- The server must warn on each line that ends with "-- slip", and on no other.
 
 local Cluster = require "spec.real.cluster"
+local whole_file = require "spec.support.whole_file"
 
 local SERVER = "PATH=$PATH:$(echo $PWD/build/types/server-*/bin);"
 
@@ -52,11 +53,7 @@ function Plain.command:go()
 end
 ]]
 
-local function write(path, text)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-end
+local write = whole_file.write
 
 describe("a user's editor #once #all", function ()
   if Cluster.sh(SERVER .. "command -v lua-language-server") ~= 0 then

@@ -4,6 +4,7 @@
 -- scripts/platforms/lua55 runs only with scripts/test --full.
 
 local Cluster = require "spec.real.cluster"
+local whole_file = require "spec.support.whole_file"
 
 -- Returns the position after the comment or string that may begin at 'at'.
 local function after_text(source, at)
@@ -83,9 +84,7 @@ describe_on_54("the check for Lua 5.5 #once", function()
       end
     end
     for path in paths:gmatch "[^\n]+" do
-      local file = assert(io.open(path, "rb"))
-      local text = file:read "*a"
-      file:close()
+      local text = whole_file.read(path)
       if path:find "%.md$" then
         for block in text:gmatch "```lua\n(.-)```" do
           check(block, path .. ", in a block")

@@ -5,6 +5,7 @@
 
 local diff = require "scripts.lib.patches.diff"
 local patches = require "scripts.lib.patches.patches"
+local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
 local SOURCE = [[
@@ -45,12 +46,7 @@ local ALWAYS = patch_of("always", [[
 +  return b == b;
 ]])
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read("*a")
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 local folders = {}
 

@@ -5,6 +5,8 @@
 -- the Lua examples of the pages on testing and on learning Raft, and checks the
 -- links of all pages.
 
+local whole_file = require "spec.support.whole_file"
+
 -- Commands that this spec does not run. scripts/test would run this spec again,
 -- and its other stages already test scripts/setup and scripts/demo.
 local ELSEWHERE = { ["scripts/setup build"] = true,
@@ -17,12 +19,7 @@ local ELSEWHERE = { ["scripts/setup build"] = true,
 local ROCK = "scripts/rock 5.4 build/rock"
 local TREE = os.getenv "SPEC_TREE"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read("*a")
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 -- Lists the code blocks, each with its 'language', 'line' number and 'text'.
 local function blocks_of(text)

@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local modules = require "spec.support.modules"
 local shell = require "raft.support.shell"
+local whole_file = require "spec.support.whole_file"
 
 -- A stub for the compiler and the linker, which logs its arguments and creates
 -- an empty output file.
@@ -24,11 +25,7 @@ local function run(format, ...)
   return text
 end
 
-local function write(path, text)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-end
+local write = whole_file.write
 
 describe("the rock #once", function ()
   -- The rock avoids linking msgpack-c, because the library's name varies: it is

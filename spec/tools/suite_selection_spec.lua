@@ -5,15 +5,11 @@
 local Cluster = require "spec.real.cluster"
 local selection = require "scripts.lib.suite.selection"
 local stages = require "scripts.lib.suite.stages"
+local whole_file = require "spec.support.whole_file"
 
 local LEVELS = { "quick", "default", "all", "full" }
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 local known = {} -- listing the stages reads every spec file
 

@@ -4,15 +4,11 @@
 -- links of the alerts, and with the flags of the commands that it names.
 
 local Cluster = require "spec.real.cluster"
+local whole_file = require "spec.support.whole_file"
 
 local SITE = "{{ $externalURL }}/user/luaraft/troubles.html"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 -- Returns the text of each section of the page, by its anchor.
 local function sections()

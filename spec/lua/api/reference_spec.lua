@@ -9,6 +9,7 @@ local ordered = require "raft.ordered"
 local raft = require "raft"
 local reference = require "spec.support.lua_reference"
 local schemas = require "raft.node.schemas"
+local whole_file = require "spec.support.whole_file"
 
 local function local_of(fn, name)
   return (assert(reference.local_of(fn, name), name))
@@ -140,9 +141,7 @@ describe("docs/reference/lua #once", function ()
   it("has the functions of the libraries for machines #slow", function ()
     local path = os.tmpname()
     finally(function () os.remove(path) end)
-    local file = assert(io.open(path, "w"))
-    file:write(LISTER)
-    file:close()
+    whole_file.write(path, LISTER)
     local machine = raft.unit(path)
     local _, libraries = assert(machine:query { "names" })
     machine:close()

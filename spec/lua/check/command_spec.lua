@@ -4,6 +4,7 @@
 
 local command_line = require "spec.support.command_line"
 local json = require "raft.support.json"
+local whole_file = require "spec.support.whole_file"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
@@ -97,9 +98,7 @@ describe("luaraft check", function ()
       end
     end
     local path = os.tmpname()
-    local file = assert(io.open(path, "w"))
-    file:write(table.concat(lines))
-    file:close()
+    whole_file.write(path, table.concat(lines))
     local code, out = run(path, "--limit-time", "1us")
     local usual = run(path)
     os.remove(path)

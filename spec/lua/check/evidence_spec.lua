@@ -6,12 +6,11 @@
 local command_line = require "spec.support.command_line"
 local helper = require "spec.support.helper"
 local history = require "raft.history"
+local whole_file = require "spec.support.whole_file"
 
 local function check(text, ...)
   local path = os.tmpname()
-  local file = assert(io.open(path, "wb"))
-  file:write(text)
-  file:close()
+  whole_file.write(path, text)
   local code, out, err = command_line.run { "check", path, ... }
   os.remove(path)
   return code, ((out .. err):gsub(path:gsub("%p", "%%%0"), "FILE"))

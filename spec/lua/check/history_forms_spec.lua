@@ -7,13 +7,12 @@
 local core = require "raft.core"
 local helper = require "spec.support.helper"
 local history = require "raft.history"
+local whole_file = require "spec.support.whole_file"
 
 -- Writes the text to a temporary file, and parses that file with history.read.
 local function read(text)
   local path = os.tmpname()
-  local handle = assert(io.open(path, "wb"))
-  handle:write(text)
-  handle:close()
+  whole_file.write(path, text)
   local h, message = history.read(path)
   os.remove(path)
   return h, message and message:gsub("^" .. path:gsub("%p", "%%%0"), "FILE")

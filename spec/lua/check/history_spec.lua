@@ -5,13 +5,12 @@
 local edn = require "raft.history.edn"
 local helper = require "spec.support.helper"
 local history = require "raft.history"
+local whole_file = require "spec.support.whole_file"
 
 -- Writes the text to a temporary file, calls fn(path), and removes the file.
 local function with_file(text, fn)
   local path = os.tmpname()
-  local handle = assert(io.open(path, "wb"))
-  handle:write(text)
-  handle:close()
+  whole_file.write(path, text)
   local ok, message = pcall(fn, path)
   os.remove(path)
   assert(ok, message)

@@ -6,14 +6,13 @@
 
 local command_line = require "spec.support.command_line"
 local history = require "raft.history"
+local whole_file = require "spec.support.whole_file"
 
 -- Runs luaraft check on a history given as text. Returns the exit code and the
 -- first line of the output.
 local function check(text, ...)
   local path = os.tmpname()
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
+  whole_file.write(path, text)
   local code, out, err = command_line.run { "check", path, ... }
   os.remove(path)
   local line = (out == "" and err or out):match("^[^\n]*")

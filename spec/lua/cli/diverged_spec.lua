@@ -5,14 +5,13 @@
 
 local Cluster = require "spec.real.cluster"
 local diverged = require "raft.cli.member.serve.diverged"
+local whole_file = require "spec.support.whole_file"
 
 describe("the file diverged", function()
   local dir, file
 
   local function write(text)
-    local out = assert(io.open(file, "w"))
-    out:write(text)
-    out:close()
+    whole_file.write(file, text)
   end
 
   local function node_of(version)

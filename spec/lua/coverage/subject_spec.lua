@@ -11,16 +11,14 @@ local lint = require "raft.lint"
 local raft = require "raft"
 local rewrite = require "raft.machine.atomic.rewrite"
 local sim_subjects = require "raft.cli.test.sim.subjects"
+local whole_file = require "spec.support.whole_file"
 
 local directory
 
 local function write(name, text)
   local path = directory .. "/" .. name
   os.execute("mkdir -p " .. path:match "^.*/")
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-  return path
+  return whole_file.write(path, text)
 end
 
 local function service(body, name)

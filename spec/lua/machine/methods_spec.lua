@@ -2,12 +2,9 @@
 --
 -- The manual names exactly the methods that a member calls.
 
-local function read(path)
-  local file = assert(io.open(path))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local whole_file = require "spec.support.whole_file"
+
+local read = whole_file.read
 
 describe("the methods of a machine", function()
   it("are the same in the manual and in the list of the bindings", function()

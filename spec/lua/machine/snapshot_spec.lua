@@ -3,6 +3,7 @@
 -- Tests saving and restoring a machine's state, as one value or in pieces.
 
 local probe = require("raft.probe")
+local whole_file = require("spec.support.whole_file")
 local workshop = require("spec.support.workshop")
 
 local function opened(source)
@@ -199,9 +200,7 @@ describe("machine: a snapshot", function()
         return Noisy]]):format(path), { sandbox = false }))
       assert(machine:restore(pulled(machine)))
       machine:close()
-      local file = assert(io.open(path))
-      assert.equal("new close new restore close ", file:read("*a"))
-      file:close()
+      assert.equal("new close new restore close ", whole_file.read(path))
       os.remove(path)
     end)
 

@@ -7,6 +7,7 @@ local command_line = require "spec.support.command_line"
 local fixture = require "spec.fixture.log"
 local json = require "raft.support.json"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local SECTOR = 512
 
@@ -17,18 +18,8 @@ local function bytes_of(segment)
   return bytes .. ("\0"):rep(segment.size - #bytes)
 end
 
-local function write(path, bytes)
-  local file = assert(io.open(path, "wb"))
-  file:write(bytes)
-  file:close()
-end
-
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local bytes = file:read "*a"
-  file:close()
-  return bytes
-end
+local write = whole_file.write
+local read = whole_file.read
 
 local function with_byte(bytes, offset, byte)
   return bytes:sub(1, offset) .. string.char(byte) .. bytes:sub(offset + 2)

@@ -8,6 +8,7 @@ local edn = require "raft.history.edn"
 local history_file = require "raft.history.file"
 local input = require "raft.support.input"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 -- Returns the fields of a line as EDN text with single spaces, so that a
 -- keyword differs from a string, and nil from [].
@@ -99,9 +100,8 @@ describe("workload.list_append", function()
       os.remove(path .. ".lua")
     end)
     local text = assert(input.read "lua/raft/machines/lists.lua")
-    local file = assert(io.open(path .. ".lua", "w"))
-    file:write((text:gsub("return copy", "copy[#copy] = nil return copy")))
-    file:close()
+    whole_file.write(path .. ".lua",
+      (text:gsub("return copy", "copy[#copy] = nil return copy")))
     local result = raft.scenario { machine = path .. ".lua", duration = "1s",
       workload = raft.workload.list_append {} }:run()
     assert.matches("^list_append: not strict%-serializable: lost%-append",

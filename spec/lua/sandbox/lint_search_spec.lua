@@ -12,6 +12,7 @@ local input = require "raft.support.input"
 local lint = require "raft.lint"
 local raft = require "raft"
 local search = require "raft.testing.search"
+local whole_file = require "spec.support.whole_file"
 
 local function runner_of(path, calls, options)
   return Runner.new(path, { machine = path, seed = 1, sandbox = true,
@@ -27,11 +28,7 @@ local function searched(path, calls, options)
   return finding.shrunk(runner, commands.handlers)
 end
 
-local function write(path, text)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-end
+local write = whole_file.write
 
 local function run_spec(text)
   local function call(_, body) body() end

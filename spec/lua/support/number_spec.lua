@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 
 local number = require "raft.support.number"
+local whole_file = require "spec.support.whole_file"
 
 -- Tests luaraft in a program whose locale uses a decimal comma.
 local PROGRAM = [[
@@ -47,9 +48,7 @@ describe("numbers as text", function ()
       pending "the package locales is not installed"
       return
     end
-    local file = assert(io.open(dir .. "/program.lua", "w"))
-    file:write(PROGRAM)
-    file:close()
+    whole_file.write(dir .. "/program.lua", PROGRAM)
     local lua = rawget(_G, "jit") and "luajit -joff"
       or "lua" .. _VERSION:match "%d.%d"
     local pipe = io.popen(("LOCPATH=%s LC_ALL= %s %s/program.lua 2>&1")

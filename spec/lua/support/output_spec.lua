@@ -3,6 +3,7 @@
 -- Tests which existing files an output file may overwrite.
 local output = require "raft.support.output"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 describe("output", function ()
   local path
@@ -20,12 +21,7 @@ describe("output", function ()
     assert(file:write(text) and file:close())
   end
 
-  local function read(name)
-    local file = assert(io.open(name, "rb"))
-    local text = file:read "*a"
-    file:close()
-    return text
-  end
+  local read = whole_file.read
 
   it("overwrites only files that luaraft wrote", function ()
     local history = require("raft.history").new {}

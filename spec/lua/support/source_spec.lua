@@ -4,13 +4,12 @@
 
 local scenario_file = require "raft.scenario.file"
 local source = require "raft.support.source"
+local whole_file = require "spec.support.whole_file"
 
 describe("a Lua file", function ()
   local function saved(text)
     local path = os.tmpname()
-    local file = assert(io.open(path, "wb"))
-    file:write(text)
-    file:close()
+    whole_file.write(path, text)
     finally(function () os.remove(path) end)
     return path
   end

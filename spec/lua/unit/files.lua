@@ -2,6 +2,8 @@
 --
 -- files.lua - writes small machines for the specs of raft.unit.
 
+local whole_file = require "spec.support.whole_file"
+
 local files = {}
 
 local written = {}
@@ -9,9 +11,7 @@ local written = {}
 --- Writes a Lua file, and returns its path.
 function files.machine(text)
   local base = os.tmpname()
-  local file = assert(io.open(base .. ".lua", "w"))
-  file:write(text)
-  file:close()
+  whole_file.write(base .. ".lua", text)
   written[#written + 1] = base
   return base .. ".lua"
 end

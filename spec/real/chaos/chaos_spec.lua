@@ -9,6 +9,7 @@ local input = require "raft.support.input"
 local json = require "raft.support.json"
 local probe = require "raft.probe"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 describe("luaraft chaos #once", function ()
   local runs
@@ -385,12 +386,9 @@ end }]])
   end)
 
   it("does what docs/chaos.md says", function ()
-    local file = assert(io.open("docs/chaos.md", "rb"))
-    local page = file:read "*a"
-    file:close()
-    local path = assert(io.open(runs.dir .. "/majority.lua", "w"))
-    path:write((page:match "```lua\n(.-)```"))
-    path:close()
+    local page = whole_file.read("docs/chaos.md")
+    whole_file.write(runs.dir .. "/majority.lua",
+      (page:match "```lua\n(.-)```"))
     local count = 0
     for line in page:match "```sh\n(.-)```":gmatch "[^\n]+" do
       local code, said = runs:run(line:match "^luaraft chaos (.*)$")

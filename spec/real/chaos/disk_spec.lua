@@ -4,6 +4,7 @@
 -- cost must not grow with the length of the log.
 
 local chaos_disk = require "raft.chaos.disk"
+local whole_file = require "spec.support.whole_file"
 local host_of = require("spec.real.cluster").host
 local raft = require "raft"
 
@@ -42,12 +43,7 @@ local function directories(writes)
   end
 end
 
-local function read_all(path)
-  local file = assert(io.open(path, "rb"))
-  local bytes = file:read "*a"
-  file:close()
-  return bytes
-end
+local read_all = whole_file.read
 
 -- Truncates a segment, as a kill might, so that its last batch contains an
 -- entry (record type 5).
@@ -61,9 +57,7 @@ local function end_with_entry(path)
     end
   end
   assert(at > 512)
-  local file = assert(io.open(path, "wb"))
-  file:write(bytes:sub(1, ends))
-  file:close()
+  whole_file.write(path, bytes:sub(1, ends))
   return bytes:sub(1, ends), at
 end
 

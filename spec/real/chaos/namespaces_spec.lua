@@ -6,6 +6,7 @@
 local Runs = require "spec.real.chaos_runs"
 local rig = require "spec.real.relay.rig"
 local user = require "spec.real.supervisor.user"
+local whole_file = require "spec.support.whole_file"
 
 describe("luaraft chaos --namespaces #once", function ()
   local runs
@@ -71,9 +72,7 @@ end }
   end)
 
   it_with_namespaces("does what docs/chaos.md says, with TLS", function ()
-    local file = assert(io.open("docs/chaos.md", "rb"))
-    local page = file:read "*a"
-    file:close()
+    local page = whole_file.read("docs/chaos.md")
     -- A busy computer needs longer than that for the first write with TLS.
     runs:until_enough({ faults = { any = 1 }, calls = 30 }, "majority",
       (page:match "```lua\n(.-)```":gsub('"500ms"', '"3s"')))

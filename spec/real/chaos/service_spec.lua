@@ -7,6 +7,7 @@ local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local core = require "raft.core"
 local processes = require "spec.real.process"
+local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
@@ -113,9 +114,7 @@ end }
   -- Uses the example driver of docs/reference/drivers.md with a small server
   -- written in Lua.
   it("runs the custom driver of the manual", function ()
-    local file = assert(io.open("docs/reference/drivers.md", "rb"))
-    local page = file:read "*a"
-    file:close()
+    local page = whole_file.read("docs/reference/drivers.md")
     local source = page:match "```\n(local lines.-)```"
     source = source:gsub('"my%-server"', ('%q, %q'):format(LUA,
       runs.dir .. "/server.lua"))

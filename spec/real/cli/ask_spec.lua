@@ -3,6 +3,7 @@
 -- Tests admin requests to a member that exits before it answers.
 
 local core = require("raft.core")
+local whole_file = require("spec.support.whole_file")
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
@@ -19,9 +20,7 @@ one:close()
 describe("core.ask", function()
   it("says unknown if the member ends before it answers", function()
     local script = os.tmpname()
-    local file = assert(io.open(script, "w"))
-    file:write(SERVER)
-    file:close()
+    whole_file.write(script, SERVER)
     local pipe = assert(io.popen(LUA .. " " .. script))
     local port = pipe:read "*l"
     local value, message, code = core.ask("127.0.0.1:" .. port, "set_members",

@@ -3,6 +3,7 @@
 -- Tests the output and exit codes of the command luaraft with real members.
 
 local Cluster = require("spec.real.cluster")
+local whole_file = require("spec.support.whole_file")
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match("%d.%d")
 
@@ -14,9 +15,7 @@ describe("luaraft with real members #once", function()
     local command = LUA .. " scripts/luaraft " .. format:format(...)
     local err = cluster.dir .. "/err"
     local code, out = Cluster.sh(command .. " 2> " .. err)
-    local file = assert(io.open(err))
-    local text = file:read("*a")
-    file:close()
+    local text = whole_file.read(err)
     return code, out, text
   end
 
@@ -48,9 +47,7 @@ describe("luaraft with real members #once", function()
   end)
 
   it("reads a command from stdin, and fails when stdout is full", function()
-    local file = assert(io.open(cluster.dir .. "/json", "w"))
-    file:write('["set","y",7]\n')
-    file:close()
+    whole_file.write(cluster.dir .. "/json", '["set","y",7]\n')
     assert.same({ 0, "null\n", "" }, { luaraft("propose --to %s - < %s/json",
       to(), cluster.dir) })
     assert.same({ 0, "7\n", "" },

@@ -5,6 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
@@ -12,10 +13,7 @@ describe("luaraft init and serve", function ()
   local folder, host
 
   local function write(name, text)
-    local file = assert(io.open(folder .. "/" .. name, "w"))
-    file:write(text)
-    file:close()
-    return folder .. "/" .. name
+    return whole_file.write(folder .. "/" .. name, text)
   end
 
   -- Runs luaraft. Returns its exit code and its output lines.

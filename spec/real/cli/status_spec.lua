@@ -8,6 +8,7 @@ local exposition = require "spec.support.exposition"
 local command_line = require "spec.support.command_line"
 local json = require "raft.support.json"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 local LIMITS = { snapshot_bytes = "4KiB", entry_bytes = "16KiB" }
@@ -211,9 +212,7 @@ describe("the status of members #once", function ()
     end)
 
   it("metrics are in the manual, with their types and labels", function ()
-    local file = assert(io.open "docs/reference/metrics.md")
-    local manual = file:read "*a"
-    file:close()
+    local manual = whole_file.read "docs/reference/metrics.md"
     local _, text = luaraft("metrics --to %s", to())
     local read = exposition.read(text)
     assert.truthy(read.raft_up and read.raft_commands_total)

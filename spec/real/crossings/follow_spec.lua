@@ -8,6 +8,7 @@ local helper = require "spec.support.helper"
 local json = require "raft.support.json"
 local raft = require "raft"
 local web = require "spec.real.http.web"
+local whole_file = require "spec.support.whole_file"
 
 -- It wakes nothing. An upgrade changes each answer, but not the state.
 local SERVICE = [[
@@ -43,9 +44,7 @@ describe("a followed query", function ()
 
   local function write_service()
     version = version + 1
-    local file = assert(io.open(cluster.member.machine, "w"))
-    file:write(SERVICE:format(version))
-    file:close()
+    whole_file.write(cluster.member.machine, SERVICE:format(version))
   end
 
   local function start(given)

@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local MACHINE = "spec/fixture/formats/notes.lua"
 
@@ -24,9 +25,7 @@ describe("a stored directory", function ()
     for name, digits in pairs(require("spec.fixture.formats.format_"
                                       .. format)) do
       if name:find(pattern) then
-        local file = assert(io.open(dir .. "/" .. name, "wb"))
-        file:write(bytes_of(digits))
-        file:close()
+        whole_file.write(dir .. "/" .. name, bytes_of(digits))
       end
     end
   end

@@ -5,6 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
 local shell = require "raft.support.shell"
+local whole_file = require "spec.support.whole_file"
 
 local web = {}
 
@@ -52,19 +53,8 @@ function web.python(name, ...)
   return value
 end
 
-function web.read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
-
-function web.write(path, text)
-  local file = assert(io.open(path, "wb"))
-  file:write(text)
-  file:close()
-  return path
-end
+web.read = whole_file.read
+web.write = whole_file.write
 
 --- Starts a cluster of raft.kv that keeps its leader even on a busy computer:
 -- only member 1 has a short election timeout, and a slow sync does not make it

@@ -5,16 +5,12 @@
 -- seeds and the time are cut.
 
 local sim_command = require "spec.support.sim_command"
+local whole_file = require "spec.support.whole_file"
 
 -- As for a user, only the PATH leads to luaraft.
 local PATH = "PATH=$PWD/bin:$PATH; unset -f luaraft; unset LUA_PATH LUA_CPATH; "
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 describe("the manual's project with CI #once", function()
   local guide, page = read "docs/debugging.md", read "docs/reference/testing.md"

@@ -8,15 +8,11 @@
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
+local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 -- For each member: a deployment file, and a pattern that extracts the arguments
 -- of luaraft from it.
@@ -210,9 +206,7 @@ describe("docs/deploy.md #once", function ()
     local unit = read "docs/deploy/luaraft@.service"
     local function judged(text)
       local path = dir .. "/luaraft@1.service"
-      local file = assert(io.open(path, "w"))
-      file:write((text:gsub("/usr/local/bin/luaraft", "/bin/true")))
-      file:close()
+      whole_file.write(path, (text:gsub("/usr/local/bin/luaraft", "/bin/true")))
       local code, out = Cluster.sh("systemd-analyze verify --man=no " .. path)
       return code == 0 and out or "exit code " .. code .. ": " .. out
     end

@@ -6,6 +6,7 @@
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
 -- By the name of the machine's table: commands, of which it must accept one.
@@ -18,12 +19,7 @@ local COMMANDS = {
   Rooms = { { "set", { "add", "s", 1 } } },
 }
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 -- Lists the machines, each with its 'place', the 'name' of its table and its
 -- 'source'.

@@ -6,14 +6,10 @@ local Cluster = require "spec.real.cluster"
 local Nginx = require "spec.real.nginx"
 local process = require "spec.real.process"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 local workshop = require "spec.support.workshop"
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 describe("raft.plain in nginx #once", function()
   local cluster, servers

@@ -7,6 +7,7 @@ local Cluster = require "spec.real.cluster"
 local ordered = require "raft.ordered"
 local raft = require "raft"
 local usage = require "scripts.lib.reference.lua.usage"
+local whole_file = require "spec.support.whole_file"
 
 local compile = loadstring or load -- luacheck: ignore 113
 
@@ -63,9 +64,7 @@ end
 
 local function write_machine(source)
   local reserved = os.tmpname()
-  local file = assert(io.open(reserved .. ".lua", "w"))
-  file:write(source)
-  file:close()
+  whole_file.write(reserved .. ".lua", source)
   os.remove(reserved)
   return reserved .. ".lua"
 end

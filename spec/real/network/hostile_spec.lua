@@ -6,6 +6,7 @@ local Cluster = require "spec.real.cluster"
 local helper = require "spec.support.helper"
 local probe = require "raft.probe"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local PORT = 7101
 
@@ -35,9 +36,7 @@ describe("a live port", function ()
   end
 
   local function memory_kib()
-    local file = assert(io.open("/proc/" .. cluster.pids[1] .. "/status"))
-    local text = file:read "*a"
-    file:close()
+    local text = whole_file.read("/proc/" .. cluster.pids[1] .. "/status")
     return tonumber(text:match "VmRSS:%s+(%d+)")
   end
 

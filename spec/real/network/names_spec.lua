@@ -4,6 +4,7 @@
 -- the resolver for seconds. Needs root to create an isolated network namespace.
 
 local Cluster = require "spec.real.cluster"
+local whole_file = require "spec.support.whole_file"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 local LIBRARY = rawget(_G, "jit") and "libluajit-5.1.so.2"
@@ -99,9 +100,7 @@ describe("a name that is being looked up", function ()
   local dir
 
   local function write(name, text)
-    local file = assert(io.open(dir .. "/" .. name, "w"))
-    assert(file:write(text))
-    assert(file:close())
+    whole_file.write(dir .. "/" .. name, text)
   end
 
   -- Returns the output of 'command' in a private network. DNS lookups go to

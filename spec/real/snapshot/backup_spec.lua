@@ -6,25 +6,15 @@ local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
 local command_line = require "spec.support.command_line"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local backup, core = raft.backup, raft.core
 
 -- Three values of this size make a backup too large to download in one request.
 local LARGE = ("0123456789"):rep(80000)
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local bytes = file:read "*a"
-  file:close()
-  return bytes
-end
-
-local function write(path, bytes)
-  local file = assert(io.open(path, "wb"))
-  file:write(bytes)
-  file:close()
-  return path
-end
+local read = whole_file.read
+local write = whole_file.write
 
 describe("a backup", function ()
   local old, client, file, saved

@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local handle = require "raft.chaos.supervisor.handle"
+local whole_file = require "spec.support.whole_file"
 
 local STORIES = "spec/real/supervisor/stories.py"
 
@@ -33,12 +34,7 @@ local SURVIVES = {
 local RACES = { rename = "", replace = "", sync_file_range = "new",
                 exchange = "", replace_mapped = "" }
 
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+local read = whole_file.read
 
 local function check_files(dir, races)
   local wrong = {}

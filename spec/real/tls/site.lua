@@ -7,6 +7,7 @@
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
 local core = raft.core
 
@@ -22,17 +23,10 @@ end }
 
 local LIMITS = { segment_bytes = 65536 }
 
-function Site.read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
+Site.read = whole_file.read
 
 function Site.write(path, text)
-  local file = assert(io.open(path .. ".new", "wb"))
-  assert(file:write(text))
-  file:close()
+  whole_file.write(path .. ".new", text)
   assert(os.rename(path .. ".new", path))
 end
 

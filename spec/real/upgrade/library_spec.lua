@@ -5,12 +5,9 @@
 local Cluster = require "spec.real.cluster"
 local files = require "raft.machine.files"
 local raft = require "raft"
+local whole_file = require "spec.support.whole_file"
 
-local function write(path, text)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-end
+local write = whole_file.write
 
 local MINE = [[
 local service = require "raft.service"

@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: MIT
 local probe = require "raft.probe"
+local whole_file = require "spec.support.whole_file"
 
 local KIB = 1024
 
@@ -10,9 +11,7 @@ local KIB = 1024
 local function written(reserved, ...)
   local path = os.tmpname()
   probe.prefill(path, reserved, ...)
-  local file = assert(io.open(path, "rb"))
-  local bytes = file:read "*a"
-  file:close()
+  local bytes = whole_file.read(path)
   os.remove(path)
   return { bytes:match "^.*%a", #bytes }
 end
