@@ -16,11 +16,8 @@ local SOURCES = "scripts/bench.d/lib/"
 
 ---@class bench.Place
 ---@field dir string for the files of the system
----@field cluster scripts.Cluster? a luaraft cluster; the system listens on the
+---@field cluster scripts.Cluster a luaraft cluster; the system listens on the
 --- same loopback address
----@field host string? the address to use instead
----@field start fun(name: string, words: string[])? starts a process in another
---- way
 
 --- Runs one measurement like load.run, but returns nothing if the benchmark
 -- does not measure 'method' for this system.
@@ -28,13 +25,10 @@ local SOURCES = "scripts/bench.d/lib/"
 --- seconds: integer): bench.Figures?
 
 local function host_of(place)
-  return place.host or place.cluster.addresses[1]:match("^[^:]+")
+  return place.cluster.addresses[1]:match("^[^:]+")
 end
 
 local function start(place, name, words)
-  if place.start then
-    return place.start(name, words)
-  end
   local path = place.dir .. "/" .. name
   assert(shell.run("%s > %s.log 2>&1 < /dev/null & echo $! > %s.pid", words,
     path, path))
@@ -52,7 +46,7 @@ end
 --- Starts three members of etcd with its defaults.
 ---@param place bench.Place
 ---@return string[] urls for clients
-function peers.start_etcd(place)
+local function start_etcd(place)
   local members, clients = {}, {}
   for id = 1, 3 do
     members[id] = ("%d=http://%s:%d"):format(id, host_of(place), 7200 + id)
@@ -75,7 +69,7 @@ end
 ---@return bench.Load
 ---@return string[] urls for clients
 function peers.etcd(place)
-  local program, clients = place.dir .. "/etcd_load", peers.start_etcd(place)
+  local program, clients = place.dir .. "/etcd_load", start_etcd(place)
   assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
     .. " -o %s %s", program, SOURCES .. "etcd_load.go"))
   return function(method, outstanding, seconds)
