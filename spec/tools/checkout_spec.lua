@@ -209,6 +209,16 @@ describe("a checkout #once", function ()
     assert.equal(1, (sh(command:format "FAIL=1")))
   end)
 
+  it("passes the arguments of a plain busted unchanged", function ()
+    write(dir .. "/a b_spec.lua", [[
+      it("isn't $split; at all", function () end)
+      it("isn't chosen", function () error "ran" end)]])
+    local code, text = sh(([[env -u SPEC_STARTED -u LUA_PATH -u LUA_CPATH \
+      busted --filter "isn't \$split; at" '%s/a b_spec.lua']]):format(dir))
+    assert.equal(0, code, text)
+    assert.matches("1 success / 0 failures / 0 errors", text)
+  end)
+
   it("without busted says how to install it", function ()
     assert.same({ 1, "scripts/spec: none/busted is missing; run scripts/setup"
       .. " test\n" }, { sh "BUSTED=none/busted scripts/spec 5.4" })

@@ -9,6 +9,15 @@ local input = require "raft.support.input"
 local json = require "raft.support.json"
 local shell = require "raft.support.shell"
 
+-- Runs shell commands in a project, with this build of luaraft on the PATH.
+local function run_in(dir, commands)
+  return shell.finish([[
+    RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); export RAFT_LUA=%s
+    PATH=$PWD/scripts:$PATH; unset LUA_PATH LUA_CPATH
+    cd %s; sh -ec %s < /dev/null]],
+    rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d", dir, commands)
+end
+
 describe("luaraft new", function ()
   local top
 
@@ -33,11 +42,7 @@ describe("luaraft new", function ()
     assert(core.file_store(dir .. "/spec/rock_spec.lua",
       'it("finds a rock", function() assert.equal(7, (require "rock")) end)',
       false))
-    local ok, out = shell.finish([[
-      RAFT_BUILD=$(cd "$RAFT_BUILD" && pwd); export RAFT_LUA=%s
-      PATH=$PWD/scripts:$PATH; unset LUA_PATH LUA_CPATH
-      cd %s; sh -ec %s < /dev/null]],
-      rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d", dir, commands)
+    local ok, out = run_in(dir, commands)
     assert.is_true(ok, out)
     assert.matches("4 successes / 0 failures", out)
     assert.not_matches("warning", out)
@@ -45,6 +50,18 @@ describe("luaraft new", function ()
     local _, editor = assert(json.decode(input.read(dir .. "/.luarc.json")))
     assert.equal("directory", (core.file_look(editor["workspace.library"][1])))
     assert.matches("^lua_modules/share/lua/5", editor["workspace.library"][2])
+  end)
+
+  it("makes a project where busted gets its arguments unchanged", function ()
+    assert.equal(0, (command_line.run { "new", top }))
+    assert(core.file_store(top .. "/a b_spec.lua", [[
+      it("isn't $split; at all", function () require "raft" end)
+      it("isn't chosen", function () error "ran" end)]], false))
+    local ok, out = run_in(top,
+      [[busted --filter "isn't \$split; at" 'a b_spec.lua']])
+    assert.is_true(ok, out)
+    assert.matches("1 success / 0 failures / 0 errors", out)
+    assert.is_false((run_in(top, "busted 'a b_spec.lua'")))
   end)
 
   it("writes nothing if one of its files exists", function ()
