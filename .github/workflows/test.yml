@@ -4,18 +4,20 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 1 * * *"
 
 permissions:
   contents: read
 
 concurrency:
-  group: test-${{ github.head_ref && github.ref || github.sha }}
+  group: test-${{ github.event_name }}-${{ github.head_ref && github.ref || github.sha }}
   cancel-in-progress: true
 
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 60 }}
     container:
       image: debian:12
       # Specs create namespaces and mounts, and need process 1 to reap orphans.
@@ -30,12 +32,15 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      # Without micromamba, types, actionlint and specs-microhttpd are skipped.
+      # Without micromamba, types, actionlint and some platforms are skipped.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run
+        if: github.event_name != 'schedule'
+      - run: .ci/run --full
+        if: github.event_name == 'schedule'
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

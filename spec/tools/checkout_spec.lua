@@ -61,7 +61,7 @@ describe("a checkout #once", function ()
 
     it("lists more missing packages for each larger group", function ()
       local last, last_count = {}, 0
-      for _, group in ipairs { "demo", "build", "test" } do
+      for _, group in ipairs { "demo", "quick", "test" } do
         local set, count = missing(group)
         assert.is_true(count > last_count)
         for name in pairs(last) do
@@ -70,12 +70,43 @@ describe("a checkout #once", function ()
         last, last_count = set, count
       end
       assert.same(last, (missing ""))
-      assert.is_true(last["chromium-headless-shell"])
     end)
+
+    it("needs servers, a browser and MkDocs only from --all on", function ()
+      local usual, all = missing "test", missing "all"
+      for _, name in ipairs { "nginx-light", "haproxy", "prometheus", "mkdocs",
+        "etcd-server", "redis-server", "chromium-headless-shell" } do
+        assert.same({ true }, { all[name], usual[name] }, name)
+      end
+    end)
+
+    for _, code in ipairs { 0, 100 } do
+      it("leaves services alone if apt-get exits with " .. code, function ()
+        sh(("cd %s; mkdir -p etc/rc2.d etc/systemd/system; ln -s x"
+          .. " etc/rc2.d/S01old; ln -s x etc/systemd/system/old"):format(dir))
+        for _, name in ipairs { "invoke-rc.d", "deb-systemd-invoke",
+          "update-rc.d" } do
+          program(name, "echo called: ${0##*/} $*")
+        end
+        program("apt-get", [[
+          [ $1 = install ] || exit 0
+          PATH=$(echo "$*" | sed 's/.*DPkg::Path=//; s/:.*//'):$PATH
+          invoke-rc.d new start; deb-systemd-invoke restart old
+          ln -s x $DPKG_ROOT/etc/rc2.d/S01new
+          ln -s x $DPKG_ROOT/etc/systemd/system/new
+          exit ]] .. code)
+        local status, text = sh(("DPKG_ROOT=%s PATH=%s:$PATH scripts/setup all")
+          :format(dir, bin))
+        assert.equal(code, status)
+        assert.equal("called: update-rc.d new disable\n",
+          (text:gsub("setup: [^\n]*\n", "")))
+        assert.same({ 0, "old\n" }, { sh("ls " .. dir .. "/etc/systemd/*") })
+      end)
+    end
 
     it("has for each level of scripts/test only what that needs", function ()
       local below = missing "demo"
-      for _, row in ipairs { { "quick", "lua-busted" }, { "test", "luajit" },
+      for _, row in ipairs { { "quick", "lua-busted" }, { "test", "curl" },
         { "all", "clang" }, { "full", "postgresql" } } do
         local set = missing(row[1])
         assert.same({ true }, { set[row[2]], below[row[2]] }, row[1])
@@ -84,7 +115,7 @@ describe("a checkout #once", function ()
         end
         below = set
       end
-      assert.is_true(missing "bench"["lua-socket"])
+      assert.is_true(missing "bench"["etcd-server"])
     end)
 
     it("lacks as many packages for the demo as the README says", function ()
@@ -98,17 +129,25 @@ describe("a checkout #once", function ()
           :format(bin, dir, script))
         assert.not_equal(0, code)
         local words = {}
-        for word in read(dir .. "/installed"):gmatch "%S+" do
+        for word in read(dir .. "/installed"):gmatch " (%l%S*)" do
           words[word] = true
         end
         for name in pairs((missing "demo")) do
           assert.is_true(words[name], name)
           words[name] = nil
         end
-        assert.same({ update = true, install = true, ["-q"] = true,
-          ["-y"] = true, ["--no-install-recommends"] = true }, words)
+        assert.same({}, words)
       end)
     end
+  end)
+
+  it("keeps the settings of a build directory for scripts/test", function ()
+    program("cmake", "echo $*")
+    local configure = ("cd %s; PATH=%s:$PATH %s/scripts/lib/suite/steps"
+      .. " configure_gcc"):format(dir, bin, HERE)
+    assert.matches("-DCMAKE_C_COMPILER=gcc", line(configure), 1, true)
+    sh(("cd %s; mkdir -p build/gcc; touch build/gcc/build.ninja"):format(dir))
+    assert.equal("-S . -B build/gcc -G Ninja", line(configure))
   end)
 
   it("refuses a group that it does not know", function ()

@@ -136,6 +136,11 @@ describe("a run of scripts/test #once", function ()
     assert.matches("\nfine\n.*\nthe 42 reasons\n", file "logs/specs-a.log")
   end)
 
+  it("shows a failed job before its stage ends", function ()
+    local _, text = test { stage("specs-a", { counts(1, 1), GOOD }) }
+    assert.matches("in specs%-a, 1 failed: .*\nspecs%-a [^\n]* FAILED", text)
+  end)
+
   it("records the duration of each spec file, the longest first", function ()
     local real = { name = "specs-a", jobs = { { command = shell.line(
       "scripts/spec 5.4 -o scripts.lib.suite.handler %s",

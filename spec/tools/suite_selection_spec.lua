@@ -78,7 +78,7 @@ describe("the specs of scripts/test #once", function ()
       full[stage.name] = stage.jobs
     end
     for _, stage in ipairs(stages_of "all") do
-      if stage.name:find "^specs" or stage.name == "fuzz" then
+      if stage.name:find "^specs" then
         assert.same(stage.jobs, full[stage.name])
       end
     end
@@ -87,7 +87,7 @@ describe("the specs of scripts/test #once", function ()
     assert.matches(" SPEC_STRIDE=1 ", full["specs-strides"][1].command.text)
     assert.matches(" jit%-rest ", found["spec/sim/recorded_spec.lua"])
     assert.matches(" jit%-rest ", found["spec/services/holders_spec.lua"])
-    assert.equal("real asan-real real-full asan-long ",
+    assert.equal("real real-full asan-rest ",
       found["spec/real/upgrade/load_spec.lua"])
   end)
 
@@ -108,27 +108,32 @@ describe("the specs of scripts/test #once", function ()
     local path = "spec/new/thing_spec.lua"
     assert.is_true(selection.has_file(path, "quick", "plain"))
     for _, variant in ipairs { "luas", "asan" } do
-      assert.is_false(selection.has_file(path, "default", variant))
-      assert.is_true(selection.has_file(path, "all", variant))
+      assert.is_false(selection.has_file(path, "all", variant))
+      assert.is_true(selection.has_file(path, "full", variant))
     end
   end)
 
   it("follow from the directory", function ()
     local quick, all = stages_by_file "quick", stages_by_file "all"
-    for _, path in ipairs { "spec/services/library_spec.lua",
-      "spec/lab/program_spec.lua", "spec/unit/base_spec.lua" } do
+    local full = stages_by_file "full"
+    for path, names in pairs {
+      ["spec/lua/machine/limit_spec.lua"] = "jit 5.4 asan 5.1 ",
+      ["spec/unit/base_spec.lua"] = "5.4 asan ",
+      ["spec/ticks/ticks_bugs_spec.lua"] = "5.4 bugs ",
+      ["spec/lab/program_spec.lua"] = "5.4 ",
+    } do
       assert.equal("5.4 ", quick[path])
-      assert.equal("5.4 asan 5.1 5.3 jit ", all[path])
+      assert.equal(names, all[path])
+      for _, name in ipairs { "5.1", "5.3", "jit", "asan" } do
+        assert.matches(name, full[path], 1, true)
+      end
     end
-    assert.equal("5.4 asan bugs 5.1 5.3 jit ",
-      all["spec/ticks/ticks_bugs_spec.lua"])
-    assert.equal("5.4 asan clang ", all["spec/sim/recorded_spec.lua"])
+    assert.matches(" clang ", full["spec/sim/recorded_spec.lua"])
     assert.equal("5.4 ", all["spec/tools/tidy_spec.lua"])
     local real = "spec/real/node/fd_spec.lua"
     assert.is_nil(quick[real])
     assert.equal("real asan-real tsan ", all[real])
-    assert.equal("real asan-real tsan 5.1-rest 5.3-rest jit-rest ",
-      stages_by_file "full"[real])
+    assert.equal("real asan-real tsan 5.1-rest jit-rest 5.3 ", full[real])
     assert.matches(" bugs ", all["spec/unit/fault/fs_spec.lua"])
   end)
 
@@ -140,7 +145,7 @@ describe("the specs of scripts/test #once", function ()
       { "all", "specs-jit", "long,once,full,search" },
       { "full", "specs-jit-rest", "once,full,search" },
       { "all", "specs-asan", "long,once,full,search" },
-      { "full", "specs-asan-long", "once,full,search" },
+      { "full", "specs-asan-rest", "once,full,search" },
       { "full", "specs-full", "search" },
     } do
       local command = stage_of(row[1], row[2]).jobs[1].command.text
@@ -197,8 +202,8 @@ describe("the stages of scripts/test #once", function ()
   end)
 
   it("have one build by default", function ()
-    assert.same({ 0, "setup build-gcc specs-real specs-5.4 demo tidy"
-      .. " luacheck " }, { list "" })
+    assert.same({ 0, "setup build-gcc tidy luacheck specs-real specs-5.4"
+      .. " demo " }, { list "" })
   end)
 
   it("install the packages of their level, or nothing", function ()
@@ -226,13 +231,13 @@ describe("the stages of scripts/test #once", function ()
     assert.same({ 0, "setup build-gcc specs-5.4 " }, { list "specs-5.4" })
     assert.same({ 0, "setup build-gcc rock-5.4 specs-5.4 " },
       { list "--all specs-5.4" })
-    assert.same({ 0, "setup build-asan luacheck specs-asan " },
+    assert.same({ 0, "setup luacheck build-asan specs-asan " },
       { list "specs-asan luacheck" })
   end)
 
   it("are listed if a name is unknown at the level", function ()
     assert.same({ 2, "scripts/test: expected a stage, got fuzz; the stages are:"
-      .. " setup build-gcc specs-5.4 tidy luacheck " }, { list "--quick fuzz" })
+      .. " setup build-gcc tidy luacheck specs-5.4 " }, { list "--quick fuzz" })
     assert.equal(2, (list "--fast"))
   end)
 

@@ -28,16 +28,18 @@ local PROGRESS = { running = true, file = true, slow = true } -- lines not shown
 
 -- ---- reports --------------------------------------------------------------
 
-local function print_failure(self, failure)
-  local print = self.options.print
-  if not failure.ended then
-    print("    " .. failure.why)
+-- Prints a job that has just ended, if it has failed.
+local function maybe_print_failure(self, state, ended)
+  local print, name = self.options.print, state.stage.name
+  local failure = result.of(name, { ended }).failures[1]
+  if not failure or not failure.ended or state.shown == SHOWN_JOBS then
     return
   end
-  print(("    %s: %s"):format(failure.why,
-    self.workers:command_of(failure.ended.job)))
+  state.shown = state.shown + 1
+  print(("    in %s, %s: %s"):format(name, failure.why,
+    self.workers:command_of(ended.job)))
   local lines = {}
-  for line in failure.ended.log:gmatch "[^\n]+" do
+  for line in ended.log:gmatch "[^\n]+" do
     if not PROGRESS[line:match "^(%l+): "] then
       lines[#lines + 1] = line
     end
@@ -61,8 +63,10 @@ local function print_stage(self, state)
   self.options.print((("%-17s %4d s %5.0f s CPU  %-7s %s"):format(
     state.stage.name, os.time() - (state.began or os.time()), sum.cpu, verdict,
     detail):gsub(" +$", "")))
-  for i = 1, math.min(#sum.failures, SHOWN_JOBS) do
-    print_failure(self, sum.failures[i])
+  for _, failure in ipairs(sum.failures) do
+    if not failure.ended then
+      self.options.print("    " .. failure.why)
+    end
   end
 end
 
@@ -205,6 +209,7 @@ local function count_job(self, ended)
   local state = ended.owner.state
   table.insert(state.ended, ended)
   state.commits[self.options.commit] = true
+  maybe_print_failure(self, state, ended)
   if result.has_passed_specs(ended) then
     local name, number = state.stage.name, ended.owner.number
     if ended.owner.first_log then
@@ -281,7 +286,8 @@ end
 -- Returns the state of a stage that is about to run. A resumed run counts the
 -- jobs whose specs have passed, and does not start them again.
 local function open_stage(self, stage)
-  local state = { stage = stage, started = {}, ended = {}, commits = {} }
+  local state = { stage = stage, started = {}, ended = {}, commits = {},
+    shown = 0 }
   self.folder:forget(stage.name)
   for i, job in ipairs(stage.jobs) do
     local log, commit = self.folder:kept_job(stage.name, i,

@@ -20,17 +20,32 @@ local RANK = { quick = 1, default = 2, all = 3, full = 4, never = 5 }
 --- docs/internals/testing.md has the same table, with the reasons.
 selection.RULES = {
   { "any spec", plain = "quick", luas = "all", asan = "all" },
-  { "spec/fault", luas = "full" },
-  { "spec/sim", luas = "full" },
-  { "spec/real", plain = "default", luas = "full" },
-  { "spec/tla", plain = "default", luas = "full", asan = "never" },
-  { "spec/tools", plain = "default", luas = "full", asan = "never" },
+  { "spec/real", plain = "default" },
+  { "spec/tla", plain = "default", asan = "never" },
+  { "spec/tools", plain = "default", asan = "never" },
   { "#slow", plain = "default" },
   { "#long", plain = "default", luas = "full", asan = "full" },
   { "#once", plain = "default", luas = "never", asan = "never" },
   { "#all", plain = "all" },
   { "#full", plain = "full", luas = "never", asan = "never" },
   { "#search", plain = "never", luas = "never", asan = "never" },
+}
+
+-- Below the level "full", a variant runs only in these directories of spec/.
+local FOCUS = {
+  ["lua/api"] = { asan = true, luas = true },
+  ["lua/libraries"] = { asan = true, luas = true },
+  ["lua/machine"] = { asan = true, luas = true },
+  ["lua/sandbox"] = { asan = true, luas = true },
+  ["services/atomic"] = { asan = true, luas = true },
+  ["services/links"] = { asan = true, luas = true },
+  ["services/records"] = { asan = true, luas = true },
+  ["fault"] = { asan = true },
+  ["unit"] = { asan = true },
+  ["real/disk"] = { asan = true },
+  ["real/http"] = { asan = true },
+  ["real/network"] = { asan = true },
+  ["real/node"] = { asan = true },
 }
 
 --- Returns whether 'level' includes what begins at the level 'first'.
@@ -66,6 +81,12 @@ function selection.excluded_tags(level, variant)
   return tags
 end
 
+local function is_in_focus(path, variant)
+  local row = FOCUS[path:match "^spec/([^/]+)"]
+    or FOCUS[path:match "^spec/([^/]+/[^/]+)"]
+  return row ~= nil and row[variant] == true
+end
+
 --- Returns whether the directory of a spec file lets it run.
 ---@param path string such as "spec/unit/base_spec.lua"
 ---@param level suite.Level
@@ -77,7 +98,7 @@ function selection.has_file(path, level, variant)
       return false
     end
   end
-  return true
+  return variant == "plain" or level == "full" or is_in_focus(path, variant)
 end
 
 --- Returns whether a spec file starts real members, and so mostly waits.

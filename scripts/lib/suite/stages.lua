@@ -21,14 +21,15 @@ local stages = {}
 ---@field budget { name: string, minutes: number }? shared by several stages
 
 --- The minutes that each level should take on two cores, without downloads.
-stages.GOALS = { quick = 1, default = 8, all = 60, full = 120 }
+stages.GOALS = { quick = 1, default = 4, all = 25, full = 120 }
 
 -- The minutes of processor time for each part of the level "full".
 local BUDGETS = {
-  all = { name = "the stages of --all", minutes = 75 },
+  all = { name = "the stages of --all", minutes = 45 },
+  builds = { name = "the further builds and their checks", minutes = 10 },
   simulated = { name = "#full and the enumerations", minutes = 20 },
-  asan = { name = "#long with sanitizers", minutes = 25 },
-  real = { name = "#full of spec/real and the other Luas", minutes = 35 },
+  asan = { name = "the rest with sanitizers", minutes = 40 },
+  real = { name = "#full of spec/real and the other Luas", minutes = 45 },
   platforms = { name = "the platforms", minutes = 40 },
 }
 
@@ -43,7 +44,6 @@ local PLATFORM_LIMIT = 3 * 3600
 -- longer, so each is a job of its own, which --resume need not repeat.
 local FILES_PER_JOB = 8
 
-local OTHER_LUAS = { "5.1", "5.3", "jit" }
 local HANDLER = { "-o", "scripts.lib.suite.handler" }
 local PORTABLE = { HANDLER, "--exclude-tags=full,once,search" }
 
@@ -152,37 +152,13 @@ end
 -- ---- levels ---------------------------------------------------------------
 
 -- Each of these functions adds stages by calling add(name, jobs, needs, after).
--- Jobs start in that order, so stages that others wait for come first.
+-- Jobs start in that order, so the stages that fail most often come first.
 
-local function add_builds(add, context)
-  add("rock-5.4", step "rock_installed", { "build-gcc" })
-  add("build-bugs", step "build_bugs")
-  add("build-asan", step "build_asan")
-  add("build-tsan", step "build_tsan")
-  -- These wait for the compiler cache that the rock for Lua 5.4 fills.
-  local cache = { "rock-5.4" }
-  add("rock-jit", step("with_cache", "rock", "jit"), nil, cache)
-  add("rock-5.1", step("with_cache", "rock_packed", "5.1"), nil, cache)
-  if context.level == "full" then
-    -- Without the cache, so that two independent builds are compared.
-    add("rock-5.3", step("rock", "5.3"))
-    add("equal-objects", step "equal_objects", { "rock-5.3", "rock-jit" })
-  else
-    add("rock-5.3", step("with_cache", "rock", "5.3"), nil, cache)
-  end
-  add("build-fuzz", step "build_fuzz")
-  add("build-clang", step "build_clang")
-end
+local function add_below_all(add, context)
+  add("build-gcc", step "build_lua_54")
+  add("tidy", job("scripts/tidy", "--text"))
+  add("luacheck", step("lint", "--cache", "build/luacheck"))
 
--- From the level "all" on, the specs on Lua 5.4 test the rock.
-local function add_specs(add, context)
-  if context.has_rocks then
-    add("specs-real", specs(context, { only = selection.is_real,
-      build = "build/installed" }), { "rock-5.4", "build-bugs" })
-    add("specs-5.4", specs(context, { only = is_not_real, rock = true }),
-      { "rock-5.4" }, { "types" })
-    return
-  end
   local is_slowest = selection.slowest()
   local usual = { specs_level = context.level, files = {} }
   local brief = { specs_level = "quick", files = {} }
@@ -197,7 +173,37 @@ local function add_specs(add, context)
     specs(brief, {})), { "build-gcc" })
 end
 
-local function add_variants(add, context)
+local function add_linters(add, context)
+  add("luacheck", step "lint")
+  -- It installs the language server, which editor_spec.lua needs too.
+  add("types", job("scripts/types", context.no_setup))
+  add("python", job "scripts/python", { "build-gcc" })
+  add("javascript", job "scripts/javascript")
+  add("go", job "scripts/golang", { "build-gcc" })
+  add("cppcheck", job "scripts/lib/lint/cppcheck")
+  add("actionlint", job("scripts/lib/lint/actionlint", context.no_setup))
+  add("rock-5.4", step "rock_installed", { "build-gcc" })
+  if context.level == "full" then
+    add("tidy", job "scripts/tidy", { "build-gcc" })
+  else
+    add("tidy", job("scripts/tidy", "--rock",
+      "build/rock-5.4/copy/luaraft-scm"), { "rock-5.4" })
+  end
+end
+
+local function add_all(add, context)
+  add("build-gcc", step "build_every_lua")
+  add_linters(add, context)
+  add("specs-jit", specs(context, { variant = "luas", lua = "jit" }),
+    { "build-gcc" })
+  add("build-bugs", step "build_bugs")
+  add("build-asan", step "build_asan")
+  add("build-tsan", step "build_tsan")
+  -- The specs on Lua 5.4 test the rock.
+  add("specs-real", specs(context, { only = selection.is_real,
+    build = "build/installed" }), { "rock-5.4", "build-bugs" })
+  add("specs-5.4", specs(context, { only = is_not_real, rock = true }),
+    { "rock-5.4" }, { "types" })
   add("specs-asan-real", specs(context, { variant = "asan",
     build = "build/asan", only = selection.is_real }),
     { "build-asan", "build-bugs" })
@@ -208,40 +214,29 @@ local function add_variants(add, context)
   add("specs-bugs", specs(context, { build = "build/bugs",
     only = switches_bugs_on }), { "build-bugs" })
   add("mutants", step "mutants", { "build-bugs" })
-  add("fuzz", step("fuzz", 2), { "build-fuzz" })
-  for _, lua in ipairs(OTHER_LUAS) do
-    add("specs-" .. lua, specs(context, { variant = "luas", lua = lua,
-      rock = true }), { "build-gcc", "rock-" .. lua })
-  end
-  -- Traces must be the same with another compiler and without optimisation.
-  add("specs-clang", specs(context, { build = "build/clang",
-    tag = "recorded" }), { "build-clang" })
-  add("specs-microhttpd", real_job(STEP_LIMIT, "scripts/platforms/microhttpd",
-    context.no_setup, PORTABLE, "spec/real/http"), { "build-gcc" })
-end
-
-local function add_linters(add, context)
-  if context.level == "quick" then
-    add("tidy", job("scripts/tidy", "--text"))
-    add("luacheck", step("lint", "--cache", "build/luacheck"))
-    return
-  elseif context.level == "all" then
-    add("tidy", job("scripts/tidy", "--rock",
-      "build/rock-jit/copy/luaraft-scm"), { "build-gcc", "rock-jit" })
-  else
-    add("tidy", job "scripts/tidy", { "build-gcc" })
-  end
-  add("luacheck", step "lint")
-  if context.level == "all" or context.level == "full" then
-    add("python", job "scripts/python")
-    add("javascript", job "scripts/javascript")
-    add("go", job "scripts/golang", { "build-gcc" })
-    add("cppcheck", job "scripts/lib/lint/cppcheck")
-    add("actionlint", job("scripts/lib/lint/actionlint", context.no_setup))
-  end
+  add("specs-5.1", specs(context, { variant = "luas", lua = "5.1" }),
+    { "build-gcc" })
 end
 
 -- ---- what the level "full" adds -------------------------------------------
+
+local function add_full_builds(add, context)
+  -- These wait for the compiler cache that the rock for Lua 5.4 fills.
+  local cache = { "rock-5.4" }
+  add("rock-jit", step("with_cache", "rock", "jit"), nil, cache)
+  add("rock-5.1", step("with_cache", "rock_packed", "5.1"), nil, cache)
+  -- Without the cache, so that two independent builds are compared.
+  add("rock-5.3", step("rock", "5.3"))
+  add("equal-objects", step "equal_objects", { "rock-5.3", "rock-jit" })
+  add("build-fuzz", step "build_fuzz")
+  add("fuzz", step("fuzz", 2), { "build-fuzz" })
+  -- Traces must be the same with another compiler and without optimisation.
+  add("build-clang", step "build_clang")
+  add("specs-clang", specs({ specs_level = "all", files = context.files },
+    { build = "build/clang", tag = "recorded" }), { "build-clang" })
+  add("specs-microhttpd", real_job(STEP_LIMIT, "scripts/platforms/microhttpd",
+    context.no_setup, PORTABLE, "spec/real/http"), { "build-gcc" })
+end
 
 local function has_plain_services(path)
   return path:find "^spec/services/" and not path:find "/atomic/"
@@ -258,23 +253,28 @@ local function add_full_simulated(add, context)
     { "build-gcc" })
 end
 
+-- Returns the jobs for the specs that the level "all" leaves out of a variant.
+local function rest(context, how)
+  local begun = { specs_level = "full", files = {} }
+  local others = { specs_level = "full", files = {} }
+  for _, path in ipairs(context.files) do
+    local is_begun = selection.has_file(path, "all", how.variant)
+    table.insert(is_begun and begun.files or others.files, path)
+  end
+  local long = setmetatable({ tag = "long" }, { __index = how })
+  return joined(specs(others, how), specs(begun, long))
+end
+
 local function add_full_asan(add, context)
-  add("specs-asan-long", specs(context, { variant = "asan", tag = "long",
+  add("specs-asan-rest", rest(context, { variant = "asan",
     build = "build/asan" }), { "build-asan", "build-bugs" })
 end
 
 -- The directories of spec/real that depend most on the version of Lua.
 local ON_EVERY_LUA = { node = true, client = true, cli = true }
 
-local function is_begun_on_luas(path)
-  return selection.has_file(path, "all", "luas")
-end
-
-local function is_left_for_luas(path)
-  if selection.is_real(path) then
-    return ON_EVERY_LUA[path:match "^spec/real/([^/]+)"]
-  end
-  return not is_begun_on_luas(path)
+local function is_for_every_lua(path)
+  return is_not_real(path) or ON_EVERY_LUA[path:match "^spec/real/([^/]+)"]
 end
 
 local function add_full_real(add, context)
@@ -282,14 +282,12 @@ local function add_full_real(add, context)
     tag = "full", build = "build/installed" }), { "rock-5.4", "build-bugs" })
   add("specs-bugs-full", specs(context, { only = switches_bugs_on, tag = "full",
     build = "build/bugs" }), { "build-bugs" })
-  for _, lua in ipairs(OTHER_LUAS) do
-    local files = specs(context, { variant = "luas", lua = lua, rock = true,
-      only = is_left_for_luas })
-    local long = specs(context, { variant = "luas", lua = lua, rock = true,
-      only = is_begun_on_luas, tag = "long" })
-    add("specs-" .. lua .. "-rest", joined(files, long),
-      { "build-gcc", "rock-" .. lua })
+  for _, lua in ipairs { "5.1", "jit" } do
+    add("specs-" .. lua .. "-rest", rest(context, { variant = "luas", lua = lua,
+      rock = true, only = is_for_every_lua }), { "build-gcc", "rock-" .. lua })
   end
+  add("specs-5.3", specs(context, { variant = "luas", lua = "5.3", rock = true,
+    only = is_for_every_lua }), { "build-gcc", "rock-5.3" })
 end
 
 local function add_platforms(add, context)
@@ -315,6 +313,7 @@ end
 -- The platforms come first, because they run one after the other.
 local FULL_PARTS = {
   { add = add_platforms, budget = BUDGETS.platforms },
+  { add = add_full_builds, budget = BUDGETS.builds },
   { add = add_full_real, budget = BUDGETS.real },
   { add = add_full_simulated, budget = BUDGETS.simulated },
   { add = add_full_asan, budget = BUDGETS.asan },
@@ -328,12 +327,8 @@ local FULL_PARTS = {
 function stages.of(level, may_install, files)
   local context = { level = level, files = files or selection.files(),
     specs_level = level == "full" and "all" or level,
-    has_rocks = selection.reaches(level, "all"),
     no_setup = may_install and {} or { "--no-setup" } }
   local list, budget = {}, nil
-  if context.has_rocks then
-    budget = BUDGETS.all
-  end
   local function add(name, jobs, needs, after)
     list[#list + 1] = { name = name, jobs = jobs, needs = needs,
       after = joined(after or {}), budget = budget }
@@ -342,23 +337,16 @@ function stages.of(level, may_install, files)
   if may_install then
     add("setup", job("scripts/setup", level == "default" and "test" or level))
   end
-  if context.has_rocks then
-    add("build-gcc", step "build_every_lua")
-    add_builds(add, context)
-    -- It installs the language server, which editor_spec.lua needs too.
-    add("types", job("scripts/types", context.no_setup))
+  if selection.reaches(level, "all") then
+    budget = BUDGETS.all
+    add_all(add, context)
   else
-    add("build-gcc", step "build_lua_54")
+    add_below_all(add, context)
   end
-  add_specs(add, context)
   if level ~= "quick" then
     -- The demo and readme_spec.lua must not run ninja in build/gcc at once.
     add("demo", real_job(STEP_LIMIT, "env", "RAFT_BUILD=build/gcc",
       "scripts/demo"), { "build-gcc" }, { "specs-5.4" })
-  end
-  add_linters(add, context)
-  if context.has_rocks then
-    add_variants(add, context)
   end
   if level == "full" then
     context.specs_level = "full"
