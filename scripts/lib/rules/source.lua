@@ -100,11 +100,9 @@ local function function_of(head)
   return { name = name, parameters = count_parameters(parameters) }
 end
 
--- Caches the functions found in each source text, because several rules need
--- them.
-local functions = {}
-
-local function find_functions(text)
+--- Lists the functions of a C file. Each has a 'name', its first 'line', counts
+--- of its 'lines' and 'parameters', and the 'text' of its body.
+function source.c_functions(text)
   local bare = source.bare_c(text)
   local found, depth, line, i = {}, 0, 1, 1
   local head, head_line, open, open_at = "", nil, nil, nil
@@ -142,13 +140,6 @@ local function find_functions(text)
     i = stop + 1
   end
   return found
-end
-
---- Lists the functions of a C file. Each has a 'name', its first 'line', counts
---- of its 'lines' and 'parameters', and the 'text' of its body.
-function source.c_functions(text)
-  functions[text] = functions[text] or find_functions(text)
-  return functions[text]
 end
 
 --- Returns whether the body of a C function is one switch statement and at most
@@ -232,6 +223,16 @@ function source.lua_functions(text)
     end
   end
   return found
+end
+
+-- Several rules ask for the same result, so no caller may change it.
+for _, name in ipairs { "lines", "bare_c", "c_functions", "bare_lua",
+  "lua_functions" } do
+  local compute, known = source[name], {}
+  source[name] = function (text)
+    known[text] = known[text] or compute(text)
+    return known[text]
+  end
 end
 
 return source

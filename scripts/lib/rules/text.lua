@@ -87,7 +87,7 @@ function text.line_length(file)
     return found
   end
   for number, line in ipairs(source.lines(file.text)) do
-    if columns(line) > LIMITS.columns then
+    if #line > LIMITS.columns and columns(line) > LIMITS.columns then
       found[#found + 1] = { line = number, text = ("%d columns, the limit is"
         .. " %d"):format(columns(line), LIMITS.columns) }
     end
@@ -218,7 +218,7 @@ function text.white_space(file)
       found[#found + 1] = { line = number, text = "a carriage return" }
     elseif line:find("\t", 1, true) and not is_go then -- gofmt wants tabs
       found[#found + 1] = { line = number, text = "a tab" }
-    elseif line:find("%s$") then
+    elseif line:find("%s", -1) then
       found[#found + 1] = { line = number, text = "white space at the end" }
     end
   end
