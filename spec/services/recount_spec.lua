@@ -39,9 +39,10 @@ end
 
 describe("after migrate, an upgrade counts", function ()
   for _, case in ipairs {
-    { "nothing", "self:restore(image)", { 2, 2 } },
-    { "nothing", "self:restore(image) self.notes.a = true", { 2, 2 } },
-    { "nothing", "self:restore(image) self:after('1s', 'later')", { 2, 2 } },
+    { "one account", "self:restore(image)", { 1, 2 } },
+    { "one account", "self:restore(image) self.notes.a = true", { 1, 2 } },
+    { "one account", "self:restore(image) self:after('1s', 'later')",
+      { 1, 2 } },
     { "one account", "self:restore(image) self.fee = 1", { 1, 2 } },
     { "one account", "self:restore(image) self.fee = nil", { 1, 2 } },
     { "one account", "self:restore(image) self.new = 1", { 1, 2 } },
@@ -56,9 +57,15 @@ describe("after migrate, an upgrade counts", function ()
     end)
   end
 
-  it("nothing for a new, empty map of init", function ()
-    assert.same({ 2, 2 }, bytes_after(ASK
+  it("one account for a new, empty map of init", function ()
+    assert.same({ 1, 2 }, bytes_after(ASK
       .. NOTES:gsub("init%(%)", "%0 service.map(self, 'm')")
+      .. migrate "self:restore(image)"))
+  end)
+
+  it("with the new function of an account that names no fields", function ()
+    assert.same({ 7, 2 }, bytes_after(ASK
+      .. NOTES:gsub("return ordered.count", "return 7 * ordered.count")
       .. migrate "self:restore(image)"))
   end)
 
