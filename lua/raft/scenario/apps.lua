@@ -187,7 +187,8 @@ end
 ---@return integer? status such as 200, or nil without a response
 ---@return any body decoded if its type is JSON. Without a response, a message
 ---@return any headers with names in lower case, and repeated ones joined by
---- commas. Without a response, a code: "unreachable" if nothing was sent, and
+--- commas. "set-cookie" begins with the last cookie, and 'cookies' lists all in
+--- order. Without a response, a code: "unreachable" if nothing was sent, and
 --- otherwise "timeout" or "unknown"
 function Cluster:http(name, method, path, body, given)
   local request = read_request(method, path, body, given)

@@ -185,11 +185,22 @@ describe("the connection of a driver", function()
   end
 
   it("joins the repeated headers of a response", function()
-    assert.same({ "ok", { ["set-cookie"] = "a=1, b=2",
+    assert.same({ "ok", { vary = "a, b",
       ["content-length"] = "0" } }, { run(function(own)
       return (select(3, http.request(own, "GET", "/")))
-    end, { "HTTP/1.1 200 OK\r\nSet-Cookie: a=1\r\nset-cookie: b=2\r\n"
+    end, { "HTTP/1.1 200 OK\r\nVary: a\r\nvary: b\r\n"
       .. ("Content-Length: 0\r\n"):rep(2) .. "\r\n" }) })
+  end)
+
+  it("puts the last cookie first, and lists all", function()
+    local first = "a=1; Expires=Wed, 01 Jan 2098 00:00:00 GMT"
+    local _, headers = run(function(own)
+      return (select(3, http.request(own, "GET", "/")))
+    end, { "HTTP/1.1 204 OK\r\nSet-Cookie: " .. first
+      .. "\r\nset-cookie: b=2; Path=/\r\n\r\n" })
+    assert.same({ ["set-cookie"] = "b=2; Path=/, " .. first }, headers)
+    assert.same({ first, "b=2; Path=/" }, headers.cookies)
+    assert(require("raft.core").encode(headers))
   end)
 
   for head, is_kept in pairs { ["1.0 200 OK"] = false, ["1.1 200 OK"] = true,

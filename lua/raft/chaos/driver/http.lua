@@ -13,18 +13,23 @@ local function size_of(conn, digits, base)
 end
 
 -- Joins the lines of one name (RFC 9110, 5.3). A mere repetition is dropped, so
--- that Content-Length stays a number (8.6).
+-- that Content-Length stays a number (8.6). Cookies have commas of their own,
+-- so they get a list too. pairs skips that list, since callers expect strings.
 local function read_headers(conn)
-  local headers, line = {}, conn:line()
+  local headers, cookies, line = {}, {}, conn:line()
   while line ~= "" do
     local name, value = line:match "^([^:]*):?%s*(.-)%s*$"
     local earlier = headers[name:lower()]
+    local is_cookie = name:lower() == "set-cookie"
+    if is_cookie then
+      table.insert(cookies, value)
+    end
     if earlier and earlier ~= value then
-      value = earlier .. ", " .. value
+      value = is_cookie and value .. ", " .. earlier or earlier .. ", " .. value
     end
     headers[name:lower()], line = value, conn:line()
   end
-  return headers
+  return setmetatable(headers, { __index = { cookies = cookies } })
 end
 
 local function read_chunks(conn)
@@ -97,8 +102,9 @@ end
 ---@param headers table<string, string>? further headers, by name
 ---@return number status such as 200
 ---@return string body the body of the response
----@return table<string, string> headers those of the response, with names in
+---@return table<string, any> headers those of the response, with names in
 --- lower case. The values of a repeated header are joined by commas.
+--- "set-cookie" begins with the last cookie, and 'cookies' lists all in order.
 function http.request(conn, method, path, body, headers)
   local lines = header_lines(conn, method, body, headers or {})
   table.insert(lines, 1, ("%s %s HTTP/1.1"):format(method, path))
