@@ -126,6 +126,24 @@ describe("a schema", function()
       assert.same({ { a = 1 } }, run("page").records[1].o)
     end)
 
+    it("keeps its ids while their bounds are the same", function()
+      local schema = "{ n = args.number(), id = args.integer { min = 1000 },"
+        .. " o = args.any(), %s }"
+      unit = raft.unit(file(schema:format "", UNCHECKED))
+      run("force", { id = 1, n = 1, o = { a = 1, b = null } })
+      unit:upgrade(file(schema:format ""))
+      unit:upgrade(file(schema:format "m = args.optional(args.integer(), 7)"))
+      assert.same({ { id = 1, n = 1, m = 7, o = { a = 1 } } },
+        run("page").records)
+      assert.error_matches(function()
+        unit:upgrade(file(schema:format "m = args.integer()", CALLS .. [[
+          function S:migrate(image)
+            self:restore(image)
+            self.items:put { id = 0, n = 1, m = 1, o = 1 }
+          end]]))
+      end, "{id = 0} does not fit the schema: items.id")
+    end)
+
     it("has its ids checked by a wider schema", function()
       local schema = "{ n = args.integer(), id = args.integer { min = %d } }"
       unit = raft.unit(file(schema:format(1000), UNCHECKED))
