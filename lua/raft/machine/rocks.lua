@@ -56,21 +56,42 @@ local function search(name, tree, version)
   return search_in(name, { tree .. "/share/lua/" .. version .. "/" })
 end
 
+local function package_of(name)
+  return string.match(name, "^[^.]*")
+end
+
+-- Returns whether a module belongs to a library: the main module of its package
+-- or one that requires it is installed, and the project lacks that source.
+local function is_library_part(name, origin, loading)
+  local package, stored = package_of(name), origin.repaired
+  if stored and stored.sources[name] and not (stored.installed or {})[name] then
+    return false -- a repair must compute what the version did
+  end
+  for other in next, origin.installed do
+    if (other == package or loading[other] and package_of(other) == package)
+       and not search_in(other, project_folders(origin.path)) then
+      return rocks.find(name, origin.path) ~= nil
+    end
+  end
+  return false
+end
+
 --- Finds a module of the project's own package, such as src/shop/rules.lua for
 --- "shop.rules". lua_modules may have an old copy, from 'luarocks make'. A name
 --- without a dot is too likely to be an unrelated script's.
 ---@param name string
----@param machine_path string
+---@param origin raft.machine.Origin
+---@param loading table<string, true> the modules that are being loaded
 ---@return string? path
-function rocks.find_source(name, machine_path)
-  if not string.find(name, ".", 1, true) then
+function rocks.find_source(name, origin, loading)
+  if name == package_of(name) or is_library_part(name, origin, loading) then
     return nil
   end
-  return search_in(name, project_folders(machine_path))
+  return search_in(name, project_folders(origin.path))
 end
 
---- Describes each module that a version has taken from lua_modules, although
---- the project has a different file of that name.
+--- Describes each module of a version for which the project and lua_modules
+--- have different files.
 ---@param stored raft.machine.Code
 ---@param machine_path string
 ---@return string[]
@@ -81,12 +102,19 @@ function rocks.doubles(stored, machine_path)
     table.insert(folders, root .. "src/")
     table.insert(folders, root .. "lua/")
   end
-  for name in next, stored.installed or {} do
-    local path = search_in(name, folders)
-    if path and input.read(path) ~= stored.sources[name] then
-      texts[#texts + 1] = ("the module %s comes from lua_modules, and differs"
-        .. " from %s; if that file is its source, run luarocks make"):format(
-        name, path)
+  for name, source in next, stored.sources do
+    local path, text
+    if stored.installed and stored.installed[name] then
+      path, text = search_in(name, folders), "the module %s comes from"
+        .. " lua_modules, and differs from %s; if that file is its source, run"
+        .. " luarocks make"
+    elseif stored.installed and name ~= "" and package_of(name) ~= "raft" then
+      path, text = rocks.find(name, machine_path), "the module %s comes from"
+        .. " the project, and differs from %s; if a library needs that file,"
+        .. " rename yours"
+    end
+    if path and input.read(path) ~= source then
+      texts[#texts + 1] = text:format(name, path)
     end
   end
   table.sort(texts)
@@ -115,7 +143,7 @@ function rocks.find(name, machine_path)
       return nil, "is installed for Lua " .. version .. ", but this is Lua "
         .. OWN_VERSION .. advice
     elseif files.search(name, native)
-       or files.search(string.match(name, "^[^.]*"), native) then
+       or files.search(package_of(name), native) then
       return nil, "is a module in C, which the sandbox cannot run and the log"
         .. " cannot store; use a library in pure Lua"
     end

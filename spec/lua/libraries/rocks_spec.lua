@@ -4,6 +4,7 @@
 
 local Project = require "spec.lua.libraries.project"
 local probe = require "raft.probe"
+local rocks = require "raft.machine.rocks"
 local settings = require "raft.upgrade.settings"
 local slips = require "raft.testing.static.slips"
 local upgrading = require "raft.cli.change.upgrade.report"
@@ -62,6 +63,54 @@ describe("lua_modules", function()
     assert.equal("source", answer { machine = path })
     assert.is_nil(version.decode(version.collect({ machine = path }, {}))
       .installed)
+  end)
+
+  describe("with a part that the project has too", function()
+    local function requiring(name)
+      return main(("local lib = require %q\n"):format(name), "src/main.lua")
+    end
+    local function double_of(path)
+      return rocks.doubles(
+        version.decode(version.collect({ machine = path }, {})), path)[1]
+    end
+
+    before_each(function()
+      for _, name in ipairs { "money", "money/cents", "other" } do
+        project:put(SHARE .. name .. ".lua", "return require 'money.config'")
+      end
+      project:put(SHARE .. "money/config.lua", "return 'installed'")
+      project:put("money/config.lua", "return 'own'")
+    end)
+
+    it("gives a library its own part, and names the double", function()
+      for _, name in ipairs { "money", "money.cents" } do
+        assert.equal("installed", answer { machine = requiring(name) })
+        assert.matches("config comes from lua_mod", double_of(requiring(name)))
+      end
+    end)
+
+    it("does so if the machine requires that part afterwards", function()
+      project:put(SHARE .. "money.lua", "")
+      assert.equal("installed", answer { machine = main(
+        "require 'money' local lib = require 'money.config'\n", "src/m.lua") })
+    end)
+
+    it("gives way if the package is the project's own", function()
+      project:put("money/init.lua", "return require 'money.config'")
+      assert.equal("own", answer { machine = requiring "money" })
+    end)
+
+    it("names the double if another package gets the project's", function()
+      assert.matches("config comes from the proj", double_of(requiring "other"))
+    end)
+
+    it("gives way if the library lacks it, also in a later repair", function()
+      local path = requiring "money"
+      os.remove(project:put(SHARE .. "money/config.lua", ""))
+      local code = assert(version.collect({ machine = path }, {}))
+      project:put(SHARE .. "money/config.lua", "return 'installed'")
+      assert.equal("own", answer({ machine = path, repairs = 1 }, code, 1))
+    end)
   end)
 
   it("is named by lint if the project has another such file", function()
