@@ -6,6 +6,7 @@
 -- positions and cursors are those of the first prefix.
 
 local null = require("raft").null
+local ordered = require "raft.ordered"
 local postings = require "raft.records.postings"
 local running = require "raft.service.running"
 local store = require "raft.records.store"
@@ -14,7 +15,8 @@ local values = require "raft.service.values"
 local matches = {}
 store.matches = matches
 
-local ALL_MAX = 16
+local ALL_MAX = 128 -- in some scripts, each character of a title is a value
+local EXPECTED = "a list of 1 to " .. ALL_MAX .. " values"
 -- A page ends early after so many seeks that have led to no record.
 local SEEKS_MAX = 2048
 local VALUES_PER_SEEK = 16 -- reading so many of a note costs about as much
@@ -35,9 +37,12 @@ function matches.select(selection, place_of, ...)
       .. " is still being built; try again later")
   elseif type(list) ~= "table" then
     prefixes[1] = place_of(selection.store, index, count, ...)
+  elseif next(list) == nil or list[ALL_MAX + 1] ~= nil then
+    running.refuse("invalid", "expected " .. EXPECTED .. ", got "
+      .. ordered.count(list))
   else
     for key, value in pairs(list) do
-      if key ~= #prefixes + 1 or key > ALL_MAX then
+      if key ~= #prefixes + 1 then
         prefixes = {}
         break
       end
@@ -47,7 +52,7 @@ function matches.select(selection, place_of, ...)
     end
   end
   if not prefixes[1] then
-    values.invalid("a list of 1 to " .. ALL_MAX .. " values", list)
+    values.invalid(EXPECTED, list)
   end
   selection.map = index.postings
   selection.prefix, selection.prefixes = prefixes[1], prefixes

@@ -18,6 +18,7 @@ local WORD_BYTES = 64
 local CHARACTER = "[\194-\244][\128-\191]+" -- beyond ASCII
 
 -- Each group is a plain letter, or several of ASCII, and then its other forms.
+-- Do not normalize this file: some forms differ only in their code points.
 local LETTERS = [[
 0０ 1１ 2２ 3３ 4４ 5５ 6６ 7７ 8８ 9９
 aªÀÁÂÃÄÅàáâãäåĀāĂăĄąǍǎǞǟǠǡǺǻȀȁȂȃȦȧḀḁẠạẢảẤấẦầẨẩẪẫẬậẮắẰằẲẳẴẵẶặＡａ aeÆæǢǣǼǽ
@@ -49,9 +50,35 @@ wŴŵẀẁẂẃẄẅẆẇẈẉẘＷｗ xẊẋẌẍＸｘ yÝýÿŶŷŸȲ
 ცᲪ ძᲫ წᲬ ჭᲭ ხᲮ ჯᲯ ჰᲰ ჱᲱ ჲᲲ ჳᲳ ჴᲴ ჵᲵ ჶᲶ ჷᲷ ჸᲸ ჹᲹ ჺᲺ ჽᲽ ჾᲾ ჿᲿ ỻỺ ỽỼ ỿỾ ⱥȺ ⱦȾ ⴀႠ
 ⴁႡ ⴂႢ ⴃႣ ⴄႤ ⴅႥ ⴆႦ ⴇႧ ⴈႨ ⴉႩ ⴊႪ ⴋႫ ⴌႬ ⴍႭ ⴎႮ ⴏႯ ⴐႰ ⴑႱ ⴒႲ ⴓႳ ⴔႴ ⴕႵ ⴖႶ ⴗႷ ⴘႸ ⴙႹ ⴚႺ
 ⴛႻ ⴜႼ ⴝႽ ⴞႾ ⴟႿ ⴠჀ ⴡჁ ⴢჂ ⴣჃ ⴤჄ ⴥჅ ⴧჇ ⴭჍ
+aÅ kK ωΩ lĿŀ вᲀ дᲁ оᲂ сᲃ тᲄᲅ ъᲆ ѣᲇ ꙋᲈꙊ ⱡⱠ ɫⱢ ᵽⱣ ɽⱤ ⱨⱧ ⱪⱩ ⱬⱫ ɑⱭ ɱⱮ ɐⱯ ɒⱰ ⱳⱲ ⱶⱵ
+ȿⱾ ɀⱿ ꙁꙀ ꙃꙂ ꙅꙄ ꙇꙆ ꙉꙈ ꙍꙌ ꙏꙎ ꙑꙐ ꙓꙒ ꙕꙔ ꙗꙖ ꙙꙘ ꙛꙚ ꙝꙜ ꙟꙞ ꙡꙠ ꙣꙢ ꙥꙤ ꙧꙦ ꙩꙨ ꙫꙪ ꙭꙬ ꚁꚀ ꚃꚂ
+ꚅꚄ ꚇꚆ ꚉꚈ ꚋꚊ ꚍꚌ ꚏꚎ ꚑꚐ ꚓꚒ ꚕꚔ ꚗꚖ ꚙꚘ ꚛꚚ ꜣꜢ ꜥꜤ ꜧꜦ ꜩꜨ ꜫꜪ ꜭꜬ ꜯꜮ ꜳꜲ ꜵꜴ ꜷꜶ ꜹꜸ ꜻꜺ ꜽꜼ ꜿꜾ
+ꝁꝀ ꝃꝂ ꝅꝄ ꝇꝆ ꝉꝈ ꝋꝊ ꝍꝌ ꝏꝎ ꝑꝐ ꝓꝒ ꝕꝔ ꝗꝖ ꝙꝘ ꝛꝚ ꝝꝜ ꝟꝞ ꝡꝠ ꝣꝢ ꝥꝤ ꝧꝦ ꝩꝨ ꝫꝪ ꝭꝬ ꝯꝮ ꝺꝹ ꝼꝻ
+ᵹꝽ ꝿꝾ ꞁꞀ ꞃꞂ ꞅꞄ ꞇꞆ ꞌꞋ ɥꞍ ꞑꞐ ꞓꞒ ꞗꞖ ꞙꞘ ꞛꞚ ꞝꞜ ꞟꞞ ꞡꞠ ꞣꞢ ꞥꞤ ꞧꞦ ꞩꞨ ɦꞪ ɜꞫ ɡꞬ ɬꞭ ɪꞮ ʞꞰ
+ʇꞱ ʝꞲ ꭓꞳ ꞵꞴ ꞷꞶ ꞹꞸ ꞻꞺ ꞽꞼ ꞿꞾ ꟁꟀ ꟃꟂ ꞔꟄ ʂꟅ ᶎꟆ ꟈꟇ ꟊꟉ ꟑꟐ ꟗꟖ ꟙꟘ ꟶꟵ
+اآأإ وؤ يئ ەۀ ہۂ ےۓ ייִיּ ײײַ ששׁשׂשּׁשּׂשּ אאַאָאּ בבּבֿ גגּ דדּ ההּ ווּוֹ זזּ טטּ ךךּ ככּכֿ ללּ ממּ ננּ
+ססּ ףףּ פפּפֿ צצּ קקּ ררּ תתּ
 ]]
 
-local FOLDED = {}
+-- Each group is a kana, its voiced form, and its semi-voiced form, if any.
+local KANA = [[
+かが きぎ くぐ けげ こご さざ しじ すず せぜ そぞ ただ ちぢ つづ てで とど
+はばぱ ひびぴ ふぶぷ へべぺ ほぼぽ うゔ ゝゞ カガ キギ クグ ケゲ コゴ サザ
+シジ スズ セゼ ソゾ タダ チヂ ツヅ テデ トド ハバパ ヒビピ フブプ ヘベペ
+ホボポ ウヴ ワヷ ヰヸ ヱヹ ヲヺ ヽヾ
+]]
+-- A kana and its separate mark, once each has spaces around it.
+local MARKED_KANA = "\227..  \227\130[\153\154]"
+
+local COMPOSED = {}
+for kana, voiced, semi in gmatch(KANA, "(\227..)(...)([^ \n]*)") do
+  COMPOSED[kana .. "  \227\130\153"] = voiced
+  COMPOSED[kana .. "  \227\130\154"] = semi ~= "" and semi
+end
+
+-- It begins with the characters that stand for two.
+local FOLDED = { ["և"] = "եւ", ["ﬓ"] = "մն", ["ﬔ"] = "մե", ["ﬕ"] = "մի",
+  ["ﬖ"] = "վն", ["ﬗ"] = "մխ", ["ဦ"] = " ဥ \225\128\174 " }
 for group in gmatch(LETTERS, "[^ \n]+") do
   local plain = group:match "^[0-9a-z]+" or group:match(CHARACTER)
   for form in gmatch(group, CHARACTER) do
@@ -72,7 +99,9 @@ local RANGES = {
   { 0x00f7, 0x00f7, SPACE },
   { 0x02b9, 0x02bc, SPACE }, -- apostrophes
   { 0x0300, 0x036f, DROPPED }, -- combining accents
-  { 0x037e, 0x037e, SPACE }, -- Greek
+  { 0x0374, 0x0374, SPACE }, -- Greek
+  { 0x037e, 0x037e, SPACE },
+  { 0x0385, 0x0385, SPACE },
   { 0x0387, 0x0387, SPACE },
   { 0x055a, 0x055f, DROPPED }, -- Armenian
   { 0x0589, 0x058a, SPACE },
@@ -157,7 +186,11 @@ function words.split(...)
     elseif type(text) ~= "string" then
       values.invalid("a string to split into words", text)
     end
-    local plain = gsub(text:lower(), CHARACTER, replace)
+    local plain, count = gsub(text:lower(), CHARACTER, replace)
+    if count > 0 then
+      plain = gsub(plain, MARKED_KANA, COMPOSED)
+      plain = gsub(plain, "եվ", "եւ") -- two spellings of the Armenian "և"
+    end
     for found in gmatch(plain, "[0-9a-z\128-\255]+") do
       local word = #found > WORD_BYTES and shorten(found) or found
       if not is_listed[word] then
