@@ -7,6 +7,7 @@ local core = require "raft.core"
 local refusal = require "raft.support.refusal"
 local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
+local warnings = require "raft.testing.warnings"
 
 local strategies = {}
 
@@ -14,6 +15,7 @@ local QUERY_EVERY = 3 -- commands
 local JUMP_EVERY = 4 -- commands
 local JUMP_MAX = 3600 * 1000 * 1000
 local JUMP_IDLE = 1000 * 1000 -- a machine without timers may read the time
+local AWAITED_TICKS = 2000 -- more than the minutes of a day
 local PROBES = 100
 local SAMPLES = 12 -- commands that are repeated
 local REPEATS = 40
@@ -144,18 +146,31 @@ function strategies.even(runner, commands, has_time)
   return tally
 end
 
+local function jump(runner, us)
+  local step = runner:step("advance", us)
+  step.from_entry = true
+  runner:play(step)
+end
+
+-- Goes from tick to tick, until each recurring timer has run.
+local function await_timers(runner, has_time)
+  local last = #runner.log + AWAITED_TICKS
+  while not runner.failure and runner.wanted and #runner.log < last
+    and warnings.awaited_timers(runner.handle:notes())[1] and has_time() do
+    jump(runner, math.max(runner:until_tick(), 1))
+  end
+end
+
 --- Plays an even mix of commands, while queries wait and timers fire.
 ---@param runner raft.testing.Runner
 ---@param commands raft.lint.Commands
 ---@param has_time fun(): boolean
 ---@return raft.testing.Tally
 function strategies.timed(runner, commands, has_time)
-  return mix(runner, commands, has_time, function(tally, step)
+  local tally = mix(runner, commands, has_time, function(tally, step)
     if #tally.commands % JUMP_EVERY == 0 then
       local us = runner.wanted and runner:until_tick() or JUMP_IDLE
-      local jump = runner:step("advance", math.min(us, JUMP_MAX))
-      jump.from_entry = true
-      runner:play(jump)
+      jump(runner, math.min(us, JUMP_MAX))
     end
     local handler = commands.handlers:find(step.value)
     if handler and handler.has_guard then
@@ -163,6 +178,8 @@ function strategies.timed(runner, commands, has_time)
     end
     watch(runner, commands)
   end)
+  await_timers(runner, has_time)
+  return tally
 end
 
 -- The events of a service do not count, because its topics have limits.

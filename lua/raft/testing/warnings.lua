@@ -167,6 +167,7 @@ local function handlers_of(notes)
       handler.count = handler.count + note.count
       handler.is_ok = handler.is_ok or note.outcome == "ok"
       handler.closed_by = handler.closed_by or note.closed_by
+      handler.is_recurring = handler.is_recurring or note.is_recurring
       if note.text and not handler.failure then
         handler.failure = note
       end
@@ -194,6 +195,20 @@ function warnings.timers_of(notes)
     end
   end
   return counts
+end
+
+--- Returns the recurring timers that have not run. They get no warning, since
+--- the test was merely too short.
+---@param notes table[]
+---@return string[] kinds
+function warnings.awaited_timers(notes)
+  local kinds = {}
+  for _, handler in ipairs(handlers_of(notes)) do
+    if handler.is_recurring and handler.count == 0 then
+      kinds[#kinds + 1] = handler.kind
+    end
+  end
+  return kinds
 end
 
 local function word_for(noun)
@@ -278,7 +293,8 @@ function warnings.of_all(notes, with_uncalled)
   end
   for _, handler in ipairs(handlers) do
     if not handler.is_ok and handler.closed_by ~= "false"
-       and (handler.count > 0 or with_uncalled) then
+       and (handler.count > 0 or with_uncalled and not handler.is_recurring)
+    then
       list[#list + 1] = { kind = "never_succeeded", count = handler.count,
         key = "never_succeeded " .. handler.name, file = handler.file,
         line = handler.line, call = handler.failure and handler.failure.call,

@@ -26,6 +26,26 @@ describe("lint #long", function()
     ]])).finding)
   end)
 
+  local function weekly(body)
+    return files.service([[
+      function S.command:noop() end
+      function S.commands() return { "noop" } end
+      require("raft.service").every(S, "7d", "report")
+      function S.timer:report() ]] .. body)
+  end
+
+  it("waits for a recurring timer", function()
+    assert.same({}, run(weekly "end").warnings)
+    assert.matches("field 'x'", run(weekly "self.x.y = 1 end").warnings[1].text)
+  end)
+
+  it("only remarks on a recurring timer that it cannot reach", function()
+    local report = run(weekly [[end function S.timer:often() end
+      require("raft.service").every(S, "1min", "often")]])
+    assert.same({}, report.warnings)
+    assert.matches("before the recurring timer report", report.remarks[1].text)
+  end)
+
   it("keeps the time of a timer in a saved spec", function()
     local found = run(files.service(DEADLINE .. [[
       function S.timer:finish() assert(self:time() < self.ends, "due") end

@@ -37,6 +37,9 @@ local function count(watcher, noun, name, handler, outcome)
     record.call = watcher.show(call.value)
   elseif outcome == "defined" then
     record.closed_by = closed_by(watcher, noun, name)
+    if noun == "timer" and watcher.library then
+      record.is_recurring = (watcher.library.running.is_recurring or {})[name]
+    end
   end
   watcher.host.note(record.key, record, outcome == "defined" and 0 or 1)
 end
