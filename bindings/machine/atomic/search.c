@@ -52,12 +52,40 @@ static bool find_plain (const struct pattern_search *search, size_t offset,
   return true;
 }
 
+static uint64_t scan_steps (size_t first, size_t last) {
+  return last > first ? (last - first) / STEP_SCANNED_BYTES : 0;
+}
+
+/* Returns the steps for what a successful string.match has read from 'first'.
+** Revision 6 sees only a position in the second capture, and revision 7 counts
+** all bytes. Revision 8 stays between them, and counts the free work. */
+static uint64_t match_steps (const struct pattern_search *search,
+                             const struct pattern_match *match, size_t first,
+                             int64_t work) {
+  uint64_t revision = search->dialect->machine->semantics, steps = 0;
+  uint64_t most
+    = scan_steps (first, (size_t)(match->whole.end - search->subject));
+  if (match->count >= 2 && match->captures[1].end == NULL) {
+    steps = scan_steps (
+      first, (size_t)(match->captures[1].start - search->subject) + 1);
+  }
+  if (revision < SINCE_CHARGED_SCANS) {
+    return steps;
+  } else if (revision < SINCE_CHEAP_SCANS) {
+    return most;
+  } else if (work / PATTERN_WORK_PER_STEP > (int64_t)steps) {
+    steps = (uint64_t)(work / PATTERN_WORK_PER_STEP);
+  }
+  return steps < most ? steps : most;
+}
+
 static int search_once (lua_State *L, bool is_find) {
   struct pattern_search search = { .is_anchored = false };
   struct pattern_match match;
   lua_Integer position;
   size_t offset, scanned = 0;
   uint64_t steps = 0;
+  int64_t credit = 0;
   int results = 1;
   bool is_found;
   match.count = 0;
@@ -70,8 +98,10 @@ static int search_once (lua_State *L, bool is_find) {
     is_found = find_plain (&search, offset, &match);
   } else {
     machine_pattern_begin (&search, offset, true);
+    credit = search.credit;
     is_found = machine_pattern_next (L, &search, &match);
   }
+  offset += position > 0; /* as under revision 5 */
   if (!is_found) {
     lua_pushnil (L);
     scanned = search.is_anchored ? 0 : (size_t)(search.end - search.subject);
@@ -84,16 +114,9 @@ static int search_once (lua_State *L, bool is_find) {
   } else {
     results = match.count > 0 ? match.count : 1;
     steps = machine_pattern_push (L, &search, &match, results);
-    if (search.dialect->machine->semantics >= SINCE_CHARGED_SCANS) {
-      scanned = (size_t)(match.whole.end - search.subject);
-    } else if (results >= 2 && match.captures[1].end == NULL) {
-      scanned = (size_t)(match.captures[1].start - search.subject) + 1;
-    }
+    steps += match_steps (&search, &match, offset, credit - search.credit);
   }
-  offset += position > 0; /* as under revision 5 */
-  if (scanned > offset) {
-    steps += (scanned - offset) / STEP_SCANNED_BYTES;
-  }
+  steps += scan_steps (offset, scanned);
   machine_steps_take (L, &search.dialect->machine->steps,
                       steps + (uint64_t)results);
   return results;

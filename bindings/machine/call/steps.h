@@ -20,6 +20,9 @@
 #define STEPS_PER_COROUTINE 40
 #define STEP_COPIED_BYTES 64 /* of a string that is copied as a whole */
 #define STEP_SCANNED_BYTES 8 /* of one that is read byte by byte */
+/* Of one that takes a nanosecond for each byte. A second then costs a fifth of
+** the default limit. */
+#define STEP_SKIMMED_BYTES 512
 #define STEPS_LONG_TEXT_BYTES (1024 * 1024)
 
 struct machine_steps {

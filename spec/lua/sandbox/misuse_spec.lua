@@ -24,8 +24,10 @@ describe("a function of the sandbox that is called wrongly #slow", function()
     { semantics = 5, release = "1.1.0", wrap_line = 87 },
     { semantics = 6, release = "1.2.0", wrap_line = 107 },
     { semantics = 7, release = "1.3.0" },
+    { semantics = 8, release = "1.3.0", recording = 7 },
   } do
-    describe("under semantics " .. case.semantics, function()
+    local tag = case.recording and " #full" or ""
+    describe("under semantics " .. case.semantics .. tag, function()
       local rows
 
       lazy_setup(function()
@@ -33,7 +35,8 @@ describe("a function of the sandbox that is called wrongly #slow", function()
       end)
 
       it("has the texts of " .. case.release, function()
-        local recorded = input.read(misuse.path(case.semantics)) or ""
+        local path = misuse.path(case.recording or case.semantics)
+        local recorded = input.read(path) or ""
         if recorded:match "^[^\n]*" ~= misuse.release() then
           pending("there is no recording for " .. misuse.release())
           return

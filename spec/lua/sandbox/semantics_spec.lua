@@ -22,7 +22,7 @@ describe("the sandbox", function()
           recorded[line:match "^(.-) => "] = line
         end
       end
-      for step = 1, number do
+      for step = 1, math.min(number, 7) do -- 8 has the results of 7
         read(("%d/%s"):format(step, LUA))
       end
       if LUA == "jit" and rawget(_G, "jit").arch == "arm64" then

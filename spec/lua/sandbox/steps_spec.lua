@@ -5,6 +5,7 @@
 
 local added = require "spec.fixture.semantics.6.steps"
 local added_in_7 = require "spec.fixture.semantics.7.steps"
+local added_in_8 = require "spec.fixture.semantics.8.steps"
 local recorded = require "spec.fixture.semantics.5.steps"
 local workshop = require "spec.support.workshop"
 
@@ -63,9 +64,10 @@ local function most_for(body, fails, message)
   return fits
 end
 
-for semantics = 5, 7 do
+for semantics = 5, 8 do
   describe("raft.atomic under semantics " .. semantics, function()
-    local changed = semantics >= 7 and added_in_7.changed
+    local changed = semantics >= 8 and added_in_8.changed
+      or semantics >= 7 and added_in_7.changed
 
     before_each(function()
       machine = assert(workshop.open(MACHINE, { semantics = semantics }))
@@ -118,8 +120,61 @@ for semantics = 5, 7 do
 
     if semantics >= 7 then
       it("has the steps that 7 adds", function()
-        check(added_in_7.steps, result_of)
+        check(added_in_7.steps, result_of, changed)
+      end)
+    end
+
+    if semantics >= 8 then
+      it("has the steps that 8 adds", function()
+        check(added_in_8.steps, result_of)
       end)
     end
   end)
 end
+
+describe("raft.atomic under semantics 8", function()
+  local function results(semantics, bodies)
+    machine = assert(workshop.open(SINCE_6 .. MACHINE,
+      { semantics = semantics }))
+    local list = {}
+    for i, body in ipairs(bodies) do
+      list[i] = result_of(body)
+    end
+    machine:close()
+    return list
+  end
+
+  it("takes no more steps for any call than under 7", function()
+    local bodies = {}
+    for _, fixture in ipairs { recorded, added, added_in_7, added_in_8 } do
+      for _, row in ipairs(fixture.steps) do
+        if row[LUA] ~= false then
+          table.insert(bodies, row[2])
+        end
+      end
+    end
+    for _, pattern in ipairs { "", "y", "()x*()", "()()x+", "(.-)y", "x-x-y",
+      "x-z?x?y", "^(x-).*xxxy", "^(x+)%1%1", "^x*z" } do
+      for _, start in ipairs { 0, 1, 2, 9, 600, -9, 999 } do
+        table.insert(bodies, ("string.match(s .. 'y', %q, %d)"):format(pattern,
+          start))
+      end
+    end
+    local old = results(7, bodies)
+    for i, steps in ipairs(results(8, bodies)) do
+      assert(steps <= tonumber(old[i]), bodies[i])
+    end
+  end)
+
+  it("allows a loop of scans that 7 fails, but no infinite one", function()
+    for _, scan in ipairs { "s:match 'x*()'", "tonumber(s)",
+      rawget(_G, "utf8") and "utf8.offset(s, 640)" } do
+      local loop = "atomic.limit(5e4) for _ = 1, %s do " .. scan .. " end"
+      local bodies = { loop:format "2000", loop:format "math.huge" }
+      local new = results(8, bodies)
+      assert.matches("^more than", results(7, bodies)[1])
+      assert.is_number(new[1])
+      assert.matches("^more than", new[2])
+    end
+  end)
+end)

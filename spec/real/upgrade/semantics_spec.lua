@@ -190,6 +190,8 @@ describe("the newest semantics #once", function ()
     { id = 2, release = "1.1.0", commit = "6fdb346d", semantics = 5 },
     { id = 1, release = "1.2.0", commit = "3da71b98", semantics = 6 },
     { id = 2, release = "1.2.0", commit = "3da71b98", semantics = 6 },
+    { id = 1, release = "1.3.0", commit = "3ca9a472", semantics = 7 },
+    { id = 2, release = "1.3.0", commit = "3ca9a472", semantics = 7 },
   } do
     it(("are %d while member %d runs %s #full"):format(case.semantics, case.id,
       case.release), function ()

@@ -35,7 +35,7 @@ describe("require 'raft.atomic'", function()
     assert.error_matches(function() rig:upgrade(source, nil, 4) end,
       "needs semantics 5")
     local code = version.decode(rig:upgrade(source))
-    assert.same({ 10000000, 7 }, { code.atomic, code.semantics })
+    assert.same({ 10000000, 8 }, { code.atomic, code.semantics })
     assert.equal(1, count_after_failure(rig))
     assert.is_nil(version.decode(rig:upgrade(COUNTER)).atomic)
     assert.equal(2, count_after_failure(rig))

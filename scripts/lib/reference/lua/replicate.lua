@@ -44,7 +44,7 @@ The following modules have no functions. A machine requires one for its effect.
 - `raft.ticks` asks for
   [ticks and waiting queries](docs/reference/machines.md#ticks).
 - `raft.semantics_3`, `raft.semantics_4`, `raft.semantics_5`,
-  `raft.semantics_6` and `raft.semantics_7` ask for a
+  `raft.semantics_6`, `raft.semantics_7` and `raft.semantics_8` ask for a
   [revision of the sandbox](docs/reference/clusters.md#semantics).]] },
   { heading = "Names of machines", text = [[
 These names are for the option 'machine', and not for 'require'.
