@@ -5,9 +5,9 @@
 
 local core = require "raft.core"
 local refusal = require "raft.support.refusal"
+local schedules = require "raft.testing.schedules"
 local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
-local warnings = require "raft.testing.warnings"
 
 local strategies = {}
 
@@ -156,7 +156,7 @@ end
 local function await_timers(runner, has_time)
   local last = #runner.log + AWAITED_TICKS
   while not runner.failure and runner.wanted and #runner.log < last
-    and warnings.awaited_timers(runner.handle:notes())[1] and has_time() do
+    and schedules.awaited(runner.handle:notes())[1] and has_time() do
     jump(runner, math.max(runner:until_tick(), 1))
   end
 end

@@ -197,20 +197,6 @@ function warnings.timers_of(notes)
   return counts
 end
 
---- Returns the recurring timers that have not run. They get no warning, since
---- the test was merely too short.
----@param notes table[]
----@return string[] kinds
-function warnings.awaited_timers(notes)
-  local kinds = {}
-  for _, handler in ipairs(handlers_of(notes)) do
-    if handler.is_recurring and handler.count == 0 then
-      kinds[#kinds + 1] = handler.kind
-    end
-  end
-  return kinds
-end
-
 local function word_for(noun)
   return noun == "question" and "query" or noun
 end
