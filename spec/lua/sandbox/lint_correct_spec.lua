@@ -39,7 +39,7 @@ describe("lint #long", function()
     assert.matches("field 'x'", run(weekly "self.x.y = 1 end").warnings[1].text)
   end)
 
-  it("only remarks on a recurring timer that it cannot reach", function()
+  it("only remarks on a recurring timer that it cannot reach #full", function()
     local report = run(weekly [[end function S.timer:often() end
       require("raft.service").every(S, "1min", "often")]])
     assert.same({}, report.warnings)
