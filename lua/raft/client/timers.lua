@@ -14,6 +14,8 @@ local timers = {}
 --- keys
 ---@field limit integer? only for client:failed_timers and client:list_tasks:
 --- the most timers to list; default 1000
+---@field tasks boolean? only for client:drop_timers: selects the tasks that run
+--- or have failed; default false
 ---@field timeout string? the timeout of each request; default: the client's
 
 ---@class raft.client.FailedTimer
@@ -27,6 +29,7 @@ local timers = {}
 ---@field kind string the task's kind
 ---@field key string|number|nil the task's key
 ---@field done integer how many records it has handled
+---@field waits string? the collection whose index must be rebuilt first
 ---@field error string? why it has stopped, if it has failed
 ---@field record string? the record at which it has failed, such as "offers.17"
 
@@ -35,7 +38,7 @@ local LIST = { kind = KIND, key = KEY, timeout = TIMEOUT,
   limit = { "whole", min = 1, default = 1000 } }
 local RETRY = { kind = KIND, key = KEY, timeout = TIMEOUT }
 local DROP = { kind = { "string", required = true }, key = KEY,
-  timeout = TIMEOUT }
+  timeout = TIMEOUT, tasks = { "boolean" } }
 
 local function request_options(o)
   return { timeout = o.timeout and ("%.0fus"):format(o.timeout) }
@@ -78,12 +81,17 @@ end
 -- The question comes first, since another machine might act on the command.
 local function change(client, verb, o, sums)
   local selection = { kind = o.kind, key = o.key }
-  local ok, answer, code, detail = ask(client, FAILED, selection, o)
+  local ok, answer, code, detail = ask(client, o.tasks and TASKS or FAILED,
+    selection, o)
+  selection.tasks = o.tasks or nil
   while ok and selection do
     ok, answer, code, detail = client:propose({ verb, selection },
       request_options(o))
     if ok and not (type(answer) == "table" and answer.count) then
       return nil, "the service has its own command " .. verb, "unsupported"
+    elseif o.tasks and code == "invalid" then
+      return nil, "expected a service whose library can drop tasks; luaraft"
+        .. " upgrade gives a service the installed library", "unsupported"
     elseif ok then
       for name, sum in pairs(sums) do
         sums[name] = sum + answer[name]
@@ -136,7 +144,7 @@ function timers.retry(client, given)
   return change(client, "timers.retry", o, { count = 0, failed = 0 })
 end
 
---- client:drop_timers: removes failed timers of one kind.
+--- client:drop_timers: removes failed timers of one kind, or ends its tasks.
 ---@param client raft.Client
 ---@param given raft.client.Timers
 ---@return true?

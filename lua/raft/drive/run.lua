@@ -64,11 +64,17 @@ local function pick(generator, list)
 end
 
 -- Each member would spend the whole limit of steps on each further such call.
+-- A task that feeds itself is named at once, since the run may take minutes.
 local function check_runaway(self)
   local handle = self.cluster.handle
   local notes = handle.notes and handle:notes(self.notes_read) or {}
   local text = warnings.runaway(notes)
   self.notes_read = self.notes_read + #notes
+  for _, note in ipairs(notes) do
+    if note.kind == "feeds" then
+      warnings.write_remarks { note }
+    end
+  end
   if text then
     error(text, 0)
   end

@@ -53,13 +53,13 @@ function private.timers_path(name)
 end
 
 --- Reduces the timers of a decoded state to those that an upgrade leaves alone.
---- Each upgrade starts a task for the computed indexes.
+--- An upgrade may start a task for the computed indexes.
 ---@param state any
 ---@return boolean had_task
 function private.hide_indexing(state)
   local own, had_task = private.of(state), false
   if own then
-    own.timers = own.timers.due
+    own.timers, own.rebuilds = own.timers.due, nil
     for place, timer in next, own.timers do
       if timer[1] == "records.index" then
         own.timers[place], had_task = nil, true

@@ -33,8 +33,7 @@ function matches.select(selection, place_of, ...)
   local index, given, count = selection.index, { ... }, select("#", ...)
   local list, prefixes = given[index.computed_at], {}
   if index.is_building then
-    running.refuse("indexing", "an index of " .. selection.store.name
-      .. " is still being built; try again later")
+    store.computed.refuse_unfinished(selection.store.name)
   elseif type(list) ~= "table" then
     prefixes[1] = place_of(selection.store, index, count, ...)
   elseif next(list) == nil or list[ALL_MAX + 1] ~= nil then

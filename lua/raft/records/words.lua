@@ -3,8 +3,8 @@
 -- words.lua - splits UTF-8 text into words without letter case and accents.
 --
 -- It uses neither a locale nor the module utf8, so all members agree, on every
--- Lua. The tables follow Unicode 14. They may change in a later library, since
--- the upgrade to that library computes all indexes again.
+-- Lua. The tables follow Unicode 14. If a result changes in a later library,
+-- raise the number in RULES of records.lua: upgrades then compute words again.
 
 local null = require("raft").null
 local values = require "raft.service.values"

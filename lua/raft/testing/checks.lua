@@ -23,7 +23,7 @@
 -- Modules of raft.testing.checks, in the order in which they run.
 local CHECKS = { "copies", "undos", "errors", "handlers", "changes", "scans",
   "holes", "lengths", "restores", "variables", "answers", "schemas",
-  "invariants" }
+  "tasks", "invariants" }
 -- For lint's search.
 local BRIEF_CHECKS = { "undos", "errors", "answers", "schemas", "invariants" }
 

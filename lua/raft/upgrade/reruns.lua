@@ -29,7 +29,7 @@ function reruns.find(machine)
   local due = read(machine, "retry") and read(machine, "due") or {}
   local places, failed, named = {}, {}, {}
   for place, timer in encoded.pairs(due) do
-    if timers.has_lua_error(place, timer) then
+    if timers.runs_again(place, timer) then
       places[#places + 1], failed[place] = place, timer
     end
   end

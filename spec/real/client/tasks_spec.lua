@@ -19,6 +19,8 @@ local SERVICE = [[
     if item.id == 2000 and not self.is_fixed then self:refuse "bad" end
   end)
   function S.command:start() records.start(self, "add", "all", self.items) end
+  records.task(S, "copy", function(self) self.items:put {} end, { batch = 1 })
+  function S.command:copy() records.start(self, "copy", nil, self.items) end
   function S.command:fix() self.is_fixed = true end
   function S.question:sum() return self.sum end
   return S]]
@@ -35,7 +37,7 @@ describe("a task on real members #once", function ()
       local code, out, err = cluster:luaraft("timers --to %s %s",
         table.concat(cluster.addresses, ","), words)
       assert.equal(0, code, err)
-      return out
+      return out .. err
     end
     assert(client:propose { "start" })
     cluster:kill(leader)
@@ -50,6 +52,10 @@ describe("a task on real members #once", function ()
     cluster:wait("the end", function () return timers "--tasks" == "" end,
       client)
     assert.same({ true, 3001 * 1500 }, { client:query { "sum" } })
+    assert(client:propose { "copy" })
+    assert.matches('^{"count":0}\n.*%-%-tasks %-%-drop', timers "copy --drop")
+    assert.equal('{"count":1}\n', timers "copy --tasks --drop")
+    assert.equal("", timers "--tasks")
     client:close()
   end)
 end)

@@ -41,7 +41,8 @@ describe("the manual", function()
       for first = 1, 250, 125 do
         local some = {}
         for id = first, first + 124 do
-          issues[id] = { id = id, reporter = "Ann <a@example.org>" }
+          issues[id] = { id = id, reporter = "Ann <a@example.org>",
+            imported = true }
           some[#some + 1] = issues[id]
         end
         assert(tracker:propose { "import", some })
@@ -53,7 +54,8 @@ describe("the manual", function()
     tracker:advance "30ms"
     tracker:restart()
     tracker:upgrade(tracker_with("three.lua", more .. " -- while it converts"))
-    local new = { id = 250, name = "Ann", mail = "a@example.org" }
+    local new = { id = 250, name = "Ann", mail = "a@example.org",
+      imported = true }
     assert.same({ issues[250], new },
       { ask(tracker, "stored", 250), ask(tracker, "issue", 250) })
     assert(tracker:propose { "purge", 249 })
@@ -61,6 +63,18 @@ describe("the manual", function()
     assert.same({ new }, { ask(tracker, "stored", 250),
       ask(tracker, "stored", 251), ask(tracker, "stored", 249) })
     assert.equal(249, tracker:events("purged")[1].value)
+  end)
+
+  it("imports without replacing what others have written", function()
+    local tracker = raft.unit(tracker_with("one.lua", blocks[IMPORT]))
+    assert(tracker:propose { "import", { { id = 1, assignee = "ann" } } })
+    assert(tracker:propose { "add", { assignee = "live" } })
+    assert(tracker:propose { "leave", "ann" })
+    tracker:advance "1s"
+    assert(tracker:propose { "import", { { id = 1, assignee = "ann" } } })
+    assert.is_nil((tracker:propose { "import", { { id = 2 } } }))
+    assert.same({ "nobody", "live" },
+      { ask(tracker, "issue", 1).assignee, ask(tracker, "issue", 2).assignee })
   end)
 
   it("has a monthly timer", function()

@@ -44,6 +44,10 @@ local function source_of(each, finish)
   return ATOMIC .. ITEMS .. TASK:format(each or "", finish or "")
 end
 
+local function with_batch(size)
+  return (source_of():gsub("1  end%)", "1 end, { batch = " .. size .. " })"))
+end
+
 local function started(source, count, bytes, options)
   local rig = assert(Rig.new(source, options))
   assert(not select(2, rig:run("fill", count, bytes)))
@@ -88,11 +92,10 @@ describe("a task", function()
     assert.same({ 1 }, { rig:ask "ends", rig:ask "progress", rig.next_tick })
   end)
 
-  it("bounds a batch by records, steps and bytes", function()
+  it("bounds a batch by records, its option and bytes", function()
     local plain = ITEMS .. TASK:format("", "")
     assert.near(125, largest_batch(started(plain, 500)), 3)
-    assert.equal(3,
-      largest_batch(started(source_of "for _ = 1, 400000 do end", 20)))
+    assert.equal(3, largest_batch(started(with_batch(3), 20)))
     assert.equal(4, largest_batch(started(plain, 20, 75000)))
     assert.equal(4, largest_batch(started(ITEMS .. TASK:format(
       'self.items:update(item.id, { text = ("x"):rep(75000) })', ""), 20)))
@@ -100,7 +103,7 @@ describe("a task", function()
 
   it("ends a batch at the same record with a cold cache", function()
     local source = "local is_warm " .. source_of [[
-      if not is_warm then for _ = 1, 200000 do end end
+      if not is_warm then for _ = 1, 1100000 do end end
       is_warm = true]]
     local running, restarted = started(source, 400), assert(Rig.new(source))
     for _ = 1, 8 do
@@ -124,7 +127,7 @@ describe("a task", function()
   end)
 
   it("takes turns with others in one batch, and delays no timer", function()
-    local rig = started(source_of "for _ = 1, 1100000 do end" .. [[
+    local rig = started(with_batch(1) .. [[
       function S.timer:ring() self.ends = "rung" end
       function S.command:set() self:at(1, "ring") end]], 9)
     rig:run("start", "b")

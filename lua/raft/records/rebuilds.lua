@@ -1,0 +1,153 @@
+-- SPDX-License-Identifier: MIT
+--
+-- rebuilds.lua - decides which computed indexes an upgrade computes again, and
+-- notes when that moves a record, since a task could then repeat or miss it.
+--
+-- '_service.rebuilds' has a raft.records.Rebuild for each computed index, by
+-- collection and name. Its times are serial numbers of the timers. A newer
+-- library must accept this layout.
+
+local Collection = require "raft.records.collection"
+local ordered = require "raft.ordered"
+local running = require "raft.service.running"
+
+local rebuilds = {}
+
+---@class raft.records.Rebuild
+---@field rule string? names the function, unless it is the user's
+---@field moved integer? a task that has started before this time must fail
+---@field since integer? while it is unfinished: when an upgrade began it
+---@field again integer? when the latest upgrade began it anew
+---@field reached string? the highest row that it has computed
+
+-- What an upgrade has found so far. The tables have the indexes as their keys,
+-- since migrate may rename a collection.
+local began ---@type integer?
+local stored, is_written, is_moved = {}, {}, {}
+
+-- A machine without versions can restore a state of 1.3.0 without an upgrade.
+local function of(own, name)
+  return own.rebuilds and own.rebuilds[name] or {}
+end
+
+--- Notes the indexes of a collection that init has just made.
+---@param own raft.service.State
+---@param name string
+---@param functions table<string, raft.records.Function> by index
+function rebuilds.attach(own, name, functions)
+  own.rebuilds, own.limits.has_rebuilds = own.rebuilds or {}, true
+  own.rebuilds[name] = {}
+  for index_name, given in pairs(functions) do
+    own.rebuilds[name][index_name] = { rule = given.rule }
+  end
+end
+
+--- Reads the rebuilds of an image. An earlier library leaves them outdated, but
+--- it replaces the limits.
+---@param service raft.Service
+function rebuilds.restored(service)
+  local own = service._service
+  if not own.limits.has_rebuilds then
+    own.rebuilds = nil
+  end
+  began, stored = began or own.timers.serial, {}
+  for _, value in pairs(service) do
+    if rawequal(getmetatable(value), Collection) then
+      for name, index in pairs(value.indexes) do
+        stored[index] = of(own, value.name)[name]
+      end
+    end
+  end
+end
+
+--- Returns whether an index may hold values of an earlier function.
+---@param self raft.records.Store
+---@param name string of the index
+---@return boolean
+function rebuilds.may_be_stale(self, name)
+  local rebuild = running.own and of(running.own, self.name)[name]
+  return not rebuild or rebuild.since ~= nil
+end
+
+--- Notes that migrate has computed values, which may have failed.
+---@param index raft.records.Index
+function rebuilds.note_write(index)
+  is_written[index] = true
+end
+
+--- Notes that a new function has moved a record.
+---@param self raft.records.Store
+---@param name string of the index
+---@param row string
+function rebuilds.note_move(self, name, row)
+  local rebuild = running.own and of(running.own, self.name)[name]
+  if rebuild then
+    -- A second move shows a second new function. The tasks that wait have
+    -- selected by values of the first.
+    rebuild.moved = math.max(rebuild.moved or 0,
+      row <= rebuild.reached and rebuild.again or rebuild.since)
+  elseif not running.own then
+    is_moved[self.indexes[name]] = true
+  end
+end
+
+local function upgraded(collection, index, rule)
+  local old = stored[index] or {}
+  local new, now = { rule = rule, moved = old.moved }, began or 0
+  if not ordered.next(collection.rows) then
+    index.is_building = nil
+  elseif not rule or rule ~= old.rule or old.since or is_written[index] then
+    new.since, new.again, new.reached = old.since or now, now, old.reached or ""
+    if is_moved[index] then
+      new.moved = math.max(old.moved or 0, new.since)
+    end
+  end
+  return new
+end
+
+--- Ends an upgrade.
+---@param service raft.Service
+---@param functions table<string, table<string, raft.records.Function>>
+---@return table<string, true> names of the collections to go through
+function rebuilds.begin(service, functions)
+  local all, names = {}, {}
+  for name, of_indexes in pairs(functions) do
+    local collection = service[name]
+    all[name] = {}
+    for index_name, given in pairs(of_indexes) do
+      local index = collection.indexes[index_name]
+      all[name][index_name] = upgraded(collection, index, given.rule)
+      if all[name][index_name].since then
+        names[name] = true
+      end
+    end
+  end
+  service._service.rebuilds = next(all) and all
+  began, stored, is_written, is_moved = nil, {}, {}, {}
+  return names
+end
+
+--- Notes that the rebuilds of a collection have computed a row.
+---@param name string
+---@param row string
+function rebuilds.reach(name, row)
+  for _, rebuild in pairs(of(running.own, name)) do
+    if rebuild.since and row > rebuild.reached then
+      rebuild.reached = row
+    end
+  end
+end
+
+--- Ends the rebuilds of a collection.
+---@param service raft.Service
+---@param name string
+function rebuilds.finish(service, name)
+  for _, rebuild in pairs(of(service._service, name)) do
+    rebuild.since, rebuild.again, rebuild.reached = nil, nil, nil
+  end
+  for _, index in pairs(service[name].indexes) do
+    index.is_building = nil
+  end
+end
+
+return rebuilds
