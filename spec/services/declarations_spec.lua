@@ -124,6 +124,30 @@ describe("the comparison of declarations #long", function()
       between("optional(nullable(any()))", "optional(any())"))
   end)
 
+  it("names a changed or removed default, at any depth", function()
+    local function between(form, old, new)
+      return compare(declared(typed(form:format(old))),
+        declared(typed(form:format(new))))
+    end
+    assert.equal('default command f: x had the default "EUR", and now has the'
+      .. ' default "USD"',
+      between("{ x = optional(string(), %q) }", "EUR", "USD"))
+    local nested = "list(object{ a = optional(boolean(), false) })"
+    for _, new in ipairs { "any()", (nested:gsub(", false", "")) } do
+      assert.matches("x[].a had the default false, and now has no default",
+        between("{ x = %s }", nested, new), 1, true)
+    end
+    assert.matches("^default", compare(
+      declared(typed "{ x = optional(any(), 1) }"),
+      "function S.command:f() end"))
+    assert.matches("^default",
+      between("{ x = optional(list(any()), { %s }) }", "1", "1, 2"))
+    assert.equal("", between("{ x = optional(duration(), %q) }", "1min", "60s"))
+    assert.equal("", between("{ x = optional(object{ %s }, {}) }", "",
+      "b = optional(any(), 1)"))
+    assert.equal("", between("answer(optional(any(), %d))", 1, 2))
+  end)
+
   it("lets an answer gain a field, but not lose one", function()
     local none = declared(typed "answer(object{})")
     local one = declared(typed "answer(object{ a = any() })")

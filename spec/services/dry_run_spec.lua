@@ -209,13 +209,14 @@ describe("a costly invariant in a dry run #long", function()
         return rig.machine[name](rig.machine, ...)
       end
     end })
-    local warnings, skipped = trial.run({ machine = spy, index = COMMANDS },
+    local report = { untried = {} }
+    trial.run({ machine = spy, index = COMMANDS },
       is_small and player.save(rig.machine), commands, error,
       { on_step = tostring, on_progress = function(index)
         shown[index] = true
-      end })
+      end }, report)
     assert.equal(COMMANDS, #shown)
-    return warnings[1] and warnings[1].text, skipped, forced
+    return report.warnings[1] and report.warnings[1].text, report, forced
   end
 
   it("is mostly skipped, but checked after the last command", function()
@@ -226,8 +227,10 @@ describe("a costly invariant in a dry run #long", function()
     local costly_us = trial.COSTLY_US
     finally(function() trial.COSTLY_US = costly_us end)
     trial.COSTLY_US = 0
-    local _, skipped, forced = try("true", "true")
-    assert.same({ 0, "costly" }, { forced, skipped[1].name })
+    local _, report, forced = try("true", "true")
+    assert.same({ 0, "costly" }, { forced, report.costly_invariants[1].name })
+    assert.matches("its own copy", report.untried[1].text)
+    assert.matches("costly invariants", report.untried[2].text)
   end)
 
   it("is checked on the converted state", function()

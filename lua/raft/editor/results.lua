@@ -110,6 +110,9 @@
 ---@field full raft.upgrade.Full? as in a raft.upgrade.Report
 ---@field kept_fields string[]? as in a raft.upgrade.Report
 ---@field left_fields string[]? as in a raft.upgrade.Report
+---@field lowered_version table? as in a raft.upgrade.Report
+---@field repeated_migration number? as in a raft.upgrade.Report
+---@field unexamined string? why the state was not checked for lost data
 ---@field shared_differences string[]? as in a raft.upgrade.Report
 ---@field shared_unchecked string? as in a raft.upgrade.Report
 

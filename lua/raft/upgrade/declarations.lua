@@ -6,8 +6,12 @@
 -- Calls give their arguments by position, so a renamed parameter breaks none.
 -- A new field in an answer breaks no client either.
 
+local background = require "raft.upgrade.background"
 local bare = require "raft.machine.bare"
+local check = require "raft.arguments.check"
+local json = require "raft.support.json"
 local printable = require "raft.support.printable"
+local shorten = require "raft.support.shorten"
 local version = require "raft.upgrade.version"
 local widening = require "raft.records.widening"
 
@@ -16,10 +20,10 @@ local declarations = {}
 local NOUNS = { command = "command", question = "query" }
 
 ---@class raft.upgrade.Incompatible
----@field kind "removed"|"reordered"|"required"|"narrower"|"answer" the kind of
---- change
----@field noun "command"|"query" what the handler serves
----@field handler string the handler's name
+---@field kind string "removed", "reordered", "required", "narrower", "answer",
+--- "default" or "indexing"
+---@field noun "command"|"query"|"index" what the handler serves
+---@field handler string the handler's name, or COLLECTION.INDEX
 ---@field text string what has changed
 
 ---@alias raft.upgrade.AddFinding fun(kind: string, format: string, ...: any)
@@ -55,6 +59,54 @@ end
 
 local compare_types
 
+-- Returns whether a value has all that an older one had. Only an object may
+-- gain fields, which no old client knows.
+---@param wanted raft.arguments.Type? the old value's type
+local function keeps(wanted, old, new)
+  if not (wanted and (wanted.fields or wanted.item)) or type(old) ~= "table"
+     or type(new) ~= "table" then
+    return json.encode(old) == json.encode(new)
+  end
+  for key, value in pairs(old) do
+    if not keeps(wanted.item or wanted.fields[key], value, new[key]) then
+      return false
+    end
+  end
+  for key in pairs(new) do
+    if old[key] == nil and (wanted.item or wanted.fields[key]) then
+      return false
+    end
+  end
+  return true
+end
+
+local function default_text(wanted)
+  if wanted.default == nil then
+    return "no default"
+  end
+  return "the default " .. shorten.keep_first(json.encode(wanted.default), 100)
+end
+
+-- Compares what a handler gets for a missing value, so "1min" equals "60s".
+local function compare_defaults(add, path, old, new)
+  if old.default ~= nil and (new.default == nil
+     or not keeps(old, check.value(old, nil), (check.value(new, nil)))) then
+    add("default", "%s had %s, and now has %s", path, default_text(old),
+      default_text(new))
+  end
+end
+
+-- args.any fills in none of the defaults within the type that it replaces.
+local function lose_defaults(add, path, old)
+  if old.item then
+    lose_defaults(add, path .. "[]", old.item)
+  end
+  for _, name in ipairs(old.names or {}) do
+    compare_defaults(add, path .. "." .. name, old.fields[name], {})
+    lose_defaults(add, path .. "." .. name, old.fields[name])
+  end
+end
+
 -- Compares a parameter, a field or an answer. Either type may be missing.
 ---@param how raft.upgrade.Comparison
 ---@param path string
@@ -69,6 +121,8 @@ local function compare_slots(how, path, old, new)
     how.add("answer", "%s may now be missing", path)
   elseif not how.is_answer and is_required and not was_required then
     how.add("required", "%s is %s required", path, old and "now" or "new and")
+  elseif not how.is_answer and old and new then
+    compare_defaults(how.add, path, old, new)
   end
   if old and new then
     compare_types(how, path, old, new)
@@ -84,7 +138,9 @@ function compare_types(how, path, old, new)
     how.add(how.is_answer and "answer" or "narrower",
       "%s was %s, and is now %s", path, old.expected, new.expected)
   end
-  if old.kind ~= new.kind then
+  if new.kind == "any" and not how.is_answer then
+    return lose_defaults(how.add, path, old)
+  elseif old.kind ~= new.kind then
     return
   elseif old.key then
     compare_types(how, "a key of " .. path, old.key, new.key)
@@ -135,6 +191,11 @@ local function compare_handlers(add, old, new)
     end
   elseif new.types and not old.types then
     add("narrower", "it took any arguments, and now has a declaration")
+  elseif old.types and not new.types then
+    for i, wanted in ipairs(old.types) do
+      compare_defaults(add, old.parameters[i], wanted, {})
+      lose_defaults(add, old.parameters[i], wanted)
+    end
   end
   if old.answer and new.answer then
     compare_slots({ add = add, is_answer = true }, "answer", old.answer,
@@ -185,6 +246,22 @@ function declarations.compare(codes)
     end
   end
   return findings
+end
+
+--- Adds a finding for each index that answers now, and would refuse.
+---@param report raft.upgrade.Report
+---@param answering table a result of census.answering_indexes
+function declarations.add_indexes(report, answering)
+  for _, job in ipairs(report.incompatible and report.tasks or {}) do
+    for _, name in ipairs(job.indexes or {}) do
+      if answering[job.collection] and answering[job.collection][name] then
+        table.insert(report.incompatible, { kind = "indexing", noun = "index",
+          handler = job.collection .. "." .. name,
+          text = ("it answers now, and would refuse %s. Build it under a new"
+            .. " name first"):format(background.duration_text(job)) })
+      end
+    end
+  end
 end
 
 --- Returns the lines of a dry run.

@@ -41,6 +41,7 @@ end
 ---@param given table as for rehearsal.run
 ---@return raft.upgrade.Fields? fields for unshared.note; nil: the old state has
 --- no shared table
+---@return table answering see census.answering_indexes
 function present.convert(one, code, report, given)
   local machine = one.machine
   local entry = { index = one.index + 1, time = core.wall() }
@@ -66,7 +67,15 @@ function present.convert(one, code, report, given)
   report.losses = losses and version.decode(losses)
   settings.note(report, given, codes, fields)
   report.reruns = reruns.find(machine)
-  return has_shared and fields or nil
+  if not (fields.old and fields.new) then
+    table.insert(report.untried, { kind = "checks",
+      text = "the search for lost data, since the fields cannot be read" })
+  end
+  if #version.decode(shape) >= unshared.FACTS_MAX then
+    table.insert(report.untried, { kind = "checks", text = ("the search for"
+      .. " lost links, after %d kinds of places"):format(unshared.FACTS_MAX) })
+  end
+  return has_shared and fields or nil, census.answering_indexes(fields.old)
 end
 
 return present

@@ -241,6 +241,36 @@ local function dropped_timers(first, codes, converted)
   return next(kinds) and sorted_keys(kinds, {})
 end
 
+-- ---- going back -------------------------------------------------------------
+
+-- Without the sandbox, the log lacks the code.
+local function declared_version(code)
+  local description = version.decode(code).sandbox
+    and bare.read({ commands = true }, { code = code }, bare.describe)
+  return description and description.version
+end
+
+---@return { from: number, to: number }?
+local function lowered_version(codes)
+  local from, to = declared_version(codes.old), declared_version(codes.new)
+  if from and to and to < from then
+    return { from = from, to = to }
+  end
+  return nil
+end
+
+-- See service/downgrade.lua.
+---@param state raft.upgrade.Fields
+---@return number? version whose data migrate has changed
+local function repeated_migration(state)
+  local old, new = census.library_of(state.old), census.library_of(state.new)
+  if old and new
+     and (new.repeated_migrations or 0) > (old.repeated_migrations or 0) then
+    return old.highest_version
+  end
+  return nil
+end
+
 -- ---- results ----------------------------------------------------------------
 
 --- Adds what settings.warnings describes to the result of an upgrade or a dry
@@ -265,6 +295,8 @@ function settings.note(result, given, codes, state)
     result.dropped_options = dropped
   end
   result.dropped_events = state and census.dropped_events(state)
+  result.lowered_version = lowered_version(codes)
+  result.repeated_migration = state and repeated_migration(state)
   local first = { old = first_fields(codes.old), new = first_fields(codes.new) }
   if not first.old or not first.new then
     return
@@ -298,6 +330,11 @@ function settings.warnings(result)
       .. " under which some give wrong answers. Update luaraft on all members,"
       .. " and upgrade again"):format(result.library_semantics)
   end
+  if result.repeated_migration then
+    texts[#texts + 1] = ("migrate changes data that version %.14g has already"
+      .. " converted: going back has not converted it back. Leave that step"
+      .. " out of migrate"):format(result.repeated_migration)
+  end
   if result.dropped_events then
     texts[#texts + 1] = census.dropped_text(result.dropped_events)
   end
@@ -317,6 +354,27 @@ function settings.warnings(result)
     texts[#texts + 1] = ("these fields keep their data, but the new init makes"
       .. " others in their place: %s. If you have renamed them, move the data"
       .. " in migrate"):format(table.concat(result.left_fields, ", "))
+  end
+  return texts
+end
+
+--- Returns the findings that fail nothing.
+---@param result table
+---@return string[]
+function settings.remarks(result)
+  local texts, lowered = {}, result.lowered_version
+  for i, text in ipairs(result.module_doubles or {}) do
+    texts[i] = text
+  end
+  if lowered then
+    texts[#texts + 1] = ("version goes down from %.14g to %.14g. The data stays"
+      .. " converted, unless this file's migrate converts it back. A later"
+      .. " migrate gets the lower from.version, and may convert it again")
+      :format(lowered.from, lowered.to)
+  end
+  if result.unexamined then
+    texts[#texts + 1] = "the state was not checked for lost data, as a dry run"
+      .. " does: " .. result.unexamined
   end
   return texts
 end

@@ -9,8 +9,9 @@
 --
 -- All invariants are checked on the converted state, at the end of a group of
 -- commands, and after the timers. In between, costly ones are mostly skipped.
--- Very costly ones may be checked only on the converted state.
+-- Very costly ones may be checked only on the converted state and after tasks.
 
+local background = require "raft.upgrade.background"
 local core = require "raft.core"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
@@ -22,6 +23,14 @@ local RESTORED_BYTES = 32 * 1024 * 1024 -- in all, besides the first restore
 -- The least time between two ticks doubles from 1 ms, so they cover 12 days.
 local TICKS = 30
 trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
+
+-- Why a job was not run to its end, by its outcome.
+local UNFINISHED = { visits = "after ten visits for each record",
+  time = "after the time limit", failed = "after its failure" }
+
+---@class raft.upgrade.Untried
+---@field kind "task"|"timers"|"commands"|"halted"|"checks" what was left out
+---@field text string says what, and why
 
 ---@class raft.upgrade.Command
 ---@field index integer
@@ -46,8 +55,10 @@ trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
 ---@field time integer
 ---@field counts table<string, integer> of the machine's notes, by key
 ---@field is_halted boolean?
+---@field has_skipped boolean? there was no time for a forced check
 ---@field is_old boolean? it runs the old code, whose invariants do not matter
 ---@field forced integer how often costly invariants were checked out of turn
+---@field untried raft.upgrade.Untried[]
 ---@field on_entry fun() reports the progress
 
 ---@param command raft.upgrade.Command
@@ -106,7 +117,13 @@ local function begin(one, pieces, commands, on_progress)
   one.machine:watch()
   return { machine = one.machine, pieces = pieces, index = one.index + 2,
     time = math.max(time, core.wall()), counts = {}, forced = 0,
-    on_entry = on_entry }
+    on_entry = on_entry, untried = {} }
+end
+
+---@param self raft.upgrade.Trial
+local function leave_out(self, kind, format, ...)
+  table.insert(self.untried,
+    { kind = kind, text = printable.line(format:format(...)) })
 end
 
 -- Lists the invariants that have overdrawn their budget of CPU time.
@@ -123,33 +140,37 @@ local function costly_invariants(machine)
   return list
 end
 
--- Returns whether there is time to check the costly invariants once more.
+-- Returns which invariants to check after a command or a timer.
 ---@param self raft.upgrade.Trial
----@return boolean
-local function may_force(self)
+---@param wants_all boolean costly invariants too, if there is time for them
+---@return "all"|"paced"|"none"
+local function invariants_of(self, wants_all)
+  if self.is_old then
+    return "none"
+  elseif not wants_all then
+    return "paced"
+  end
   local cpu_us = 0
   for _, invariant in ipairs(costly_invariants(self.machine)) do
     cpu_us = cpu_us + invariant.cpu_us
   end
   self.forced = self.forced + 1
-  return self.forced * cpu_us <= trial.COSTLY_US
+  if self.forced * cpu_us <= trial.COSTLY_US then
+    return "all"
+  end
+  self.has_skipped = true
+  return "paced"
 end
 
 -- Applies an entry. Returns the Lua errors that it has raised, as notes of
 -- testing/checks.lua whose counts are those of this entry.
 ---@param self raft.upgrade.Trial
 ---@param entry table
----@param checks_all boolean? costly invariants too
+---@param invariants "all"|"paced"|"none"
 ---@return table[] errors
 ---@return integer? next_tick
-local function apply(self, entry, checks_all)
-  if self.is_old then
-    self.machine:check_invariants "none"
-  else
-    self.machine:check_invariants(
-      checks_all and may_force(self) and "all" or "paced")
-  end
-  self.on_entry()
+local function apply(self, entry, invariants)
+  self.machine:check_invariants(invariants)
   self.index, self.time = self.index + 1, self.time + 1 + (entry.elapsed or 0)
   entry.index, entry.time = self.index, self.time
   local results, message = self.machine:apply { entry }
@@ -192,8 +213,10 @@ local function try_commands(self, groups, on_error)
       if checks_all then
         is_checked[name_of(command)] = true
       end
+      self.on_entry()
       for _, note in ipairs((apply(self, { bytes = command.bytes,
-        random = command.random, client = command.client }, checks_all))) do
+        random = command.random, client = command.client },
+        invariants_of(self, checks_all)))) do
         on_error(note, command)
       end
       if self.is_halted then
@@ -204,21 +227,55 @@ local function try_commands(self, groups, on_error)
 end
 
 ---@param self raft.upgrade.Trial
+---@param work raft.upgrade.Background
 ---@param on_error fun(note: table)
-local function try_timers(self, on_error)
-  local elapsed, least = 0, 1000
-  for tick = 1, TICKS do
-    local errors, next_tick = apply(self, { elapsed = elapsed }, tick == TICKS)
-    for _, note in ipairs(errors) do
-      on_error(note)
+local function try_timers(self, work, on_error)
+  local least, batches, next_tick = 0, 0, 0 ---@type integer, integer, integer?
+  local function tick(elapsed, invariants)
+    if not self.is_halted then
+      local errors
+      errors, next_tick = apply(self, { elapsed = elapsed }, invariants)
+      for _, note in ipairs(errors) do
+        on_error(note)
+      end
     end
-    if self.is_halted then
-      return
-    elseif not next_tick then
-      apply(self, { elapsed = 0 }, true) -- only for the invariants
-      return
+    return not self.is_halted
+  end
+  local function run_batch(elapsed)
+    batches = batches + 1
+    return tick(elapsed, batches <= TICKS and "paced" or "none")
+  end
+  for round = 0, TICKS do
+    if not self.is_halted and work:finish(run_batch) then
+      tick(0, "all")
     end
-    elapsed, least = math.max(next_tick, least), 2 * least
+    if not next_tick or round == TICKS then
+      break
+    end
+    tick(math.max(next_tick, least), "paced")
+    least = math.max(2 * least, 1000)
+  end
+  tick(0, invariants_of(self, true))
+  if next_tick then
+    leave_out(self, "timers", "the timers after %d ticks", TICKS)
+  end
+end
+
+---@param self raft.upgrade.Trial
+---@param work raft.upgrade.Background
+---@param report raft.upgrade.Report
+local function note_jobs(self, work, report)
+  if work.problem then
+    leave_out(self, "task", "tasks, which cannot be read: %s", work.problem)
+  end
+  if work.jobs[1] then
+    report.tasks, report.task_bytes = work.jobs, work.bytes
+  end
+  for _, job in ipairs(work.jobs) do
+    if UNFINISHED[job.outcome] then
+      leave_out(self, "task", "the rest of %s, %s", background.name_of(job),
+        UNFINISHED[job.outcome])
+    end
   end
 end
 
@@ -245,7 +302,7 @@ local function warnings_of(errors, is_expected)
   return list
 end
 
---- Returns the Lua errors of the new code, the mistakes of its migrate, and its
+--- Reports the Lua errors of the new code, the mistakes of its migrate, and its
 --- first broken invariant. The error of a command is left out if the old code
 --- has one there too: not every command can be repeated.
 ---@param new raft.upgrade.Player has the converted state, and is used up
@@ -253,15 +310,22 @@ end
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
 ---@param open_old fun(): raft.upgrade.Player, string[]? returns the old code
 --- with the present state, and its snapshot
----@param given table has 'on_step', and may have 'on_progress'
----@return raft.upgrade.Warning[]
----@return { name: string, cpu_us: integer }[]? costly_invariants
-function trial.run(new, pieces, commands, open_old, given)
+---@param given table as for rehearsal.run, with 'on_step'
+---@param report table gets 'warnings', 'costly_invariants', 'tasks' and
+--- 'task_bytes', and more of 'untried'
+function trial.run(new, pieces, commands, open_old, given, report)
   local groups, errors, is_expected = groups_of(commands, pieces), {}, {}
   local function note_error(note, command)
     errors[#errors + 1] = { note = note, command = command }
   end
   local self = begin(new, pieces, commands, given.on_progress)
+  self.untried = report.untried
+  for _, group in ipairs(groups) do
+    if group[2] then
+      leave_out(self, "commands", "each command on its own copy of the state")
+      break
+    end
+  end
   -- No command is to be blamed for an invariant that the conversion has broken.
   -- The first paced check skips none.
   given.on_step "checking the invariants on the converted state"
@@ -273,13 +337,23 @@ function trial.run(new, pieces, commands, open_old, given)
   if not self.is_halted then
     given.on_step "restoring the converted state, and trying its timers"
     reset(self, "paced") -- the new code must restore its own snapshot
-    try_timers(self, note_error)
+    local work = background.new(new.machine, given)
+    try_timers(self, work, note_error)
+    note_jobs(self, work, report)
+  end
+  if self.is_halted then
+    leave_out(self, "halted", "everything after the machine has stopped")
   end
   for _, note in ipairs(new.machine:notes()) do
     if note.kind == "migrate" then
       note.count = 1
       note_error(note)
+    elseif note.kind == "unwatched" then
+      leave_out(self, "checks", "errors and invariants, since %s", note.text)
     end
+  end
+  if self.has_skipped then
+    leave_out(self, "checks", "the costly invariants after commands and timers")
   end
   local broken = new.machine:broken()
   if broken then
@@ -297,7 +371,8 @@ function trial.run(new, pieces, commands, open_old, given)
     end)
     old.machine:close()
   end
-  return warnings_of(errors, is_expected), costly[1] and costly
+  report.warnings = warnings_of(errors, is_expected)
+  report.costly_invariants = costly[1] and costly
 end
 
 return trial

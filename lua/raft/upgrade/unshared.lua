@@ -18,7 +18,7 @@ local version = require "raft.upgrade.version"
 
 local unshared = {}
 
-local FACTS_MAX = 100 -- a shape with so many facts may lack some
+unshared.FACTS_MAX = 100 -- a shape with so many facts may lack some
 
 -- Returns whether the user's own code gets an image with shared tables.
 ---@param codes { old: string, new: string }
@@ -48,7 +48,8 @@ function unshared.may_share(machine, bytes)
       return true
     end
   end
-  return not bytes or #facts >= FACTS_MAX or machine:status().has_own_restore
+  return not bytes or #facts >= unshared.FACTS_MAX
+    or machine:status().has_own_restore
 end
 
 -- Lists the first difference in each field. Those in the library's own field

@@ -203,6 +203,9 @@ local function propose(self, ask, status)
     for _, text in ipairs(settings.warnings(result)) do
       report(self, status, text)
     end
+    for _, text in ipairs(settings.remarks(result)) do
+      report(self, status, text)
+    end
   elseif IS_TEMPORARY[code] then
     self.due = core.now() + LONGEST_PAUSE_US
     return false

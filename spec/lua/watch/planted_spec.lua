@@ -120,9 +120,10 @@ describe("a lending library", function()
   end)
 
   it("has a dry run name it too", function()
-    local found = trial.run({ machine = upgraded(NO_RESTORE), index = 9 }, nil,
-      {}, error, { on_step = tostring })
-    assert.matches("has not called self:restore", found[1].text)
+    local report = { untried = {} }
+    trial.run({ machine = upgraded(NO_RESTORE), index = 9 }, nil, {}, error,
+      { on_step = tostring }, report)
+    assert.matches("has not called self:restore", report.warnings[1].text)
   end)
 
   it("has a dry run name a migrate that splits a record", function()

@@ -24,19 +24,29 @@ luaraft query --dir data/1 '["offers", "ann"]'
 luaraft status --dir data/1 --long
 luaraft lint data/market.lua --replay data/1
 ls data/1
+cat > data/back.lua <<'END'
+%sEND
+for file in data/back.lua data/market.lua; do
+  luaraft upgrade $file --dir data/1 --dry-run --strict || exit 1
+  luaraft upgrade $file --dir data/1 2>&1
+  luaraft query --dir data/1 '["offers", "ann"]'
+done
 ]]
 
 describe("docs/upgrade.md #once", function()
-  it("changes the code of the market", function()
+  it("changes the code of the market, goes back, and forth again", function()
     local old = assert(input.read "docs/records.md"):match "```lua\n(.-)```"
-    local field, migrate, max = assert(input.read "docs/upgrade.md")
-      :match "```lua\n(.-)```.-```lua\n(.-)```.-`PRICE` to `(%d+)`"
+    local field, migrate, max, back = assert(input.read "docs/upgrade.md")
+      :match("```lua\n(.-)```.-```lua\n(.-)```.-`PRICE` to `(%d+)`"
+        .. ".-```lua\n(.-)```")
+    back = old:gsub("schema = {\n", "%0" .. field)
+      :gsub("return Market\n", back .. "%0")
     local new = old:gsub("schema = {\n", "%0" .. field):gsub("1000000", max)
       :gsub("return Market\n", migrate .. "%0")
     local commands = table.concat(page.blocks "docs/upgrade.md")
       :gsub("%S*market%.lua", "data/%0"):gsub("luaraft sim", "%0 --seed 1")
     local code, out = page.run(BEFORE:format(old, new,
-      Cluster.host()) .. commands .. AFTER)
+      Cluster.host()) .. commands .. AFTER:format(back))
     assert.equal(0, code, out)
     assert.matches("upgrade to %S+: 1 of %d+ attempts? took effect", out)
     assert.matches('\n  version 1: {"id":1,[^\n]*\n  %S+: {"currency":"EUR",',
@@ -46,5 +56,9 @@ describe("docs/upgrade.md #once", function()
     assert.matches("market.lua, version 2 %(%x+%) since entry %d+\n", out)
     assert.matches("0 of %d answers differ from version 2", out)
     assert.matches("\nbefore%-version%-2%.backup\n", out)
+    assert.matches("\nremark: version goes down from 2 to 1.*"
+      .. "upgrade: remark: version goes down", out)
+    assert.matches('"number":3}\n[^\n]*"price":12,.*'
+      .. '"number":4}\n[^\n]*"price":1200,', out)
   end)
 end)

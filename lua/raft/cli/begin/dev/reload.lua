@@ -15,6 +15,7 @@ local version = require "raft.upgrade.version"
 local reload = {}
 
 local COMMANDS = 100 -- that the dry run repeats
+local TASKS_US = 500 * 1000 -- for its tasks, since the author waits
 local ATTEMPTS, PAUSE_US = 5, 200 * 1000 -- the leader may change, or be busy
 local TIMEOUT_US = 10 * 1000 * 1000
 
@@ -61,7 +62,7 @@ local function upgrade(session, code)
   -- If the dry run fails, the upgrade says why.
   local has_run, report = rehearsal.run(leader.dir, { commands = COMMANDS,
     machine = session.source.machine, machine_options = session.source.options,
-    repeats_migrate = true })
+    repeats_migrate = true, limit_time = TASKS_US })
   ---@cast report raft.upgrade.Report
   if session.source:has_changed() then
     return nil -- that was the dry run of other code, which comes next

@@ -1,0 +1,60 @@
+-- SPDX-License-Identifier: MIT
+--
+-- migration.lua - what a service does around the user's migrate.
+
+local downgrade = require "raft.service.downgrade"
+local running = require "raft.service.running"
+local state = require "raft.service.state"
+
+-- The user's migrate, by the function that migration.wrap has made of it.
+local migrate_of = {}
+local migration = { migrate_of = migrate_of }
+
+local hash
+
+--- bindings/machine/versions/migrate.c calls this before a migrate that gets
+--- compact maps, from revision 7 on. The function hashes them in constant time.
+---@param given (fun(value: any): string?)?
+function migration.set_hash(given)
+  hash = given
+end
+
+--- What migrate changes has passed through no account. One that forgets to
+--- restore the image would erase the state in silence.
+---@param class table
+function migration.wrap(class)
+  local migrate = class.migrate
+  if type(migrate) == "function" and not migrate_of[migrate] then
+    function class.migrate(self, image, from, entry, ...)
+      local fresh = self._service
+      local is_service = type(image) == "table" and image._service ~= nil
+      local own = is_service and image._service
+      local before = hash and type(own) == "table"
+        and state.hash_fields(image, hash)
+      local time = running.time
+      if type(entry) == "table" then -- a machine that wraps us may pass none
+        running.time = entry.time
+      end
+      if type(own) == "table" and own.timers then
+        downgrade.mark(image)
+      end
+      running.is_migrating = true
+      migrate(self, image, from, entry, ...)
+      running.is_migrating, running.time = false, time
+      downgrade.compare(self)
+      if is_service and self._service == fresh then
+        running.warn("migrate", "migrate has not called self:restore(image),"
+          .. " so the timers, events and waiters are lost, and all fields that"
+          .. " it has not copied")
+      end
+      if before and self._service == own then
+        state.count_changed(self, before, state.hash_fields(self, hash))
+      else
+        state.count(self)
+      end
+    end
+    migrate_of[class.migrate] = migrate
+  end
+end
+
+return migration

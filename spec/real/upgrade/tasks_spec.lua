@@ -1,0 +1,136 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A dry run finishes tasks and index rebuilds, or says that it has not.
+
+local Cluster = require "spec.real.cluster"
+local Rig = require "spec.services.rig"
+local raft = require "raft"
+local workshop = require "spec.support.workshop"
+
+local OLD = 'words = { records.from("title", records.words) }, n = { "n" }'
+
+local function shop(indexes, rest)
+  return ([[require "raft.atomic"
+    local records = require "raft.records"
+    records.define(S, "ads", { indexes = { %s } })
+    records.define(S, "notes")
+    function S.command:fill()
+      for n = 1, 45 do
+        self.ads:put { title = "pear", n = n, model = n == 44 and 3310 or "x" }
+      end
+    end
+    function S.command:visit() end
+    service.invariant(S, "titled", function(self)
+      return self.ads:get(44).title ~= nil
+    end)
+  ]]):format(indexes) .. (rest or "")
+end
+
+local START = 'records.start(self, "t", key, self.ads)'
+
+-- Its batches are so small that 30 of them do not reach the record 44.
+local function task(given)
+  return shop(given.indexes or OLD, ([[local key
+    records.task(S, "t", function(self, ad, key) %s end,
+      function(self, key) %s end, { batch = 1 })
+    function S.timer:later(key) %s end
+    function S:migrate(image) self:restore(image) %s end
+  ]]):format(given.each or "", given.finish or "", given.later or START,
+    given.migrate or START))
+end
+
+describe("a dry run with background work #once #long", function()
+  local cluster
+
+  local function file(name, source)
+    return workshop.write(Rig.file_of(source), cluster.dir .. "/" .. name)
+  end
+
+  local function check(exit_code, pattern, source, words)
+    local code, out = cluster:luaraft("upgrade %s --dir %s --dry-run %s"
+      .. " --commands 1",
+      file("new.lua", source), cluster:dir_of(1), words or "--strict")
+    assert.equal(exit_code, code, out)
+    assert.matches(pattern, out)
+  end
+
+  local function report_of(source)
+    return select(2, assert(raft.admin(cluster:dir_of(1)):upgrade {
+      machine = file("new.lua", source), dry_run = true, commands = 1 }))
+  end
+
+  setup(function()
+    cluster = Cluster.new { count = 1, steady = true }
+    cluster:start(1, nil, { machine = file("old.lua", shop(OLD)) })
+    cluster:ready()
+    local client = cluster:client()
+    assert(client:propose { "fill" })
+    assert(client:propose { "visit" })
+    client:close()
+  end)
+
+  teardown(function() cluster:close() end)
+
+  it("reports the duration and the bytes of a correct task", function()
+    local report = report_of(task { each = "self.notes:put {}" })
+    assert.same({ {}, {}, {}, "finished" }, { report.warnings, report.untried,
+      report.incompatible, report.tasks[1].outcome })
+    assert.is_true(report.tasks[1].duration_us >= 45 * 10000)
+    assert.is_true(report.task_bytes > 45 * 40)
+  end)
+
+  it("checks the invariants after each task that a timer starts", function()
+    check(1, '"titled" is broken', task {
+      each = "if key == 2 then ad.title = nil self.ads:put(ad) end",
+      migrate = 'self:after("1h", "later", 1) self:after("2h", "later", 2)' })
+  end)
+
+  it("names the record that stops a task or a rebuild", function()
+    check(1, "warning: the task t stops: [^\n]*ads%.44",
+      task { each = "assert(ad.n ~= 44)" })
+    local report = report_of(task {
+      migrate = 'records.start(self, "t", 1, self.ads:by("words", "pear"))',
+      indexes = OLD:gsub("records.words", "function(t) return { t } end")
+        :gsub('{ "n" }', '{ records.from("model", records.words) }') })
+    table.sort(report.tasks, function(a, b) return a.kind < b.kind end)
+    assert.equal("ads.44", report.tasks[1].record)
+    assert.equal("failed", report.tasks[2].outcome)
+    assert.matches("refuse until", report.incompatible[1].text)
+  end)
+
+  it("gives up on tasks that never end, and says so last", function()
+    for _, given in ipairs { { each = "self.ads:put {} self.ads:put {}" },
+      { finish = 'records.start(self, "t", (key or 0) + 1, self.notes)' } } do
+      check(0, "\nnot tried: [^\n]* task t, after ten visits[^\n]*\n$",
+        task(given))
+    end
+  end)
+
+  it("gives up at the time limit, also in lint #full", function()
+    check(0, '"outcome":"time"', task {}, "--limit-time 1us --json")
+    assert.matches("task t, after the time limit", (select(2, cluster:luaraft(
+      "lint %s/new.lua --replay %s --limit-time 1us", cluster.dir,
+      cluster:dir_of(1)))))
+  end)
+
+  it("runs a recurring task once, and says timers are left #full", function()
+    local again = START .. ' self:after("1h", "later")'
+    check(0, "task t runs for about.*\nnot tried: the timers after 30 ticks\n$",
+      task { migrate = again, later = again })
+  end)
+
+  it("remarks on a batch of over a million steps #full", function()
+    check(0, "remark: a batch of the task t [^\n]*option batch",
+      task { each = "for _ = 1, ad.n == 44 and 1100000 or 0 do end" })
+  end)
+
+  it("fails --compatible only for an index that answers now", function()
+    local changed = shop [[n = { records.from "n" },
+      words = { records.from("title", "text", records.words) }]]
+    check(1, "index ads.n: .*index ads.words: [^\n]*refuse for about", changed,
+      "--compatible")
+    check(0, "incompatible", changed)
+    check(0, "remark: the index new of ads refuses for about",
+      shop(OLD .. ', new = { records.from "n" }'), "--strict --compatible")
+  end)
+end)

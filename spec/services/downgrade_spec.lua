@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What upgrades say when 'version' goes down, and up again.
+
+local Rig = require "spec.services.rig"
+local emptied = require "raft.upgrade.emptied"
+local settings = require "raft.upgrade.settings"
+
+local PLAIN = "function S:init() self.map = service.compact { price = 12 } end "
+local UP = "self.map.price = self.map.price * 100"
+
+local function file(number, after, before)
+  local source = PLAIN .. "S.version = " .. tostring(number)
+  if not after then
+    return source
+  end
+  return ("%s function S:migrate(image) %s self:restore(image) %s end")
+    :format(source, before or "", after)
+end
+
+-- Upgrades to each source in turn, and returns the findings of the last.
+local function findings(first, ...)
+  local rig, found = Rig.new(first), {}
+  local codes, fields = { new = rig.machine:code() }, {}
+  for _, source in ipairs { ... } do
+    assert(rig:restore(rig))
+    fields.old = emptied.fields(rig.machine)
+    codes = { old = codes.new, new = rig:upgrade(source) }
+  end
+  fields.new = emptied.fields(rig.machine)
+  settings.note(found, {}, codes, fields)
+  rig.machine:close()
+  return found
+end
+
+local function repeated(...)
+  return findings(...).repeated_migration
+end
+
+describe("a lower version", function()
+  it("gets a remark, and no warning", function()
+    local found = findings(file(3), file(2))
+    assert.same({}, settings.warnings(found))
+    assert.matches("down from 3 to 2", settings.remarks(found)[1])
+    assert.same({}, findings(file(1), file(nil)))
+    assert.same({}, findings(file '"b"', file(1, UP)))
+  end)
+
+  it("makes a later migrate that changes data a warning", function()
+    assert.matches("version 2 has already converted",
+      settings.warnings(findings(file(2), file(nil), file(2, UP)))[1])
+    assert.equal(2, repeated(file(2), file(1), file(3, "", "image.x = 1")))
+    assert.equal(3, repeated(file(3), file(2, ""), file(1), file(2),
+      file(3, UP)))
+  end)
+
+  it("counts a task as a change, but not a new index or field", function()
+    local function with(index, source)
+      return ([[local records = require "raft.records"
+        records.define(S, "ads", { indexes = { %s = { "a" } } })
+        records.define(S, %q) records.task(S, "t", function() end)
+      ]]):format(index, index) .. source
+    end
+    assert.equal(2, repeated(with("a", file(2)), with("b", file(1, "")),
+      with("b", file(2, 'records.start(self, "t", nil, self.ads)'))))
+  end)
+
+  it("is harmless if the data is converted back, or only once", function()
+    assert.is_nil(repeated(file(2), file(1, "self.map.price = 1"), file(2, UP)))
+    assert.is_nil(repeated(file(2), file(1), file(2, "")))
+    assert.is_nil(repeated(file(2), file(1), file(2, UP),
+      file(1, "self.map.price = 1"), file(2, UP)))
+  end)
+
+  it("leaves no trace under semantics that older members run", function()
+    local rig = Rig.new(file(2))
+    rig:upgrade(file(1) .. [[ function S.question:highest()
+      return self._service.highest_version or 0 end]], nil, 7)
+    assert.equal(0, rig:ask "highest")
+  end)
+end)
