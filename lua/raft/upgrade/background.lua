@@ -39,6 +39,7 @@ local PROGRESS_SECONDS = 2
 --- 'most' that it may use, and its 'rounds' of ticks, which may visit nothing
 ---@field tasks table<string, raft.state.Task> as last seen, by kind and key
 ---@field has_run table<string, true> by kind and key
+---@field had_failed table<string, true> kinds, before the upgrade
 ---@field problem string? why the tasks could not be read
 ---@field seconds number the CPU time so far
 ---@field bytes integer how much the service has grown meanwhile
@@ -86,9 +87,12 @@ end
 function background.new(machine, given)
   local self = setmetatable({ machine = machine, given = given, jobs = {},
     by_name = {}, visits = {}, tasks = {}, has_run = {}, seconds = 0,
-    bytes = 0 }, Background)
+    had_failed = {}, bytes = 0 }, Background)
   for _, task in ipairs(read(self).tasks) do
     self.tasks[id_of(task)] = task
+    if task.error then
+      self.had_failed[task.kind] = true
+    end
   end
   return self
 end

@@ -236,7 +236,11 @@ local function try_timers(self, work, on_error)
       local errors
       errors, next_tick = apply(self, { elapsed = elapsed }, invariants)
       for _, note in ipairs(errors) do
-        on_error(note)
+        -- The upgrade is not to blame if a task refuses as it did before. Any
+        -- other refusal of that task is the error of its job.
+        if not work.had_failed[note.refusing_timer] then
+          on_error(note)
+        end
       end
     end
     return not self.is_halted

@@ -18,8 +18,10 @@ local function shop(indexes, rest)
       for n = 1, 45 do
         self.ads:put { title = "pear", n = n, model = n == 44 and 3310 or "x" }
       end
+      records.start(self, "stuck", nil, self.ads)
     end
     function S.command:visit() end
+    records.task(S, "stuck", function(self) self:refuse(S.code or "no") end)
     service.invariant(S, "titled", function(self)
       return self.ads:get(44).title ~= nil
     end)
@@ -65,6 +67,9 @@ describe("a dry run with background work #once #long", function()
     cluster:ready()
     local client = cluster:client()
     assert(client:propose { "fill" })
+    cluster:wait("a refusal, which fails no later dry run", function()
+      return select(2, assert(client:query { "timers.tasks" })).tasks[1].error
+    end)
     assert(client:propose { "visit" })
     client:close()
   end)
@@ -96,6 +101,10 @@ describe("a dry run with background work #once #long", function()
     assert.equal("ads.44", report.tasks[1].record)
     assert.equal("failed", report.tasks[2].outcome)
     assert.matches("refuse until", report.incompatible[1].text)
+  end)
+
+  it("warns if a task that had refused fails in another way", function()
+    check(1, "warning: the task stuck stops", shop(OLD, 'S.code = "other"'))
   end)
 
   it("gives up on tasks that never end, and says so last", function()

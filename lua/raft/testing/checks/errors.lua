@@ -13,6 +13,8 @@ local errors = {}
 local find, format, match, sub = string.find, string.format, string.match,
   string.sub
 
+local REFUSAL = "^refused%([a-z][a-z0-9_]*%): "
+
 -- The errors that fail lint. Lua tells them apart only by their text. Each row
 -- is { part of that text, kind of failure, explanation }.
 local MISTAKES = {
@@ -41,7 +43,7 @@ local function split(text, origin)
 end
 
 local function is_refusal(text, origin)
-  if find(text, "^refused%([a-z][a-z0-9_]*%): ") then
+  if find(text, REFUSAL) then
     return true
   elseif not origin.thrower or is_library(origin.thrower) then
     return false
@@ -49,7 +51,7 @@ local function is_refusal(text, origin)
   return split(text, origin) == nil
 end
 
-local function warn(watcher, where, text, origin, handler)
+local function warn(watcher, where, text, origin, handler, refusing_timer)
   local file, line = origin.file, origin.line
   local named, number, rest = split(text, origin)
   if named and not begins(named, "raft/") then
@@ -59,7 +61,7 @@ local function warn(watcher, where, text, origin, handler)
   end
   watcher:warn { kind = "error", file = file, line = line,
     text = format("Lua error in %s: %s", where, text),
-    traceback = origin.traceback }
+    traceback = origin.traceback, refusing_timer = refusing_timer }
 end
 
 local function name_of(call)
@@ -106,7 +108,8 @@ local function check_caught(watcher, caught)
   local origin = origin_of(watcher, caught.error)
   if caught.noun == "timer" then
     warn(watcher, "the timer " .. caught.name, text, origin,
-      watcher.class.timer[caught.name])
+      watcher.class.timer[caught.name],
+      find(text, REFUSAL) and caught.name)
   elseif caught.noun == "access" then
     warn(watcher, "the rule for " .. caught.name, text, origin)
   elseif caught.noun == "rule" then
