@@ -27,8 +27,7 @@ local command = {
       default = "1" },
     { "--limit-time TIME", "CPU time limit for all tests. With --replay: for"
       .. " tasks and index rebuilds.",
-      read = parsers.duration, alias = "--time",
-      implied = "10s, or with --replay none" },
+      read = parsers.duration, alias = "--time", default = "10s" },
     { "--search TIME", "After the tests, search this long for calls that fail,"
       .. " and save them as a spec.", read = parsers.duration },
     { "--search-calls N", "Search with at most this many calls.",
@@ -203,7 +202,7 @@ function command.run(console, given, context)
   end
   local progress = console.progress or function() end
   progress(("%s: testing for up to %s"):format(given.machine,
-    given.limit_time or "10s"))
+    given.limit_time))
   local report, message = require("raft.lint").run {
     machine = given.machine, commands = given.commands, seed = given.seed,
     time = given.limit_time, sandbox = not given.no_sandbox,
