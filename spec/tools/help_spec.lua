@@ -31,7 +31,7 @@ describe("the command's help #once", function ()
     assert.equal("\n", complete "status --dir do")
   end)
 
-  it("offers the verbs of lab in zsh", function ()
+  it("offers the verbs of lab in zsh #all", function ()
     assert.matches(":(new check solution)", run [[%s completion zsh | zsh -fc '
       _arguments() { print -l -- "$@"; false }
       words=(lab ch); eval "$(cat)"; true']], 1, true)

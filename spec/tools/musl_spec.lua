@@ -17,7 +17,7 @@ local CHECK = [[
     -I/usr/include/lua5.4 -isystem "$dir" -isystem "$dir/own" \
     $(grep -rlE --include='*.c' %s core bindings)]]
 
-describe("musl #once #slow", function ()
+describe("musl #once #all", function ()
   it("compiles the files that call the system, or all", function ()
     local wanted = helper.full and "." or "<(unistd|sys/.*)[.]h>"
     assert.same({ true, "" }, { shell.finish(CHECK, wanted) })

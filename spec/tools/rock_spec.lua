@@ -36,10 +36,10 @@ describe("the rock #once", function ()
     assert.is_nil(symbols:find "msgpack")
   end)
 
-  describe("of a repository", function ()
+  describe("of a repository #all", function ()
     local dir, luarocks
 
-    setup(function ()
+    lazy_setup(function ()
       dir = Cluster.folder()
       write(dir .. "/cc", COMPILER)
       run("chmod +x %s/cc", dir)
@@ -65,7 +65,7 @@ describe("the rock #once", function ()
         :format(dir, dir)
     end)
 
-    teardown(function ()
+    lazy_teardown(function ()
       run("rm -r %s", dir)
     end)
 

@@ -5,22 +5,34 @@
 -- adds a script to the page to inspect it.
 
 local Cluster = require "spec.real.cluster"
+local json = require "raft.support.json"
 local raft = require "raft"
 local report = require "raft.report"
 local trace = require "raft.trace"
+local whole_file = require "spec.support.whole_file"
 
 local sim = raft.sim
 
-describe("the HTML report in a browser #once", function()
-  local dir
+describe("the HTML report in a browser #once #all", function()
+  local dir, urls, answers
+  local pages = 0
 
   lazy_setup(function()
     dir = Cluster.folder()
     local status = Cluster.sh "command -v chromium-headless-shell"
-    assert(status == 0, "expected chromium-headless-shell: scripts/setup")
+    assert(status == 0, "expected chromium-headless-shell: scripts/setup all")
+    assert.equal(0, (Cluster.sh("mkfifo " .. dir .. "/answers")))
+    urls = assert(io.popen(("PYTHONPATH=spec/real/http timeout 600 python3 -B"
+      .. " spec/lua/scenario/report_view.py %s/profile > %s/answers")
+      :format(dir, dir), "w"))
+    answers = assert(io.open(dir .. "/answers"))
   end)
 
   lazy_teardown(function()
+    if urls then
+      urls:close()
+      answers:close()
+    end
     os.execute("rm -rf " .. dir)
   end)
 
@@ -42,25 +54,15 @@ describe("the HTML report in a browser #once", function()
     page = page:gsub("</body>", function()
       return "<script>" .. wait .. "</script></body>"
     end)
-    local file = assert(io.open(dir .. "/page.html", "wb"))
-    file:write(page)
-    file:close()
-    local status, dom = Cluster.sh(("timeout 100 "
-      .. "chromium-headless-shell $([ $(id -u) != 0 ] || echo --no-sandbox) "
-      .. "--disable-dev-shm-usage --disable-gpu --disable-quic --no-first-run "
-      .. "--disable-background-networking --disable-component-update "
-      .. "--disable-sync "
-      .. "--user-data-dir=%s/profile --window-size=1300,900 "
-      .. "--virtual-time-budget=20000 --enable-logging=stderr --dump-dom "
-      .. "'file://%s/page.html%s' 2> %s/log"):format(dir, dir, hash or "",
-        dir))
-    assert.equal(0, status)
-    local found, complaints = {}, {}
+    pages = pages + 1 -- a new fragment alone would not load the page again
+    local path = whole_file.write(("%s/%d.html"):format(dir, pages), page)
+    urls:write("file://", path, hash or "", "\n")
+    urls:flush()
+    local line = assert(answers:read "*l", "the browser has ended")
+    local _, answer = assert(json.decode(line))
+    local found, complaints, dom = {}, answer.messages, answer.dom
     for name, value in dom:match("<body(.-)>"):gmatch('data%-(%S-)="(.-)"') do
       found[name] = tonumber(value) or value
-    end
-    for line in io.lines(dir .. "/log") do
-      complaints[#complaints + 1] = line:match("CONSOLE.*")
     end
     assert.equal("yes", found.done, table.concat(complaints, "\n"))
     return found, complaints, dom
