@@ -2,6 +2,8 @@
 --
 -- luaraft lab as a learner runs it, and the pages of the course.
 
+local command_line = require "spec.support.command_line"
+local constants = require "spec.support.constants"
 local course = require "raft.lab.course"
 local languages = require "raft.lab.languages"
 local rules = require "raft.lab.rules"
@@ -94,8 +96,10 @@ describe("luaraft lab #once", function()
       local function storm() node:after("storm", "0ms", storm) end
       node:after("storm", "1ms", storm)
       set_term(state.term,]]))
-    assert.matches("a storm.*campaign_in_new_term.*The rule breaks",
-      select(2, lab "check 1"))
+    finally(constants.lower("raft.program.turns", "STORM_TURNS", 50000, 1000))
+    local _, out = command_line.run { "lab", "check", "1", "--dir",
+      command.folder .. "/my raft" }
+    assert.matches("a storm.*campaign_in_new_term.*The rule breaks", out)
   end)
 
   it("replaces no file, and refuses wrong arguments", function()

@@ -18,7 +18,7 @@ describe("stages 1 to 5", function()
   local function finds(mistake, seeds)
     for _, raft in ipairs { "model", "second" } do
       own:write(mistake.stage, mistake[raft], raft)
-      local scenario = own:scenario(mistake.stage, mistake.scenario)
+      local scenario = own:brief_scenario(mistake.stage, mistake.scenario)
       for seed in helper.seeds(seeds) do
         local result = scenario:run { seed = seed }
         local finding = result.violation and check.finding(result)

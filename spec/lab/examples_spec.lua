@@ -2,6 +2,7 @@
 --
 -- The examples of docs/programs.md, run by the command as their reader would.
 
+local helper = require "spec.support.helper"
 local scenario_file = require "raft.scenario.file"
 local sim_command = require "spec.support.sim_command"
 local whole_file = require "spec.support.whole_file"
@@ -47,7 +48,8 @@ for name, expected in pairs(EXAMPLES) do
     it("passes without the bug #once", function()
       command:write("it.lua", (read(path):gsub("HAS_BUG = true",
         "HAS_BUG = false")))
-      local code, out = command:sim "it.lua --seeds 1..30"
+      local code, out = command:sim("it.lua --seeds 1.."
+        .. (helper.full and 30 or 8))
       assert.equal(0, code, out)
     end)
   end)

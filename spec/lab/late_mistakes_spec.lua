@@ -18,7 +18,7 @@ describe("stages 6 to 10", function()
 
   local function finds(mistake, raft, seeds)
     own:write(mistake.stage, mistake[raft], raft)
-    local scenario = own:scenario(mistake.stage, mistake.scenario)
+    local scenario = own:brief_scenario(mistake.stage, mistake.scenario)
     for seed in helper.seeds(seeds) do
       local result = scenario:run { seed = seed }
       assert.is_table(result.violation, "seed " .. seed)

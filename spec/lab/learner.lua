@@ -48,6 +48,23 @@ function Learner:scenario(stage, name)
   return assert(check.load(self.dir .. course.folder(stage) .. name .. ".lua"))
 end
 
+--- Returns a scenario whose runs end at the first broken rule, because nothing
+-- later changes the finding. In the search they go on, as in the course.
+function Learner:brief_scenario(stage, name)
+  local scenario = self:scenario(stage, name)
+  local observe = scenario.options.observer
+  if not helper.full then
+    function scenario.options.observer(event, memory)
+      local broken = memory.monitor and memory.monitor.broken
+      if broken then
+        return broken.rule.name, broken.text
+      end
+      return observe(event, memory)
+    end
+  end
+  return scenario
+end
+
 --- Runs a stage as luaraft lab check does, but without shrinking.
 -- @param seeds for each scenario; default: as many as the course runs
 -- @return the result of the first run that fails, and its scenario's name

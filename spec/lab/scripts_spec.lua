@@ -13,6 +13,20 @@ local schedule = require "raft.schedule"
 local subjects = require "raft.play.subjects"
 local variants = require "spec.lab.variants"
 
+-- The variants of a row change different parts, so one Raft has them all. The
+-- search runs each variant alone.
+local COMBINED = {
+  { "pre-votes, and followers that stick to their leader", "fast backtracking",
+    "followers that forward requests" },
+  { "long timeouts", "pipelining", "a leader that sends while it syncs" },
+  { "followers that help no candidate until they time out",
+    "no entry at the start of a term" },
+  { "short timeouts", "unlimited batches, and backtracking by one",
+    "a leader that steps down without a majority" },
+  { "election timeouts that count ticks", "ReadIndex",
+    "answers that leave late, and out of order" },
+}
+
 describe("the course's scripts", function()
   local own
 
@@ -40,15 +54,36 @@ describe("the course's scripts", function()
         end
       end)
     end
+  end
 
-    for name, changes in ordered.pairs(variants) do
-      it(("pass with %s %s"):format(name, tag), function()
-        own:write(8, changes)
-        for stage = 1, 8 do
-          run_scripts(stage, seeds)
-        end
-      end)
+  local function passes_with(names, seeds)
+    local changes = {}
+    for _, name in ipairs(names) do
+      for _, text in ipairs(variants[name]) do
+        changes[#changes + 1] = text
+      end
     end
+    own:write(8, changes)
+    for stage = 1, 8 do
+      run_scripts(stage, seeds)
+    end
+  end
+
+  local is_combined = {}
+  for _, names in ipairs(COMBINED) do
+    it(("pass with %s #once"):format(table.concat(names, "; ")), function()
+      passes_with(names, 1)
+    end)
+    for _, name in ipairs(names) do
+      is_combined[name] = true
+    end
+  end
+
+  for name in ordered.pairs(variants) do
+    assert(is_combined[name], "expected a row of COMBINED with " .. name)
+    it(("pass with %s #search #once"):format(name), function()
+      passes_with({ name }, 30)
+    end)
   end
 
   it("say where they have waited in vain, and pass", function()

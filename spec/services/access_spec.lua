@@ -6,7 +6,7 @@ local Commands = require "raft.testing.calls.commands"
 local SHOP = require("spec.services.bank").SHOP
 local core = require "raft.core"
 local files = require "spec.lua.unit.files"
-local lint = require "raft.lint"
+local lint = require "spec.support.brief_lint"
 local raft = require "raft"
 
 teardown(files.remove)

@@ -133,7 +133,7 @@ describe("the rules of raft.callers", function()
   end)
 
   it("end an answer when they run out of steps #once #slow", function()
-    local source = 'require "raft.atomic"\n' .. bank.with [[
+    local source = 'require("raft.atomic").limit(100000)\n' .. bank.with [[
       callers.restrict_events(Bank, function(self, _, value)
         self.auditors.ann = true -- is undone
         while value.cents == 13 do end

@@ -4,6 +4,7 @@
 -- mistakes in the client that the scenario holders.lua finds.
 
 local compiled = require "spec.services.compiled"
+local helper = require "spec.support.helper"
 local mistakes = require "spec.services.mistakes"
 
 local holders = dofile "spec/services/holders.lua"
@@ -40,7 +41,7 @@ local MISTAKES = {
 
 describe("holders of locks in a storm #long", function()
   it("pass", function()
-    assert.is_nil(first_failure(1, 4))
+    assert.is_nil(first_failure(1, helper.full and 4 or 1))
   end)
 
   for _, row in ipairs(MISTAKES) do

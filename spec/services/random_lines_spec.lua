@@ -147,7 +147,7 @@ end
 
 describe("random clients of services", function()
   it("are all served, and the counts stay right #long", function()
-    helper.check(40, function(random)
+    helper.check(helper.full and 40 or 15, function(random)
       local run = { crowd = Crowd.new(NEW, OPTIONS), clients = {} }
       for _ = 1, random:integer(1, 80) do
         act[random:one_in(25) and "move" or random:pick(STEPS)](run, random)

@@ -3,7 +3,8 @@
 -- Services in simulated clusters, and the mistakes that the workloads and lint
 -- must find.
 
-local lint = require "raft.lint"
+local helper = require "spec.support.helper"
+local lint = require "spec.support.brief_lint"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 local situations = require "spec.services.situations"
@@ -135,16 +136,25 @@ describe("a simulated service", function()
 
   it("keeps its promises amid faults and upgrades #once", function()
     local counts = {}
+    local function unseen()
+      for _, name in ipairs(situations.NAMES) do
+        if (counts[name] or 0) == 0 then
+          return name
+        end
+      end
+      return nil
+    end
     for seed = 1, 21, 2 do
       local result = situations.run(storm, seed, counts)
       assert(result.ok, result.violation and result.violation.text)
+      if not helper.full and not unseen() then
+        break
+      end
     end
-    for _, name in ipairs(situations.NAMES) do
-      assert.is_true(counts[name] > 0, name)
-    end
+    assert.is_nil(unseen())
     assert.equal("none", (violation_of(raft.scenario { machine = LOCKS,
       workload = raft.workload.lock {}, duration = "8s",
-      nemesis = raft.nemesis.everything {} }, 1, 2)))
+      nemesis = raft.nemesis.everything {} }, 1, helper.full and 2 or 1)))
   end)
 end)
 

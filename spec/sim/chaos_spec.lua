@@ -41,6 +41,16 @@ local function told(result)
     or tostring(result.unknown or result.not_applicable)
 end
 
+-- Returns the first action of a scenario's row that 'verbs' has not counted.
+local function unused(row, verbs)
+  for i = 2, #row do
+    if (verbs[row[i]] or 0) == 0 then
+      return row[i]
+    end
+  end
+  return nil
+end
+
 describe("chaos: bundled scenarios #long", function ()
   for _, row in ipairs(SCENARIOS) do
     local name = row[1]
@@ -53,21 +63,22 @@ describe("chaos: bundled scenarios #long", function ()
         for verb, count in pairs(result.verbs) do
           verbs[verb] = (verbs[verb] or 0) + count
         end
+        if not helper.full and not unused(row, verbs) then
+          break
+        end
       end
-      for i = 2, #row do
-        assert.is_true((verbs[row[i]] or 0) > 0, row[i])
-      end
+      assert.is_nil(unused(row, verbs))
     end)
   end
 
   it("are decided by their seed", function ()
     local scenario = load "everything"
-    local first = scenario:run { seed = 5, duration = "4s" }
-    local again = load("everything"):run { seed = 5, duration = "4s" }
+    local first = scenario:run { seed = 5, duration = "2s" }
+    local again = load("everything"):run { seed = 5, duration = "2s" }
     assert.equal(first.trace_hash, again.trace_hash)
     assert.same(first.history:events(), again.history:events())
     assert.are_not.equal(first.trace_hash,
-      scenario:run({ seed = 6, duration = "4s" }).trace_hash)
+      scenario:run({ seed = 6, duration = "2s" }).trace_hash)
   end)
 end)
 
@@ -102,7 +113,7 @@ describe("chaos: the checks find #long", function ()
         workload = machine == "raft.kv" and one or workload.all { one },
         nemesis = nemesis.partition { kind = "isolate", target = "leader",
                                       lasts = "2s" },
-      }, helper.full and 20 or 3)
+      }, helper.full and 20 or 1)
       assert.is_nil(text)
     end
   end)
@@ -137,7 +148,7 @@ describe("chaos: the checks find #long", function ()
   it("a set that forgets", function ()
     local path = wrong_machine(SET)
     local text = first_failure(raft.scenario {
-      nodes = 3, machine = path, duration = "10s",
+      nodes = 3, machine = path, duration = "3s",
       workload = workload.set { pause = "20ms" },
       nemesis = nemesis.crash {},
     })

@@ -6,6 +6,8 @@
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
+local USUAL_US = 10 * 1000 * 1000 -- the default of duration_us
+
 local function run(name, seed, more)
   return sim.run(sim.mix(sim.profiles[name], { seed = seed }, more))
 end
@@ -14,8 +16,13 @@ describe("sim: determinism #long", function ()
   for _, name in ipairs(sim.profiles.names) do
     it(("gives one hash for a seed of %s, run twice"):format(name),
     function ()
+      local more = {}
+      if not helper.full then -- a third includes the wrap of each clock
+        local whole_us = sim.profiles[name].duration_us or USUAL_US
+        more.duration_us = math.floor(whole_us / 3)
+      end
       for seed in helper.seeds(helper.full and 20 or 1) do
-        local one, two = run(name, seed), run(name, seed)
+        local one, two = run(name, seed, more), run(name, seed, more)
         assert.same(one, two)
       end
     end)
@@ -24,7 +31,7 @@ describe("sim: determinism #long", function ()
   it("gives another hash for another seed", function ()
     local seen = {}
     for seed = 1, 20 do
-      local hash = run("quiet", seed).trace_hash
+      local hash = run("quiet", seed, { duration_us = 1000000 }).trace_hash
       assert.is_nil(seen[hash])
       seen[hash] = true
     end

@@ -2,6 +2,7 @@
 --
 -- Tests the effect of each clock, link and disk fault, and that the fault ends.
 
+local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 local trace_fault = require "raft.trace.fault"
 
@@ -195,6 +196,9 @@ describe("sim: a directory entry that was not synced #long", function ()
       assert.is_true(result.ok, result.violation and result.violation.text)
       assert.equal(0, result.sectors_lost)
       names = names + result.names_lost
+      if names > 10 and not helper.full then
+        break
+      end
     end
     assert.is_true(names > 10, "lost: " .. names)
   end)

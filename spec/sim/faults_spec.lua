@@ -2,9 +2,11 @@
 --
 -- Checks that every kind of fault occurs and has its expected effect.
 
+local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
-local function sum_of(options, seeds)
+-- Outside the search, it stops as soon as is_enough(sum) holds.
+local function sum_of(options, seeds, is_enough)
   local sum = {}
   for seed = 1, seeds do
     local result = sim.run(sim.mix(options, { seed = seed }))
@@ -14,6 +16,9 @@ local function sum_of(options, seeds)
       if type(value) == "number" then
         sum[name] = (sum[name] or 0) + value
       end
+    end
+    if is_enough and not helper.full and is_enough(sum) then
+      break
     end
   end
   return sum
@@ -31,9 +36,18 @@ local REACHED = {
   "applied", "acknowledged", "reads_done", "stale_done", "unknowns",
 }
 
+local function has_all(sum)
+  for _, name in ipairs(REACHED) do
+    if sum[name] == 0 then
+      return false
+    end
+  end
+  return true
+end
+
 describe("sim: faults #long", function ()
   it("all occur in sixty seeds of the profile 'everything'", function ()
-    local sum = sum_of(sim.profiles.everything, 60)
+    local sum = sum_of(sim.profiles.everything, 60, has_all)
     for _, name in ipairs(REACHED) do
       assert.is_true(sum[name] > 0, name .. " never happened")
     end

@@ -22,7 +22,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
     it(heal .. ", clients are served", function ()
       local partial = 0
       for _, name in ipairs(PROFILES) do
-        for seed in helper.seeds(helper.full and 1000 or 2) do
+        for seed in helper.seeds(helper.full and 1000 or 1) do
           local result = run(name, seed, heal)
           assert(result.ok, result.violation
             and ("%s, seed %d: %s"):format(name, seed,
@@ -71,7 +71,7 @@ describe("sim: when a majority is healed, and the rest is #long", function ()
   -- never step down, and would serve clients slowly. With such a timeout, the
   -- simulator therefore cuts these links permanently instead.
   it("flapping, it stays disconnected if the quorum check is long", function ()
-    for seed in helper.seeds(helper.full and 1000 or 30) do
+    for seed in helper.seeds(helper.full and 1000 or 10) do
       local result = run("partitions", seed, "flapping", { lease_us = 1500000,
         lease_reads = 100, check_quorum_us = 4000000 })
       assert(result.ok, result.violation

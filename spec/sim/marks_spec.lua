@@ -7,7 +7,7 @@
 local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
--- For each profile: { seeds in a normal test run, seeds in the search }.
+-- For each profile: { the most seeds in a test, seeds in the search }.
 local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
                 priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 },
@@ -60,18 +60,6 @@ local function add(sums, counts)
   end
 end
 
-local function run(name, sums)
-  local count = SEEDS[name][helper.full and 2 or 1]
-  for seed = helper.seed, helper.seed + count - 1 do
-    local result = sim.run(sim.mix(sim.profiles[name], { seed = seed }))
-    assert(result.ok, result.violation and ("%s, seed %d: %s: %s"):format(
-      name, seed, result.violation.name, result.violation.text))
-    add(sums.marks, result.marks)
-    add(sums.moves, result.moves)
-  end
-  return sums
-end
-
 local function missing(marks, is_excused)
   local list = {}
   for name, count in pairs(marks) do
@@ -83,20 +71,51 @@ local function missing(marks, is_excused)
   return table.concat(list, ", ")
 end
 
+local function has_all_moves(moves)
+  for _, move in ipairs(MOVES) do
+    if (moves[move] or 0) == 0 then
+      return false
+    end
+  end
+  return true
+end
+
+-- Runs seeds of the profiles in turn. Outside the search, it stops after the
+-- first round in which is_done() holds.
+local function run(names, sums, is_done)
+  for round = 1, SEEDS.everything[2] do
+    local seed = helper.seed + round - 1
+    for _, name in ipairs(names) do
+      if round <= SEEDS[name][helper.full and 2 or 1] then
+        local result = sim.run(sim.mix(sim.profiles[name], { seed = seed }))
+        assert(result.ok, result.violation and ("%s, seed %d: %s: %s"):format(
+          name, seed, result.violation.name, result.violation.text))
+        add(sums.marks, result.marks)
+        add(sums.moves, result.moves)
+      end
+    end
+    if not helper.full and is_done() then
+      return
+    end
+  end
+end
+
 describe("sim: coverage marks #long", function ()
   local sums = { marks = {}, moves = {} }
 
   it("are reached by the profile 'everything', with listed exceptions",
       function ()
-    run("everything", sums)
+    run({ "everything" }, sums, function ()
+      return missing(sums.marks, BY_OTHERS) == ""
+    end)
     assert.equal("", missing(sums.marks, BY_OTHERS))
   end)
 
   it("are all reached by the general profiles", function ()
-    for _, name in ipairs { "tight", "bulk", "contested", "members",
-                            "priorities", "rots", "idle", "copies" } do
-      run(name, sums)
-    end
+    run({ "tight", "bulk", "contested", "members", "priorities", "rots", "idle",
+      "copies" }, sums, function ()
+      return missing(sums.marks, {}) == "" and has_all_moves(sums.moves)
+    end)
     assert.equal("", missing(sums.marks, {}))
   end)
 

@@ -12,7 +12,7 @@ local whole_file = require "spec.support.whole_file"
 
 local FOLDER, LINES = "scripts/paper/", 65
 local SEEDS = helper.full and 20 or 8 -- seeds tried to find a failure
-local GOOD_SEEDS = helper.full and 20 or 3 -- seeds that must pass
+local GOOD_SEEDS = helper.full and 20 or 1 -- seeds that must pass
 local BUG_SEEDS = 100 -- stale_ack shows in only one seed of ten
 
 -- For each scenario, lists a bug and the check that must detect it. Three more

@@ -8,6 +8,7 @@ local raft_schedule = require "raft.schedule"
 local sim = require "raft.sim"
 
 local COUNT = helper.full and 200 or 1
+local USUAL_US = 10 * 1000 * 1000 -- the default of duration_us
 
 local function same_run(result, again, what)
   local one, two = result.violation or {}, again.violation or {}
@@ -29,6 +30,10 @@ describe("sim: a schedule replayed #long", function ()
     it(("is the same run, for seeds of %s"):format(name), function ()
       for seed in helper.seeds(COUNT) do
         local options = sim.mix(sim.profiles[name], { seed = seed })
+        if not helper.full then -- a third includes the wrap of each clock
+          local whole_us = options.duration_us or USUAL_US
+          options.duration_us = math.floor(whole_us / 3)
+        end
         local plain = sim.run(options)
         local recorded = sim.run(sim.mix(options, { record = 1 }))
         local what = ("%s, seed %d"):format(name, seed)

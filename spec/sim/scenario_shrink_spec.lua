@@ -107,6 +107,7 @@ return raft.scenario { workload = workload, duration = "4s",
 
 describe("luaraft sim: a failure that only Lua sees #once", function()
   local command
+  local outputs = {}
 
   lazy_setup(function()
     command = sim_command.open()
@@ -122,12 +123,16 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     command:close()
   end)
 
-  -- Runs until a seed fails.
+  -- Runs until a seed fails, once for each file.
   -- @return the name of the failure, the shrunk scenario's file, and the number
   --   of schedule rows after and before shrinking
   local function shrunk(path)
-    local code, out = command:sim(path .. " --seeds 1..50")
-    assert.equal(1, code, out)
+    if not outputs[path] then
+      local code, out = command:sim(path .. " --seeds 1..50")
+      assert.equal(1, code, out)
+      outputs[path] = out
+    end
+    local out = outputs[path]
     local name = out:match("^%S+: seed %d+: ([%w_]+): ")
     local rows, before, small = out:match(
       "\n  shrunk to (%d+) of (%d+) rows in %d+ runs: ([^%s;]+)")
@@ -210,7 +215,7 @@ end }
   it("is found beside the folder it was made in", function()
     os.execute("mkdir " .. command.folder .. "/deeper")
     local _, small = shrunk "bank.lua"
-    os.execute(("cd %s && mv %s deeper/"):format(command.folder, small))
+    os.execute(("cd %s && cp %s deeper/"):format(command.folder, small))
     local code, _, err = command:sim("deeper/" .. small .. " --no-shrink")
     assert.same({ 1, "" }, { code, err })
   end)

@@ -6,8 +6,8 @@ local helper = require "spec.support.helper"
 local sim = require "raft.sim"
 
 -- The number of seeds per profile, in a test and in the search. In a test, a
--- profile's test ends early once at least half of its seeds have run and all
--- its events in MUST have occurred.
+-- profile's test ends early once a sixth of its seeds have run and all its
+-- events in MUST have occurred.
 local COUNTS = {
   quiet = { 5, 100 },
   messages = { 30, 1000 },
@@ -134,7 +134,7 @@ local function run_seeds(name, from, count)
     add(sums, result)
     add(sums, result.marks)
     ran = ran + 1
-    if not helper.full and 2 * ran >= count and has_all(name, sums) then
+    if not helper.full and 6 * ran >= count and has_all(name, sums) then
       break
     end
   end

@@ -23,7 +23,7 @@ local SPLIT = { ["spec/sim/chaos_spec.lua"] = true,
   ["spec/sim/liveness_spec.lua"] = true, ["spec/sim/replay_spec.lua"] = true,
   ["spec/sim/seeds_spec.lua"] = true }
 
-local COUNTED = { "helper.full", "helper.check", "RAFT_FULL" }
+local COUNTED = { "helper.full", "helper.check", "RAFT_FULL", "brief_lint" }
 local SEEDED = { "helper.seed", "helper.first_seed", "helper.random" }
 
 local function mentions(path, words)

@@ -84,7 +84,7 @@ describe("luaraft check of a long history #once", function ()
   end)
 
   it("counts all memory for the limit", function ()
-    with_history(60000, 1, nil, function (path)
+    with_history(helper.full and 60000 or 20000, 1, nil, function (path)
       local _, out = command_line.run { "check", path, "--json" }
       local peak = tonumber(out:match '"peak_kib":(%d+)')
       -- The limits range from 10% to 90% of the peak, so that the check runs

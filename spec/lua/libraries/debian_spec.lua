@@ -4,7 +4,7 @@
 
 local Project = require "spec.lua.libraries.project"
 local helper = require "spec.support.helper"
-local lint = require "raft.lint"
+local lint = require "spec.support.brief_lint"
 local raft = require "raft"
 
 -- Each is a module, whose function changes a state and returns an answer.

@@ -45,11 +45,13 @@ describe("sandbox: a machine that is out of #slow", function()
   end
 
   halts({ "memory (a table)", "local t = {} for i = 1, 1e8 do t[i] = { i } end"
-      .. " return t" }, { memory = MEMORY }, "no_memory",
-    "the machine needs more than its limit of 25165824 bytes")
+      .. " return t" }, { memory = MEMORY / 4 }, "no_memory",
+    "the machine needs more than its limit of 6291456 bytes")
   halts({ "memory (a string)", "local s = ('x'):rep(1000) while true do s = s"
       .. " .. s end" }, { memory = MEMORY }, "no_memory", "limit of 25165824")
-  halts({ "stack", "local function g() return 1 + g() end return g()" }, nil,
+  -- Large frames fill the stack in fewer calls.
+  halts({ "stack", "local function g() local _" .. (", _"):rep(20)
+      .. " return 1 + g() end return g()" }, nil,
     "machine", "the machine's stack is full: a recursion without end?")
   halts({ "stack of C (gsub)",
       "local function g() return (('a'):gsub('a', g)) end return g()" }, nil,

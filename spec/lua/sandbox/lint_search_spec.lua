@@ -6,10 +6,11 @@
 local Commands = require "raft.testing.calls.commands"
 local Runner = require "raft.testing.runner"
 local command_line = require "spec.support.command_line"
+local constants = require "spec.support.constants"
 local files = require "spec.lua.unit.files"
 local finding = require "raft.testing.finding"
 local input = require "raft.support.input"
-local lint = require "raft.lint"
+local lint = require "spec.support.brief_lint"
 local raft = require "raft"
 local search = require "raft.testing.search"
 local whole_file = require "spec.support.whole_file"
@@ -192,10 +193,11 @@ describe("the search of lint #slow", function()
   end)
 
   it("finds a timer that never lets time pass #slow #once", function()
+    finally(constants.lower("raft.testing.runner", "TICKS_MAX", 10000, 20))
     local found = searched(files.service [[
       function S.command:go() self:after(0, "again") end
       function S.timer:again() self:after(0, "again") end]], 5)
-    assert.matches("10000 ticks without a pause", found.text)
+    assert.matches("20 ticks without a pause", found.text)
     assert.is_true(found.is_confirmed)
   end)
 
@@ -274,7 +276,7 @@ describe("the search of lint #slow", function()
         function S.command:go() self.x = math.random(300) == 1 end
         function S.]] .. noun .. [[:late()
           return self.x or self:refuse "early"
-        end]], 16000))
+        end]], noun == "command" and 4000 or 16000))
     end)
   end
 

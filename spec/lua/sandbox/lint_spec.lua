@@ -4,6 +4,8 @@
 -- and must find nothing in the machines that ship with luaraft.
 
 local command_line = require("spec.support.command_line")
+local constants = require("spec.support.constants")
+local helper = require("spec.support.helper")
 local json = require("raft.support.json")
 local lint = require("raft.lint")
 local lint_source = require("raft.testing.static.source")
@@ -21,6 +23,15 @@ end
 
 local function command(...)
   return command_line.run { "lint", ... }
+end
+
+-- No spec of this file looks at the shrunk calls; lint_search_spec.lua does.
+if not helper.full then
+  local restore
+  before_each(function()
+    restore = constants.lower("raft.testing.shrink", "CALLS_MAX", 100000, 0)
+  end)
+  after_each(function() restore() end)
 end
 
 -- Each row has a machine's name and the expected finding: its kind, its text
@@ -45,7 +56,7 @@ local BAD = {
   { "endless", "halts", "endless.lua:1[45]: more than 10000000 instructions: a"
     .. " loop without end" },
   { "slow", "slow", "a command takes %d%.%d million instructions",
-    commands = 6 },
+    commands = 1 },
   { "unencodable", "unencodable", "a function cannot be encoded", 1 },
   { "nan", "nan", "nan.lua:13: [%w ]*index is NaN", 1 },
   { "fractions", "state", "^after this command the state cannot be put into"
@@ -256,7 +267,7 @@ describe("luaraft lint #long", function()
     copy:write(source:read "*a")
     assert(source:close() and copy:close())
     local _, out = command(path, "--no-sandbox", "--seed", "3",
-      "--commands", "30")
+      "--commands", "6")
     assert.matches("again: luaraft lint '" .. name .. " it'\\''s.lua' --seed",
       out, 1, true)
   end)

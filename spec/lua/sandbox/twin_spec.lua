@@ -3,6 +3,7 @@
 -- The sandbox's functions in C (semantics 4) against their frozen twins in Lua
 -- (semantics 2), on seeded random arguments.
 
+local helper = require "spec.support.helper"
 local workshop = require "spec.support.workshop"
 
 -- Makes random values from the entry's numbers, which both machines get alike.
@@ -192,7 +193,8 @@ end
 local function results_of(semantics, name)
   local machine = assert(workshop.open(MACHINE, { semantics = semantics }))
   local entries = {}
-  for seed = 1, 150 do
+  local is_brief = name == "nested_next" and not helper.full -- it is quadratic
+  for seed = 1, is_brief and 30 or 150 do
     entries[seed] = { command = name, random = ("%016x"):format(seed) }
   end
   local results = assert(machine:apply(entries))

@@ -3,12 +3,13 @@
 -- A runtime error in a scenario or its machine must give a one-line error with
 -- the user's file and line, never an internal traceback or a hang.
 
+local constants = require("spec.support.constants")
 local scenario_mistake = require("spec.support.scenario_mistake")
 local workshop = require("spec.support.workshop")
 
 local LONG, refusal = scenario_mistake.LONG, scenario_mistake.refusal
 
-local STILL = "more than 100000 waits while the clock of the run stood still"
+local STILL = "more than 2000 waits while the clock of the run stood still"
 
 local function in_run(body)
   return 'local raft = require "raft"\nreturn raft.scenario {\n'
@@ -16,6 +17,14 @@ local function in_run(body)
 end
 
 describe("raft.scenario: a mistake in run #long", function()
+  local restore
+
+  lazy_setup(function()
+    restore = constants.lower("raft.scenario.processes", "RESUMES_MAX", 100000,
+      2000)
+  end)
+  lazy_teardown(function() restore() end)
+
   for _, row in ipairs {
     { "FILE:4: assertion failed!", "assert(1 == 2)" },
     { "FILE:4: no x", "assert(nil, 'no x')" },

@@ -53,7 +53,7 @@ end
 
 describe("the rewriter #slow", function()
   it("reads damaged programs as Lua does, and keeps their lines", function()
-    helper.check(200, function(random)
+    helper.check(helper.full and 200 or 80, function(random)
       local text = programs.damaged(random, programs.body(random))
       local original = compile(text, "=")
       local again = assert(compile(respaced(text), "="), ("%q"):format(text))
@@ -66,7 +66,7 @@ describe("the rewriter #slow", function()
 
   it("has a parser that ends on any text, without an error", function()
     local refused = 0
-    helper.check(200, function(random)
+    helper.check(helper.full and 200 or 80, function(random)
       local text = programs.edited(random, programs.body(random))
       text = text:sub(1, random:integer(0, 2 * #text)) .. random:bytes(0, 2)
       if not parser.read(text) then

@@ -139,7 +139,7 @@ describe("raft.atomic keeps the meaning of", function()
   end
 
   it("generated programs #slow", function()
-    helper.check(150, function(random)
+    helper.check(helper.full and 150 or 50, function(random)
       local body = programs.body(random)
       compare(random, programs.around(body), body)
     end)
@@ -147,7 +147,7 @@ describe("raft.atomic keeps the meaning of", function()
 
   -- These may depend on an order that Lua leaves open, or have no end.
   it("the state when a damaged program fails #slow", function()
-    helper.check(50, function(random)
+    helper.check(helper.full and 50 or 20, function(random)
       local body = programs.damaged(random, programs.body(random))
       send(atomic, { load = programs.around("do " .. body .. "\nend") })
       send(atomic, { start = true })

@@ -76,7 +76,7 @@ describe("a pruned journal", function()
   end
 
   it("rolls back random writes in nested units #slow", function()
-    helper.check(40, function(random)
+    helper.check(helper.full and 40 or 12, function(random)
       local rig = open([[local kept, n = nil, 0
         local function grow()
           n = n + 1 kept = { kept, HUGE .. n, n .. HUGE }

@@ -109,9 +109,10 @@ describe("raft.atomic in #slow", function()
       drive.scenario { machine = path }:run { seed = 1 }.violation.text)
   end)
 
+  -- More than a million steps count as a runaway.
   for _, noun in ipairs { "command", "timer" } do
     it("lint and sim ends the run at an endless " .. noun, function()
-      local path = file('require "raft.atomic" '
+      local path = file('require("raft.atomic").limit(1100000) '
         .. HANDLERS[noun]:format "while true do S.text:sub(1) end"
         .. " S.text = ('x'):rep(64000)")
       local text = "m.lua:2: the " .. noun .. " run was cut off: more than"

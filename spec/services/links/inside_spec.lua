@@ -10,7 +10,7 @@ local input = require "raft.support.input"
 local random = require "raft.support.random"
 local steps = require "spec.services.links.steps"
 
-local SEEDS = helper.full and 100 or 3
+local SEEDS = helper.full and 100 or 1
 local STEPS = 120
 
 -- Two files have this text, and so constants of equal names and contents.

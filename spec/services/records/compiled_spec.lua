@@ -2,6 +2,7 @@
 --
 -- Compiled types and methods in C against the Lua that they replace.
 
+local helper = require "spec.support.helper"
 local paths = require "spec.services.records.paths"
 
 local assert_same, open, seed_of = paths.assert_same, paths.open, paths.seed_of
@@ -151,12 +152,14 @@ local function upgrade(in_lua, in_c, source, options)
   assert_same(outcome(in_lua, paths.IN_LUA), outcome(in_c, ""), "an upgrade")
 end
 
+local ROUNDS = helper.full and 1500 or 500
+
 local function compare(head, options)
   local source = head .. SERVICE
   local in_lua = open(paths.IN_LUA .. source, 7, options)
   local in_c = open(source, 7, options)
   local restored, faster = open(source, 7, options), 0
-  for round = 1, 1500 do
+  for round = 1, ROUNDS do
     local seed, fails = seed_of(round), round % 8 == 0
     local name, case = round % 3 == 0 and "check" or "call", "seed " .. seed
     local slow, fast = in_lua:run(name, seed, fails),
@@ -184,7 +187,7 @@ end
 
 describe("compiled types and methods #slow", function()
   it("equal Lua in no more steps, also after a restore", function()
-    assert(compare(paths.ATOMIC) > 400)
+    assert(compare(paths.ATOMIC) > ROUNDS * 4 / 15)
   end)
 
   it("equal Lua at the limit on bytes, where nothing rolls back", function()
@@ -354,7 +357,7 @@ describe("compiled types and methods #slow", function()
           or result == false, steps = used }
       end]]
     local rig, other, declined = open(source, 7), open(source, 7), 0
-    for round = 1, 1500 do
+    for round = 1, ROUNDS do
       local seed = seed_of(round)
       local answer = assert(rig:run("call", seed))
       assert_same(answer, other:run("call", seed), "seed " .. seed)
@@ -363,6 +366,6 @@ describe("compiled types and methods #slow", function()
         assert.equal(0, answer.steps)
       end
     end
-    assert(declined > 300 and declined < 1200, declined)
+    assert(declined > 0.2 * ROUNDS and declined < 0.8 * ROUNDS, declined)
   end)
 end)

@@ -3,6 +3,7 @@
 -- Computed indexes against a scan, across rollbacks, restores and upgrades.
 
 local Rig = require "spec.services.rig"
+local helper = require "spec.support.helper"
 local listed = require "spec.services.records.listed"
 local random = require "raft.support.random"
 local shop = require "spec.services.records.shop"
@@ -203,9 +204,12 @@ local function tell(seed, size, rounds, seen)
   for _ = 1, 3 * size do
     story:write()
   end
-  for _ = 1, rounds do
+  for round = 1, rounds do
     local choice = story:pick(10)
-    if choice == 1 then
+    if round == rounds then -- the second upgrade interrupts the first
+      story:upgrade()
+      story:upgrade()
+    elseif choice == 1 then
       story:restore()
     elseif choice <= 3 then
       story:upgrade()
@@ -229,14 +233,14 @@ end
 describe("a computed index", function()
   it("agrees with a scan #long", function()
     local seen = {}
-    tell(1, 30, 80, seen)
-    tell(2, 400, 20, seen)
+    tell(1, 30, helper.full and 80 or 20, seen)
+    tell(2, 400, helper.full and 20 or 4, seen)
     assert.same({ interrupted = true, older = true, refused = true,
       old = true }, seen)
   end)
 
   it("agrees with a scan, for more seeds #full", function()
-    for seed = 3, 12 do
+    for seed = helper.first_seed + 2, helper.first_seed + 11 do
       tell(seed, seed % 2 == 0 and 600 or 40, 60, {})
     end
   end)

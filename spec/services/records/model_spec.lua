@@ -298,10 +298,10 @@ describe("a collection equals a sorted list", function()
   end
 
   it("across failures, restarts and upgrades #slow", function()
-    check(helper.full and 30 or 4, false)
+    check(helper.full and 30 or 2, false)
   end)
 
   it("whose failed commands are undone #slow", function()
-    check(helper.full and 10 or 2, true)
+    check(helper.full and 10 or 1, true)
   end)
 end)

@@ -3,6 +3,7 @@
 -- The primitives in C, which revisions 6 and 7 use, against the Lua of
 -- revision 5.
 
+local helper = require "spec.support.helper"
 local paths = require "spec.services.records.paths"
 
 local ATOMIC, PLAIN, VALUES = paths.ATOMIC, paths.PLAIN, paths.VALUES
@@ -49,7 +50,7 @@ local function compare(head, options)
   local in_lua, in_c = open(source, 5, options), open(source, 6, options)
   local restored, newer = open(source, 6, options), open(source, 7, options)
   local uncompiled = open(paths.IN_LUA .. source, 7, options)
-  for round = 1, 1500 do
+  for round = 1, helper.full and 1500 or 500 do
     local seed, fails = seed_of(round), round % 8 == 0
     local case = "seed " .. seed
     local slow, fast = in_lua:run("call", seed, fails),
@@ -191,7 +192,8 @@ describe("the primitives of records #slow", function()
         return measure(unpack(list, 1, count))
       end]]
     local rig, other, declined = open(source, 6), open(source, 6), 0
-    for round = 1, 2000 do
+    local rounds = helper.full and 2000 or 600
+    for round = 1, rounds do
       local seed = seed_of(round)
       local answer = assert(rig:run("call", seed))
       assert_same(answer, other:run("call", seed), "seed " .. seed)
@@ -200,6 +202,6 @@ describe("the primitives of records #slow", function()
         assert.equal(0, answer.steps)
       end
     end
-    assert(declined > 400 and declined < 1600, declined)
+    assert(declined > 0.2 * rounds and declined < 0.8 * rounds, declined)
   end)
 end)

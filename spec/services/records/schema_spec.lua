@@ -3,7 +3,7 @@
 -- Schemas, the types map and nullable, and the export of a collection.
 
 local Rig = require "spec.services.rig"
-local lint = require "raft.lint"
+local lint = require "spec.support.brief_lint"
 local raft = require "raft"
 local replay = require "raft.state.replay"
 local shop = require "spec.services.records.shop"

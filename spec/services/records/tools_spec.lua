@@ -5,7 +5,7 @@
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local line = require "raft.cli.begin.dev.line"
-local lint = require "raft.lint"
+local lint = require "spec.support.brief_lint"
 local listed = require "spec.services.records.listed"
 local path = require "raft.state.path"
 local raft = require "raft"

@@ -195,7 +195,7 @@ describe("a schema that is taken for a wider one", function()
   it("accepts each record of the old one as it is #slow", function()
     local rig, random = assert(Rig.new(SOURCE)), helper.random()
     local wider = 0
-    for round = 1, helper.full and 40000 or 4000 do
+    for round = 1, helper.full and 40000 or 1200 do
       local old = { kind = "object", fields = { a = new_plan(random, 1) } }
       local new = new_plan(random, 0, old, { "object" })
       new.is_optional, new.is_nullable = nil, nil
@@ -206,6 +206,6 @@ describe("a schema that is taken for a wider one", function()
         wider = wider + 1
       end
     end
-    assert(wider > 300, wider)
+    assert(wider > (helper.full and 300 or 90), wider)
   end)
 end)

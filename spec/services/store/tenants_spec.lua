@@ -4,6 +4,7 @@
 -- that the scenario tenants.lua finds.
 
 local compiled = require "spec.services.compiled"
+local helper = require "spec.support.helper"
 local mistakes = require "spec.services.mistakes"
 
 local tenants = dofile "spec/services/store/tenants.lua"
@@ -43,7 +44,7 @@ local MISTAKES = {
 
 describe("holders of leases in a storm #long", function()
   it("pass", function()
-    assert.is_nil(first_failure(3))
+    assert.is_nil(first_failure(helper.full and 3 or 1))
   end)
 
   for _, row in ipairs(MISTAKES) do

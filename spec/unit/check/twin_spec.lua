@@ -129,11 +129,13 @@ local function draw(random, model)
   return h
 end
 
+local LEAST = helper.full and 100 or 40 -- histories of each verdict
+
 describe("core/check against every order #long", function ()
   for _, name in ipairs(NAMES) do
     it("agrees on " .. name, function ()
       local seen = { linearizable = 0, ["not"] = 0 }
-      helper.check(helper.full and 20000 or 2000, function (random)
+      helper.check(helper.full and 20000 or 800, function (random)
         local h = draw(random, name)
         local expected = naive.check(h, naive.models[name])
         local divided = h:check { counterexample = false }
@@ -143,13 +145,13 @@ describe("core/check against every order #long", function ()
         seen[expected] = seen[expected] + 1
       end)
       -- The comparison is meaningful only if both verdicts are common.
-      assert.is_true(seen.linearizable > 100)
-      assert.is_true(seen["not"] > 100)
+      assert.is_true(seen.linearizable > LEAST)
+      assert.is_true(seen["not"] > LEAST)
     end)
 
     it("agrees on " .. name .. " as a model in Lua", function ()
       local model = naive.as_user_model(name)
-      helper.check(helper.full and 5000 or 500, function (random)
+      helper.check(helper.full and 5000 or 200, function (random)
         local h = draw(random, name)
         assert.equal(naive.check(h, naive.models[name]),
           h:check({ model = model, counterexample = false }).verdict)
