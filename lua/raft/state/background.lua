@@ -31,7 +31,7 @@ local function describe(instance, hooks, timer)
     end
   end
   return { kind = timer[1], key = timer[2] or nil, done = task.done,
-    error = timer[3], record = timer[3] and task.record, waits = task.waits,
+    error = timer[3], record = timer[3] and task.record,
     collection = task.sources[1] and task.sources[1].collection,
     records = records }
 end

@@ -10,13 +10,12 @@ local ordered = require "raft.ordered"
 local printable = require "raft.support.printable"
 local version = require "raft.upgrade.version"
 
-local background = { REBUILD = "records.index" }
+local background = { REBUILD = "records.index", PROGRESS_SECONDS = 2 }
 
 local VISITS = 10 -- for each record that there was when a job began
 local LEAST_RECORDS = 10 -- a task needs some ticks even without records
 local PAUSE_US = 10 * 1000 -- between two batches (service/firing.lua)
 local TASKS_PER_TICK = 100 -- a longer list is not read after each tick
-local PROGRESS_SECONDS = 2
 
 ---@class raft.upgrade.Job
 ---@field kind string the kind of its tasks
@@ -97,6 +96,17 @@ function background.new(machine, given)
   return self
 end
 
+--- Adds the kinds of the tasks that commands have started to a set.
+---@param kinds table<string, true>
+function Background:add_started(kinds)
+  for _, task in ipairs(read(self).tasks) do
+    local before = self.tasks[id_of(task)]
+    if not before or before.error ~= task.error then
+      kinds[task.kind] = true
+    end
+  end
+end
+
 local function refusing_indexes(view, collection)
   local names = {}
   for _, index in ipairs(view.indexes) do
@@ -169,7 +179,8 @@ local function survey(self)
 end
 
 local function add_time(self, running, ticks, seconds)
-  local is_due = self.seconds % PROGRESS_SECONDS + seconds >= PROGRESS_SECONDS
+  local period = background.PROGRESS_SECONDS
+  local is_due = self.seconds % period + seconds >= period
   self.seconds = self.seconds + seconds
   for job in pairs(running) do
     local visits = self.visits[job]

@@ -13,6 +13,7 @@
 
 local background = require "raft.upgrade.background"
 local core = require "raft.core"
+local ordered = require "raft.ordered"
 local player = require "raft.upgrade.player"
 local printable = require "raft.support.printable"
 local version = require "raft.upgrade.version"
@@ -202,7 +203,8 @@ end
 ---@param self raft.upgrade.Trial
 ---@param groups raft.upgrade.Command[][]
 ---@param on_error fun(note: table, command: raft.upgrade.Command)
-local function try_commands(self, groups, on_error)
+---@param after_group fun()?
+local function try_commands(self, groups, on_error, after_group)
   local is_checked = {} -- by name, since each command may be a group
   for i, group in ipairs(groups) do
     if i > 1 then
@@ -222,6 +224,9 @@ local function try_commands(self, groups, on_error)
       if self.is_halted then
         return
       end
+    end
+    if after_group then
+      after_group()
     end
   end
 end
@@ -336,12 +341,17 @@ function trial.run(new, pieces, commands, open_old, given, report)
   new.machine:check_invariants "paced"
   new.machine:examine()
   given.on_step "trying the commands on the converted state"
-  try_commands(self, groups, note_error)
+  local work, started = background.new(new.machine, given), {}
+  try_commands(self, groups, note_error, function()
+    work:add_started(started)
+  end)
+  for _, kind in ipairs(ordered.keys(started)) do
+    leave_out(self, "task", "the task %s where a command starts it", kind)
+  end
   local has_failed = errors[1] ~= nil
   if not self.is_halted then
     given.on_step "restoring the converted state, and trying its timers"
     reset(self, "paced") -- the new code must restore its own snapshot
-    local work = background.new(new.machine, given)
     try_timers(self, work, note_error)
     note_jobs(self, work, report)
   end

@@ -4,6 +4,7 @@
 
 local Cluster = require "spec.real.cluster"
 local Rig = require "spec.services.rig"
+local background = require "raft.upgrade.background"
 local raft = require "raft"
 local workshop = require "spec.support.workshop"
 
@@ -56,8 +57,9 @@ describe("a dry run with background work #once #long", function()
     assert.matches(pattern, out)
   end
 
-  local function report_of(source)
+  local function report_of(source, on_step)
     return select(2, assert(raft.admin(cluster:dir_of(1)):upgrade {
+      on_step = on_step,
       machine = file("new.lua", source), dry_run = true, commands = 1 }))
   end
 
@@ -76,8 +78,13 @@ describe("a dry run with background work #once #long", function()
 
   teardown(function() cluster:close() end)
 
-  it("reports the duration and the bytes of a correct task", function()
-    local report = report_of(task { each = "self.notes:put {}" })
+  it("reports the progress, duration and bytes of a correct task", function()
+    local period, steps = background.PROGRESS_SECONDS, ""
+    finally(function() background.PROGRESS_SECONDS = period end)
+    background.PROGRESS_SECONDS = 1e-9
+    local report = report_of(task { each = "self.notes:put {}" },
+      function(text) steps = steps .. text end)
+    assert.matches("running the task t: %d+ visits to 45 records", steps)
     assert.same({ {}, {}, {}, "finished" }, { report.warnings, report.untried,
       report.incompatible, report.tasks[1].outcome })
     assert.is_true(report.tasks[1].duration_us >= 45 * 10000)
@@ -88,6 +95,28 @@ describe("a dry run with background work #once #long", function()
     check(1, '"titled" is broken', task {
       each = "if key == 2 then ad.title = nil self.ads:put(ad) end",
       migrate = 'self:after("1h", "later", 1) self:after("2h", "later", 2)' })
+  end)
+
+  it("says that it leaves out a task that a command starts", function()
+    local source = task { migrate = "" }:gsub("visit%(%)",
+      "visit(key) " .. START)
+    check(0, "\nnot tried: the task t where a command starts it\n$", source)
+  end)
+
+  it("says that a task has stopped the machine", function()
+    check(1, "\nnot tried: everything after the machine has stopped\n$",
+      task { each = 'ad.title = ("x"):rep(1024):rep(40000)' },
+      "--strict --memory 32MiB")
+  end)
+
+  it("remarks on a costly rebuild, which the option batch mends", function()
+    local costly = OLD .. [[, slow = { records.from("n", function(n)
+      for _ = 1, n > 39 and 400000 or 0 do end
+    end%s) }]]
+    check(0, "a batch of the index rebuild of ads [^\n]*records.from",
+      shop(costly:format ""))
+    local job = report_of(shop(costly:format ", { batch = 2 }")).tasks[1]
+    assert.same({ "finished", true }, { job.outcome, job.batch_steps < 1e6 })
   end)
 
   it("names the record that stops a task or a rebuild", function()

@@ -3,8 +3,10 @@
 -- When a task ends, how an operator ends it, and what lint remarks on.
 
 local Rig = require "spec.services.rig"
+local drive = require "raft.drive"
 local lint = require "raft.lint"
 local listed = require "spec.services.records.listed"
+local warnings = require "raft.testing.warnings"
 local workshop = require "spec.support.workshop"
 
 local INDEXES = 'indexes = { n = { "n" }, x = { records.from "n" } }'
@@ -77,6 +79,31 @@ describe("the option batch", function()
       assert.matches("from 1 to 128, got " .. options, (select(2, Rig.new(
         'require("raft.records").task(S, "t", print, {' .. options .. "})"))))
     end
+  end)
+end)
+
+describe("a driven run #slow", function()
+  it("ends early if a task feeds itself for ever", function()
+    local path = workshop.write(Rig.file_of [[
+      local records = require "raft.records"
+      records.define(S, "items")
+      records.task(S, "t", function(self) self.items:put {} end)
+      function S.command:go()
+        if self.items:put({}).id == 1 then
+          records.start(self, "t", nil, self.items)
+        end
+      end
+      function S.commands() return { "go" } end]])
+    finally(function() os.remove(path) end)
+    local steps = {}
+    for i = 1, 60 do
+      steps[i] = { "call", i }
+    end
+    local result = drive.scenario { machine = path, members = 1,
+      steps = steps }:run()
+    assert.is_true(result.ok and #result.driven.steps < #steps)
+    assert.matches("task t still feeds itself",
+      table.remove(warnings.remarks(result.watched)).text)
   end)
 end)
 

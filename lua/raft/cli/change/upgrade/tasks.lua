@@ -38,9 +38,10 @@ function tasks.text(report)
       add("remark: the index %s of %s refuses %s", index, job.collection,
         background.duration_text(job))
     end
-    if job.batch_steps > BATCH_STEPS and job.kind ~= background.REBUILD then
+    if job.batch_steps > BATCH_STEPS then
       add("remark: a batch of %s takes %.0f steps, while commands wait. Give"
-        .. " records.task a smaller option batch", name, job.batch_steps)
+        .. " records.%s a smaller option batch", name, job.batch_steps,
+        job.kind == background.REBUILD and "from" or "task")
     end
   end
   if report.tasks then
