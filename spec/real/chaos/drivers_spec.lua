@@ -331,7 +331,7 @@ end }
   end
 
   for _, name in ipairs { "postgres", "redis" } do
-    it_with(name) ((name == "redis" and "" or "#full ") .. "of luaraft gives "
+    it_with(name) ((name == "redis" and "#all" or "#full") .. " of luaraft gives "
       .. name .. " transactions", function()
       run(name, 1, function(cluster)
         assert.same({ {}, { 1, 2 } }, cluster:client { timeout = "60s" }

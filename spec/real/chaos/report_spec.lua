@@ -99,7 +99,7 @@ describe("the report of another service #once", function()
     assert.same({ 2 }, late.down)
   end)
 
-  it("draws them as text, and calls running members so", function()
+  it("draws them as text, and calls running members so #all", function()
     local file = assert(io.open(runs.dir .. "/page.html", "wb"))
     file:write((select(2, assert(result:page())):gsub("</body>", PROBE)))
     file:close()

@@ -243,7 +243,7 @@ describe("luaraft chaos and the faults of other services #once", function()
 
   local it_on_etcd = has "etcd" and it or function() end
 
-  it_on_etcd("finds the leader that etcd has elected", function()
+  it_on_etcd("finds the leader that etcd has elected #all", function()
     local result = run { driver = "etcd", run = function(cluster)
       local first = assert(cluster:leader(), "the run began without a leader")
       cluster:partition(first, cluster:others(first))

@@ -30,7 +30,7 @@ describe("luaraft chaos on other services #once", function ()
   local it_on_redis = has "redis-server" and it or function () end
   local it_on_etcd = has "etcd" and it or function () end
 
-  it_on_redis("proves that a failover of Redis loses acknowledged writes",
+  it_on_redis("proves that a failover of Redis loses acknowledged writes #all",
   function ()
     local code, said = runs:run(root .. "/scripts/chaos/redis_failover.lua")
     assert.equal(1, code, said)
@@ -52,7 +52,7 @@ describe("luaraft chaos on other services #once", function ()
     assert.equal(tonumber(summary:match "no order of (%d+) operations"), marked)
   end)
 
-  it_on_redis("finds nothing in Redis where nothing goes wrong", function ()
+  it_on_redis("finds nothing in Redis where nothing goes wrong #all", function ()
     local path = runs:until_enough({ calls = 50 }, "calm", [[
 return raft.scenario { nodes = 3, driver = "redis", concurrency = 3,
   workload = raft.workload.register { keys = 2, pause = "5ms" } }
@@ -96,7 +96,7 @@ return raft.scenario { nodes = 3, driver = "etcd", run = function(cluster)
 end }
 ]]
 
-  it_on_etcd("cuts a member of etcd off from the others", function ()
+  it_on_etcd("cuts a member of etcd off from the others #all", function ()
     local code, said = runs:run(runs:scenario("cut_off", CUT_OFF))
     assert.equal(0, code, said)
   end)
@@ -374,7 +374,7 @@ return raft.scenario { nodes = 2, run = function(cluster)
     assert.matches("cluster:reset on .* needs a driver without faults", said)
   end)
 
-  it_on_redis("says not applicable for unsupported faults",
+  it_on_redis("says not applicable for unsupported faults #all",
   function ()
     local path = runs:scenario("rot", [[
 return raft.scenario { driver = "redis", run = function(cluster)

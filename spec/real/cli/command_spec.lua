@@ -30,7 +30,7 @@ describe("luaraft #once", function ()
       .. "LUA_PATH_5_4=nowhere LUA_PATH_5_3=nowhere"))
   end)
 
-  it("disables the JIT on LuaJIT versions that may crash", function ()
+  it("disables the JIT on LuaJIT versions that may crash #all", function ()
     local _, out = Cluster.sh("luajit -e 'local leave = os.exit; "
       .. "function os.exit(code) print(jit.version, (jit.status())) "
       .. "leave(code) end' scripts/luaraft --version")

@@ -128,7 +128,7 @@ describe("a client of a service, with TLS", function()
     end)
   end)
 
-  it("raft.plain needs no C module of luaraft #once", function()
+  it("raft.plain needs no C module of luaraft #once #all", function()
     local file = workshop.write(([[
       local plain = require "raft.plain"
       local client = assert(plain { "%s", tls = "%s", timeout = "60s" })

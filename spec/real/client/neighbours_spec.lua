@@ -23,13 +23,14 @@ end
 local EXAMPLES = {
   { name = "Python", file = "client.py", command = "python3 %s %s",
     needs = "/usr/bin/python3", first = "PATH=/usr/bin:$PATH" },
-  { name = "Node.js", file = "client.mjs", needs = "npm",
+  { name = "Node.js #all", file = "client.mjs", needs = "npm",
     command = "cp %s " .. MSGPACK .. " && node " .. MSGPACK
       .. "/client.mjs %s",
     before = "[ -d " .. MSGPACK .. "/node_modules/@msgpack ] || npm install"
       .. " --silent --no-audit --no-fund --prefix " .. MSGPACK
       .. " @msgpack/msgpack@3" },
-  { name = "Neovim", file = "client_nvim.lua", needs = "nvim", by_name = true,
+  { name = "Neovim #all", file = "client_nvim.lua", needs = "nvim",
+    by_name = true,
     command = "nvim --headless -u NONE -c 'luafile %s' -c qa 2>&1" },
 }
 

@@ -37,7 +37,7 @@ local SCRIPT = [[
 local TERMINAL = [[exec /usr/bin/python3 -c 'import pty, sys
 pty.spawn(sys.argv[1:])' env --default-signal sh -m script "$@"]]
 
-describe("the prompt of luaraft dev #long #once", function ()
+describe("the prompt of luaraft dev #long #once #all", function ()
   local dir, dev
 
   local function start(setting, flags)

@@ -28,7 +28,7 @@ local SCRIPT = [[
   echo "exit code $?"
   umount $dir/m]]
 
-describe("a member on a full copy-on-write disk #once", function ()
+describe("a member on a full copy-on-write disk #once #all", function ()
   -- Runs the shell code 'before', fills the disk, and then runs 'commands'.
   local function run(before, commands)
     if Cluster.sh "command -v mkfs.btrfs && grep btrfs /proc/filesystems"

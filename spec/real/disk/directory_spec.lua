@@ -85,7 +85,7 @@ describe("a data directory #long", function ()
 
   -- Two mounts of bindfs are like two clients of NFS: they share the locks of
   -- files, but not those of directories.
-  it("on a network file system is locked for other computers", function ()
+  it("on a network file system is locked for other computers #all", function ()
     if not can "sh -c 'bindfs --version && : < /dev/fuse'" then
       return pending "needs root, FUSE and bindfs"
     end

@@ -26,7 +26,7 @@ local START = {
   end,
 }
 
-describe("the configuration in docs/http.md #once", function ()
+describe("the configuration in docs/http.md #once #all", function ()
   local cluster, balancer
 
   -- Starts three members, of which member 1 leads, and the balancer.

@@ -135,7 +135,7 @@ describe("HTTP", function ()
     end
   end)
 
-  it("is what docs/openapi.yaml describes #once", function ()
+  it("is what docs/openapi.yaml describes #once #all", function ()
     local read = "200 200 400"
     assert.same({ ["/propose"] = "200 307 400 422 409",
       ["/forget"] = "200 400 400",

@@ -6,7 +6,7 @@
 local core = require "raft.core"
 local web = require "spec.real.http.web"
 
-describe("the live page #once", function ()
+describe("the live page #once #all", function ()
   local cluster, seen
 
   lazy_setup(function ()

@@ -108,7 +108,7 @@ describe("HTTPS", function ()
       "-H", "Transfer-Encoding: chunked")))
   end)
 
-  it("has the metrics of alerts, dashboard and manual #once", function ()
+  it("has the metrics of alerts, dashboard and manual #once #all", function ()
     local text = web.get(leader .. "/metrics", as "read").body .. "\n"
     assert.same({ true, "" }, { web.run { "sh", "-c", "promtool check metrics"
       .. " < " .. web.write(cluster.dir .. "/metrics", text) } })
@@ -131,7 +131,7 @@ describe("HTTPS", function ()
     end
   end)
 
-  it("has alerts and queries that promtool accepts #once", function ()
+  it("has alerts and queries that promtool accepts #once #all", function ()
     assert(web.run { "promtool", "test", "rules",
       "spec/real/http/alerts_test.yaml" })
     local _, dashboard = assert(json.decode(

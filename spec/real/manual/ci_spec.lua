@@ -59,7 +59,7 @@ print(steps[-1]["with"]["name"])']]
       project:read "chaos.xml")
   end)
 
-  it("spreads its seeds with GNU parallel", function()
+  it("spreads its seeds with GNU parallel #all", function()
     local line = page:match "\n(seq 4 | parallel [^\n]*)":gsub("10000", "6")
       :gsub("luaraft", project:words())
     local code, out, err = project:shell(line)

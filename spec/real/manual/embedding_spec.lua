@@ -70,7 +70,7 @@ describe("a member in the loop of #once", function ()
       .. " -c qa", BUILD, dir)
   end)
 
-  it("both clients know the null and the empty map of Neovim", function ()
+  it("both clients know the null and the empty map of Neovim #all", function ()
     if Cluster.sh(("command -v nvim && test -e %s/lua-jit/raft/core.so")
         :format(BUILD)) ~= 0 then
       pending "needs nvim, and a build for LuaJIT"

@@ -11,7 +11,7 @@ local workshop = require "spec.support.workshop"
 
 local read = whole_file.read
 
-describe("raft.plain in nginx #once", function()
+describe("raft.plain in nginx #once #all", function()
   local cluster, servers
 
   after_each(function()

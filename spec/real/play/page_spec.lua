@@ -21,7 +21,7 @@ local function has(text, ...)
   end
 end
 
-describe("the page of luaraft play #once", function()
+describe("the page of luaraft play #once #all", function()
   local dir, visits
 
   local function visit(...)

@@ -57,7 +57,8 @@ describe("the site #once", function ()
     shell.finish("rm -rf %s", dir)
   end)
 
-  it("builds, fits a phone, and finds names without a network", function ()
+  it("builds, fits a phone, and finds names without a network #all",
+  function ()
     local code, out = Cluster.sh("scripts/site " .. dir .. "/site")
     assert.equal(0, code, out)
     assert.matches("A shrunk failure", input.read(dir .. "/site/index.html"))
@@ -69,7 +70,7 @@ describe("the site #once", function ()
     assert.same({ first = FIRST, too_wide = {}, complaints = {} }, seen)
   end)
 
-  it("refuses dead links, and a page that the index lacks", function ()
+  it("refuses dead links, and a page that the index lacks #all", function ()
     local code, out = Cluster.sh(([[
       cp -r --parents .mkdocs.yml scripts/site scripts/lib/site @ && cd @
       mkdir docs

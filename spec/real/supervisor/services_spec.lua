@@ -161,16 +161,17 @@ describe("power losses of other services #once", function()
     passes(tiny "fsync", 3, 1)
   end)
 
-  it_on "etcd" ("fail etcd --unsafe-no-fsync, and pass etcd", function()
+  it_on "etcd" ("fail etcd --unsafe-no-fsync, and pass etcd #all", function()
     fails(UNSAFE_ETCD, 1)
     passes('"etcd"', 1, 1)
   end)
 
-  it_on "redis-server" ("pass Redis with appendfsync always", function()
+  it_on "redis-server" ("pass Redis with appendfsync always #all", function()
     passes('"redis"', 1, 3)
   end)
 
-  it_on "redis-server" ("pass Redis on the manual's strict disk", function()
+  it_on "redis-server" ("pass Redis on the manual's strict disk #all",
+  function()
     local text = assert(input.read "docs/injection.md")
       :match "## A strict disk.-```\n(.-)```"
     local code, said = user.run(runs, runs:scenario("manual", text))

@@ -24,7 +24,7 @@ export async function deliver(value, signal) {
 }
 ]]
 
-describe("the package luaraft-client #once", function ()
+describe("the package luaraft-client #once #all", function ()
   local dir, installed
 
   local function run(command)

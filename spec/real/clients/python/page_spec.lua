@@ -105,7 +105,7 @@ describe("docs/clients/python.md #once", function ()
     assert.equal("up\nno mail\n", finish())
   end)
 
-  it("has an application for gunicorn --preload", function ()
+  it("has an application for gunicorn --preload #all", function ()
     web.write(cluster.dir .. "/app.py", program_with "def app")
     local address = cluster.host .. ":7199"
     -- Each worker inherits the block and a series, and exits after one request.
