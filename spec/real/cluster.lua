@@ -309,6 +309,18 @@ function Cluster:wait(what, fn, client)
   end
 end
 
+--- As wait(), with longer pauses. It is for an fn that starts a process, and a
+-- condition that stays true.
+function Cluster:wait_slowly(what, fn)
+  return self:wait(what, function ()
+    local result = fn()
+    if not result then
+      raft.core.poll({}, {}, 80000)
+    end
+    return result
+  end)
+end
+
 --- Waits until a member's log output matches 'pattern'. The member prints from
 -- a separate thread, so the line about an event can appear after a status or an
 -- answer has already shown that event.

@@ -93,7 +93,7 @@ describe("an application #once", function()
     run = function(cluster)
       local _, _, code = cluster:http("api", "POST", "/exit", nil, LONG)
       assert(code == "unknown")
-      repeat until cluster:http("api", "GET", "/")
+      repeat cluster:sleep "50ms" until cluster:http("api", "GET", "/")
     end]]
     assert.matches("api has ended with exit 3.*goodbye",
       run(1, TEXT:format "false"))
@@ -167,8 +167,9 @@ describe("an application #once", function()
       require("raft.callers").allow(S, { work = "worker", look = "chaos" })
       return S]])
     local path = write [[machine = "names.lua", apps = (function()
-      local CALLS = "import luaraft_client as l, sys\n"
-        .. "while True: print(l.Client(timeout=60).propose(sys.argv[1:]))"
+      local CALLS = "import luaraft_client as l, sys, time\n"
+        .. "c = l.Client(timeout=60)\n"
+        .. "while True: print(c.propose(sys.argv[1:])); time.sleep(0.05)"
       return { worker = { PYTHON, "-c", CALLS, "work", caller = "worker" },
                other = { PYTHON, "-c", CALLS, "look" } }
     end)(), run = function(cluster)

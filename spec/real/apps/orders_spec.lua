@@ -5,12 +5,14 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local driver = require "raft.chaos.driver"
+local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local user = require "spec.real.supervisor.user"
 
 local TEST = assert(input.read "docs/examples/orders/test.lua")
 local MACHINE = 'machine = "shop.lua",'
-local STORES = { luaraft = MACHINE,
+-- The faults hit only the application, so one member is enough.
+local STORES = { luaraft = MACHINE .. (helper.full and "" or " members = 1,"),
                  postgres = 'driver = "postgres", members = 1,' }
 local MISTAKES = { { "retry", "but has %d+ effects" },
   { "ack", "was acknowledged, but has no effect" },
@@ -35,7 +37,11 @@ describe("the example of an application #once", function()
   local function run(store, mistake, seed)
     Cluster.sh("cp docs/examples/orders/*.* docs/clients/luaraft_client.py "
       .. runs.dir)
-    runs:write("test", (TEST:gsub(MACHINE, STORES[store])))
+    local test = TEST:gsub(MACHINE, STORES[store])
+    if mistake == "none" and not helper.full then
+      test = test:gsub("strikes = 6", "strikes = 3") -- each fault once
+    end
+    runs:write("test", test)
     user.give(runs)
     return runs:run("test.lua --seed " .. seed,
       ('env PATH="/usr/bin:$PATH" MISTAKE=%s %s'):format(mistake,

@@ -107,7 +107,7 @@ describe("a driver #once", function()
   function()
     run({ name = "mapper", faults = { disk = true }, call = function() end,
       start = function(place)
-        return { "python3", "-c", [[
+        return { "/usr/bin/python3", "-c", [[
 import mmap, os, socket, sys
 os.chdir(sys.argv[1])
 with open("data", "wb") as file:
@@ -331,8 +331,8 @@ end }
   end
 
   for _, name in ipairs { "postgres", "redis" } do
-    it_with(name) ((name == "redis" and "#all" or "#full") .. " of luaraft gives "
-      .. name .. " transactions", function()
+    it_with(name) ((name == "redis" and "#all" or "#full")
+      .. " of luaraft gives " .. name .. " transactions", function()
       run(name, 1, function(cluster)
         assert.same({ {}, { 1, 2 } }, cluster:client { timeout = "60s" }
           :propose { "txn", { { "r", "a" }, { "append", "a", 1 },

@@ -36,7 +36,8 @@ describe("luaraft chaos with keys, locks and watches #once", function ()
   after_each(function () runs:close() end)
 
   for _, flags in ipairs { "", " --plain" } do
-    it("passes, and ends with a lock held" .. flags, function ()
+    local tag = flags == "" and "" or " #all"
+    it("passes, and ends with a lock held" .. flags .. tag, function ()
       local code, out = runs:run(runs:scenario("locks", SCENARIO) .. flags)
       assert.equal(0, code, out)
       assert.not_matches("cancelled", out)

@@ -52,7 +52,8 @@ describe("luaraft chaos on other services #once", function ()
     assert.equal(tonumber(summary:match "no order of (%d+) operations"), marked)
   end)
 
-  it_on_redis("finds nothing in Redis where nothing goes wrong #all", function ()
+  it_on_redis("finds nothing in Redis where nothing goes wrong #all",
+  function ()
     local path = runs:until_enough({ calls = 50 }, "calm", [[
 return raft.scenario { nodes = 3, driver = "redis", concurrency = 3,
   workload = raft.workload.register { keys = 2, pause = "5ms" } }

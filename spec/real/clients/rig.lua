@@ -5,6 +5,7 @@
 -- The variables SPEC_PYTHON and SPEC_NODE name other interpreters.
 
 local Cluster = require "spec.real.cluster"
+local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 local web = require "spec.real.http.web"
 
@@ -45,12 +46,8 @@ function rig.program(language, name)
   return web.read(("spec/real/clients/%s.%s"):format(name, language.ending))
 end
 
--- Returns the folder from which users copy the clients.
-local function folder()
-  local code, printed = Cluster.sh(Cluster.COMMAND .. " files clients")
-  assert(code == 0, printed)
-  return printed:match "[^\n]*"
-end
+-- The folder from which users copy the clients.
+local _, FOLDER = assert(shell.finish(Cluster.COMMAND .. " files clients"))
 
 --- Starts a program beside a copy of the client, as a user would have it. Its
 -- output ends with "exit CODE". The proxy in its environment does not exist.
@@ -58,18 +55,22 @@ end
 -- @return a pipe
 function rig.start(cluster, language, program, arguments, change)
   local name = "luaraft_client." .. language.ending
-  local text = web.read(folder() .. "/" .. name)
+  local text = web.read(FOLDER .. "/" .. name)
   if change then
     local from, to = text:find(change[1], 1, true)
     assert(from, change[1])
     text = text:sub(1, from - 1) .. change[2] .. text:sub(to + 1)
   end
-  web.write(cluster.dir .. "/" .. name, text)
+  local copy = cluster.dir .. "/" .. name
+  if input.read(copy) ~= text then -- Python compiles a file that is new
+    web.write(copy, text)
+  end
   local path = web.write(cluster.dir .. "/main." .. language.ending, program)
   local proxy = "http://" .. cluster.host .. ":1"
   return assert(shell.open("env %s timeout 120 %s %s %s 2>&1; echo exit $?", {
     "LUARAFT_TO=" .. cluster.to, "LUARAFT_TLS=" .. (cluster.member.tls or ""),
     "no_proxy=", "NO_PROXY=", "http_proxy=" .. proxy, "https_proxy=" .. proxy,
+    "PYTHONDONTWRITEBYTECODE=",
   }, language.command, path, arguments))
 end
 

@@ -30,15 +30,17 @@ describe("an atomic service of version 1.1.0", function()
     end
   end
 
-  for _, source in ipairs { "directory", "backup" } do
-    it("counts the same steps, from its " .. source, function()
+  for _, name in ipairs { "directory", "backup #all" } do
+    local source = name:match "%a+"
+
+    it("counts the same steps, from its " .. name, function()
       client = member:serve(source)
       assert(client:propose { "spin", "ann", known.ann.rounds })
       assert.is_nil((client:propose { "spin", "ann", known.ann.rounds + 1 }))
       check(SELLERS[source])
     end)
 
-    it("keeps its records in an upgrade, from its " .. source, function()
+    it("keeps its records in an upgrade, from its " .. name, function()
       client = member:serve(source)
       member:upgrade()
       check(SELLERS[source])

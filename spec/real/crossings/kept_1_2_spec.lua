@@ -48,8 +48,10 @@ describe("a service of version 1.2.0", function()
     end
   end
 
-  for _, source in ipairs { "directory", "backup" } do
-    it("has the same limits, from its " .. source, function()
+  for _, name in ipairs { "directory", "backup #all" } do
+    local source = name:match "%a+"
+
+    it("has the same limits, from its " .. name, function()
       client = member:serve(source)
       check(SENDERS[source])
       for kind, text in pairs(LIMITS) do
@@ -59,7 +61,7 @@ describe("a service of version 1.2.0", function()
       end
     end)
 
-    it("keeps its state in an upgrade, from its " .. source, function()
+    it("keeps its state in an upgrade, from its " .. name, function()
       client = member:serve(source)
       member:upgrade()
       check(SENDERS[source])

@@ -71,8 +71,10 @@ describe("a service of version 1.3.0", function()
     assert.is_nil(rig:ask("owner", "cy"))
   end)
 
-  for _, source in ipairs { "directory", "backup" } do
-    it("has the same limits and indexes, from its " .. source, function()
+  for _, name in ipairs { "directory", "backup #all" } do
+    local source = name:match "%a+"
+
+    it("has the same limits and indexes, from its " .. name, function()
       client = member:serve(source)
       assert.is_nil(member:status().replay_differs_from)
       local last = OWNERS[source][#OWNERS[source]] -- the state was as it is now
@@ -87,7 +89,7 @@ describe("a service of version 1.3.0", function()
       finish_tasks(OWNERS[source])
     end)
 
-    it("keeps its tasks in an upgrade, from its " .. source, function()
+    it("keeps its tasks in an upgrade, from its " .. name, function()
       client = member:serve(source)
       member:upgrade()
       check_indexes(OWNERS[source])

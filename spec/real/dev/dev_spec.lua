@@ -10,6 +10,15 @@ local core = require "raft.core"
 local input = require "raft.support.input"
 local shell = require "raft.support.shell"
 
+-- It loads much faster than the project's service, which raft.atomic rewrites.
+local SMALL = [[
+local Seats = require("raft.service").new()
+function Seats:init() self.owners = {} end
+function Seats.command:book(seat, name) self.owners[seat] = name end
+function Seats.question:owner(seat) return self.owners[seat] end
+return Seats
+]]
+
 describe("luaraft dev #long", function ()
   local dir, seats, started
 
@@ -84,6 +93,7 @@ describe("luaraft dev #long", function ()
   end)
 
   it("refuses a migrate that would convert at every save", function ()
+    Runner.save(seats, SMALL)
     local dev = start()
     dev:type "book A3 ann"
     add [[function Seats:migrate(image, from)
@@ -132,9 +142,8 @@ describe("luaraft dev #long", function ()
   end)
 
   it("names the line of an endless loop, and the way out", function ()
+    Runner.save(seats, SMALL) -- raft.atomic would end the loop
     add "function Seats.command:spin() while true do end end"
-    Runner.edit(seats, 'require "raft.atomic"', -- it would end the loop
-      "{ limit_strings = function() end }")
     local dev = start { "--keep", "data" }
     dev:type "book A3 ann"
     dev.child:write "spin\n"
@@ -168,6 +177,7 @@ describe("luaraft dev #long", function ()
   end)
 
   it("keeps the state, also if the file and a port have changed", function ()
+    Runner.save(seats, SMALL)
     local dev = start { "--keep", "data" }
     local port = dev:expect "LUARAFT_TO=127.0.0.1:(%d+)"
     dev:type "book A3 ann"
@@ -189,11 +199,11 @@ describe("luaraft dev #long", function ()
   for _, signal in ipairs { "INT", "TERM", "HUP", "KILL" } do
     it("runs without input until " .. signal .. ", and leaves nothing",
       function ()
-      local dev = start({}, 'exec "$@" < /dev/null')
+      local dev = start({ "raft.kv" }, 'exec "$@" < /dev/null')
       local to = dev:expect "LUARAFT_TO=(%S+)\n"
       local url = dev:expect "live page: (%S+)\n"
       assert.equal(0, (command_line.run { "propose", "--to", to,
-        '["book", "A1", "ann"]' }))
+        '["set", "A1", "ann"]' }))
       local _, page = shell.finish("curl -s --noproxy '*' %s", url .. "cluster")
       assert.matches('"role":"leader"', page)
       assert.is_true(#dev:processes() >= 3)

@@ -5,6 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.support.command_line"
 local core = require "raft.core"
+local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local shell = require "raft.support.shell"
@@ -36,6 +37,10 @@ describe("luaraft new", function ()
     assert.equal(11, select(2, readme:gsub("\n", "")))
     local commands = readme:match "```sh\n(.*)```":gsub("luaraft dev[^\n]*", "")
       :gsub("chaos seats.lua", "%0 scenarios/failover.lua --time 1ms")
+    if not helper.full then
+      commands = commands:gsub("1%.%.20", "1..2")
+        :gsub("sim seats.lua", "%0 --seed 1")
+    end
     local rocks = dir .. "/lua_modules/share/lua/" .. _VERSION:match "%d%.%d"
     assert(shell.run("mkdir -p %s", rocks))
     assert(core.file_store(rocks .. "/rock.lua", "return 7", false))

@@ -166,7 +166,7 @@ describe("HTTP", function ()
       grown "raft_apply_duration_seconds_count",
       grown "raft_query_duration_seconds_count" })
     assert.is_true(grown "raft_propose_duration_seconds_sum" > 0)
-    cluster:wait("the disk to be measured", function ()
+    cluster:wait_slowly("the disk to be measured", function ()
       return exposition.value(metrics(), "raft_disk_free_bytes") > 0
     end)
   end)
@@ -209,7 +209,7 @@ describe("HTTP", function ()
     end)
     -- The response of /cluster is cached, so it may still show member 2 as
     -- running.
-    cluster:wait("/cluster to miss member 2", function ()
+    cluster:wait_slowly("/cluster to miss member 2", function ()
       local members = get(leader .. "/cluster").json.members
       return members and members[2].error
     end)

@@ -90,7 +90,7 @@ end
 
 --- Waits until a URL answers with status 200.
 function web.wait_for(cluster, url)
-  cluster:wait(url, function ()
+  cluster:wait_slowly(url, function ()
     return web.get(url).status == 200
   end)
 end
@@ -98,7 +98,7 @@ end
 --- Waits until a new cluster accepts idempotency keys, which requires its
 -- members to agree on stored format 2.
 function web.wait_for_keys(cluster, address, curl_options)
-  cluster:wait("idempotency keys", function ()
+  cluster:wait_slowly("idempotency keys", function ()
     return web.post(address .. "/propose", '["get","n"]', "-L", "-H",
       "Idempotency-Key: first", curl_options).status == 200
   end)

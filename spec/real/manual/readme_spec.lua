@@ -3,6 +3,7 @@
 -- Follows "A first service" of README.md, with the project's file and with the
 -- README's own. Then runs the README's scenario and its shrunk failure.
 
+local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
@@ -42,7 +43,8 @@ describe("the README's first service #once", function()
     assert.equal(11, select(2, source:gsub("\n", "")))
     folder:write("seats.lua", source)
     check "luaraft dev"
-    local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`")
+    local code, out, err = folder:shell(page:match "`(luaraft sim [^`]*)`"
+      .. (helper.full and "" or " --seeds 1..2"))
     assert.equal(0, code, out .. err)
     assert.matches(" min simulated in ", out)
   end)

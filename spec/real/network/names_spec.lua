@@ -149,7 +149,7 @@ describe("a name that is being looked up", function ()
   end)
 
   it_alone("may end after Lua was closed #once", function ()
-    local out = run(("python3 $DIR/host.py %s $DIR/close.lua")
+    local out = run(("/usr/bin/python3 $DIR/host.py %s $DIR/close.lua")
       :format(LIBRARY), "127.0.0.1")
     assert.matches("closed in.*still asked by [12]\nwent on", out)
   end)

@@ -39,7 +39,7 @@ describe("a member that greeted with another address", function ()
   end)
 
   it("is tried there and at its configured address in turns", function ()
-    local code, out = Cluster.sh(("python3 "
+    local code, out = Cluster.sh(("/usr/bin/python3 "
       .. "spec/fixture/two_listeners.py %s %s"):format(cluster.host,
         (hello:gsub(".", function (c) return ("%02x"):format(c:byte()) end))))
     assert.same({ 0, "7103 7102 7103\n" }, { code, out })

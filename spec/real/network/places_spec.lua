@@ -106,7 +106,7 @@ describe("a member whose connections are taken", function ()
       end)
       client:close()
     end
-    cluster:wait("the warning", function ()
+    cluster:wait_slowly("the warning", function ()
       return web.get(at .. "/health").body:find "connections_almost_full"
     end)
     assert.same({ 5, 5, 0 }, { status().busy_connections,

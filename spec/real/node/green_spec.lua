@@ -171,7 +171,7 @@ describe("a member in trouble #once", function ()
     end
     -- On a slow computer, a certificate may expire before the member loads it.
     local ends, seconds = 0, 1
-    local answer = cluster:wait("the certificate to expire", function ()
+    local answer = cluster:wait_slowly("the certificate to expire", function ()
       local got = web.get(at .. "/health")
       if got.status == 200 and Cluster.now() > ends then
         seconds = seconds * 2
@@ -205,9 +205,10 @@ describe("a member in trouble #once", function ()
     assert.equal(0, (Cluster.sh(("nsenter -t %s -m sh -c 'mount -o remount,"
       .. "size=$(($(du -sk %s | cut -f1) * 105 / 100))k %s'"):format(strays[1],
       small, small))))
-    assert.matches('^{"healthy":true', cluster:wait("the warning", function ()
+    local body = cluster:wait_slowly("the warning", function ()
       return web.get(at .. "/health").body:match ".*disk_almost_full.*"
-    end))
+    end)
+    assert.matches('^{"healthy":true', body)
   end)
 
   it("ends on SIGTERM although nobody reads its log", function ()

@@ -21,10 +21,10 @@ describe("real snapshots #once", function ()
     return cluster:ready()
   end
 
-  local function fill(count)
+  local function fill(count, pieces)
     local client = cluster:client { deadline = "30s" }
     for _ = 1, count do
-      assert(client:propose { "fill", 16 })
+      assert(client:propose { "fill", pieces or 16 })
     end
     cluster:close_last(client)
   end
@@ -145,7 +145,7 @@ describe("real snapshots #once", function ()
 
   it("that are damaged stop a member that has no other source", function ()
     new(1, { retained_entries = 2, segment_bytes = "4KiB" })
-    fill(30)
+    fill(30, 1)
     take_for_good(1)
     local name = ("snapshot-%016d"):format(cluster:status(1).snapshot_index)
     kill(1)
@@ -161,7 +161,7 @@ describe("real snapshots #once", function ()
 
   it("that are damaged are replaced by the leader", function ()
     new(3, { retained_entries = 2, segment_bytes = "4KiB" })
-    fill(30)
+    fill(30, 1)
     local leader = cluster:leader()
     local broken = leader % 3 + 1
     take_for_good(broken)

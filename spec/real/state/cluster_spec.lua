@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests luaraft state on a cluster of three processes with TLS.
+-- Tests luaraft state on a cluster of processes with TLS.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -8,15 +8,15 @@ local raft = require "raft"
 describe("luaraft state of a cluster #long", function ()
   local cluster, client, tls, to
 
-  before_each(function ()
-    cluster = Cluster.new { tls = true, steady = true,
+  local function start(count)
+    cluster = Cluster.new { count = count, tls = true, steady = true,
       member = { machine = "raft.kv" } }
     cluster:start_all()
     cluster:ready()
     client, tls = cluster:client { timeout = "60s" }, cluster.member.tls
     to = ("--to %s --tls %s/client-spec.crt"):format(
       table.concat(cluster.addresses, ","), tls)
-  end)
+  end
 
   after_each(function ()
     client:close()
@@ -32,6 +32,7 @@ describe("luaraft state of a cluster #long", function ()
   end
 
   it("copies from the leader, or from the member that is named", function ()
+    start(3)
     for value = 1, 3 do
       set(value)
       assert(raft.backup.save { dir = cluster:dir_of(1),
@@ -53,6 +54,7 @@ describe("luaraft state of a cluster #long", function ()
   end)
 
   it("needs the role admin", function ()
+    start(1)
     assert(raft.cert.client { tls = tls, name = "ann", role = "write" })
     local code, out, err = state("--to %s --tls %s/client-ann.crt",
       cluster.addresses[1], tls)
@@ -61,6 +63,7 @@ describe("luaraft state of a cluster #long", function ()
   end)
 
   it("leaves no copy behind if its reader goes away", function ()
+    start(1)
     for value = 1, 3 do
       set(("x"):rep(100000) .. value)
     end
@@ -71,6 +74,7 @@ describe("luaraft state of a cluster #long", function ()
   end)
 
   it("says which entries are not known to be committed", function ()
+    start(3)
     set(1)
     cluster:settle()
     for id = 2, 3 do

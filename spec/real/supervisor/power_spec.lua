@@ -8,6 +8,7 @@ local core = require "raft.core"
 local handle = require "raft.chaos.supervisor.handle"
 local whole_file = require "spec.support.whole_file"
 
+local PYTHON = "/usr/bin/python3"
 local STORIES = "spec/real/supervisor/stories.py"
 
 local o, n, zero = "o", "n", "\0"
@@ -52,9 +53,9 @@ local REAL = [[
   truncate -s 64M image
   mkfs.ext4 -q -b 4096 image
   mount -o loop,data=ordered,commit=600 image data
-  python3 "$OLDPWD/%s" data
+  /usr/bin/python3 "$OLDPWD/%s" data
   # FS_IOC_SHUTDOWN with NOLOGFLUSH drops the page cache and the open journal.
-  python3 -c "import fcntl, os
+  /usr/bin/python3 -c "import fcntl, os
 fcntl.ioctl(os.open(\"data\", 0), 0x8004587d, bytes([2, 0, 0, 0]))"
   umount data
   mount -o loop image data
@@ -91,7 +92,7 @@ describe("a power loss under the supervisor #once", function()
   end
 
   it("keeps what was made durable, and loses the rest", function()
-    assert.same({ 0, "" }, { run { "python3", STORIES, dir .. "/data" } })
+    assert.same({ 0, "" }, { run { PYTHON, STORIES, dir .. "/data" } })
     assert.equal("new", read(dir .. "/data/never"))
     assert.is_true(#core.file_list(dir .. "/shared/copies") < 150)
     disk:lose_power()
@@ -99,7 +100,7 @@ describe("a power loss under the supervisor #once", function()
   end)
 
   it("keeps what a sync has seen after any series of changes", function()
-    assert.same({ 0, "" }, { run { "python3",
+    assert.same({ 0, "" }, { run { PYTHON,
       "spec/real/supervisor/shuffle.py", dir .. "/data" } })
     disk:lose_power()
     local wrong, count = {}, 0
@@ -130,7 +131,7 @@ describe("a power loss under the supervisor #once", function()
       unnamed = 'map(os.open(".", os.O_TMPFILE | os.O_RDWR)); sweep()\n'
         .. 'os.link(f"/proc/self/fd/{fd}", "unnamed", src_dir_fd=fd); sweep()',
     } do
-      assert.same({ 0, "" }, { run { "python3", "-c", ([[
+      assert.same({ 0, "" }, { run { PYTHON, "-c", ([[
 import mmap, os, sys
 NEW = os.O_RDWR | os.O_CREAT
 def map(opened):
@@ -208,7 +209,7 @@ memory.flush() if sys.argv[2] == "linked" else os.fsync(fd)]]):format(story),
   end)
 
   it("denies the interfaces that it cannot follow", function()
-    assert.same({ 0, "38\n38\n" }, { run { "python3", "-c", [[
+    assert.same({ 0, "38\n38\n" }, { run { PYTHON, "-c", [[
 import ctypes, os
 libc = ctypes.CDLL(None, use_errno=True)
 for number in 425, {"x86_64": 206, "aarch64": 0}[os.uname().machine]:
@@ -220,7 +221,7 @@ for number in 425, {"x86_64": 206, "aarch64": 0}[os.uname().machine]:
     or pending
 
   it_on_x86("lets signals interrupt only calls that can wait", function()
-    assert.same({ 0, "failed: []\na full pipe: EINTR\n" }, { run { "python3",
+    assert.same({ 0, "failed: []\na full pipe: EINTR\n" }, { run { PYTHON,
       "spec/real/supervisor/signals.py", dir .. "/data" } })
   end)
 

@@ -142,7 +142,7 @@ describe("a power loss of a strict disk #once", function()
   end)
 
   it("lets a signal interrupt a call that opens a FIFO", function()
-    sh [[mkfifo fifo; timeout 20 python3 -c "import os, signal
+    sh [[mkfifo fifo; timeout 20 /usr/bin/python3 -c "import os, signal
 signal.signal(signal.SIGALRM, lambda *_: os._exit(0))
 signal.setitimer(signal.ITIMER_REAL, 0.05, 0.05)
 open('fifo', 'w')"]]
