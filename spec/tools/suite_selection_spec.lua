@@ -91,6 +91,14 @@ describe("the specs of scripts/test #once", function ()
       found["spec/real/upgrade/load_spec.lua"])
   end)
 
+  it("include those that another file tags for the level full", function ()
+    local found = stages_by_file "full"
+    for _, name in ipairs { "sim/corpus", "real/chaos/corpus",
+      "real/clients/cases" } do
+      assert.matches("full ", found["spec/" .. name .. "_spec.lua"])
+    end
+  end)
+
   it("have time limits, and never include the search", function ()
     for _, level in ipairs(LEVELS) do
       for _, stage in ipairs(stages_of(level)) do

@@ -125,7 +125,9 @@ end
 ---@param tag string without "#"
 ---@return boolean
 function selection.has_tag(path, tag)
-  return assert(input.read(path)):find("#" .. tag .. "%f[%W]") ~= nil
+  local text = assert(input.read(path))
+  return text:find("#" .. tag, 1, true) ~= nil -- far quicker than a pattern
+    and text:find("#" .. tag .. "%f[%W]") ~= nil
 end
 
 --- Returns whether a spec file leaves faults out unless SPEC_STRIDE is 1.

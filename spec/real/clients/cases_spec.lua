@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs each case of cases/list.lua with all four clients at once.
+-- Some specs get the tag #full. scripts/test looks for that word in this file.
 
 local Cluster = require "spec.real.cluster"
 local Drivers = require "spec.real.clients.cases.drivers"
