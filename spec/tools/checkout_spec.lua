@@ -172,7 +172,8 @@ describe("a checkout #once", function ()
     end)
 
     for _, name in ipairs { "none", "lua5.1", "lua5.3", "lua5.4", "luajit" } do
-      it("runs whatever lua is: " .. name, function ()
+      local tag = (name == "none" or name == "lua5.4") and "" or " #all"
+      it("runs whatever lua is: " .. name .. tag, function ()
         if name ~= "none" then
           sh(("ln -s $(command -v %s) %s/lua"):format(name, bin))
         end
