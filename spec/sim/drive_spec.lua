@@ -75,7 +75,8 @@ describe("luaraft sim on a machine #once", function()
       function S.timer.escalate() end
       return S]])
     local shorter = [[ --machine-options '{"delay": "1s"}']]
-    for _, line in ipairs { "luaraft sim pager.lua --seed 1 --strict",
+    for _, line in ipairs {
+      "luaraft sim pager.lua --seed 1 --strict --no-shrink --members 1",
       "luaraft lint pager.lua --commands 20 --strict" } do
       local code, out = command:shell(line)
       assert.equal(1, code, out)

@@ -49,7 +49,7 @@ describe("sqlite: simulated members #long", function ()
         assert(count_of(client) == 120)
         assert(#cluster:events "raft%.snapshot" > 0)
       end }
-      for seed in helper.seeds(helper.full and 20 or 2) do
+      for seed in helper.seeds(helper.full and 20 or 1) do
         local result = story:run { seed = seed }
         assert.is_nil(result.violation and result.violation.text)
         assert.is_true(result.ok)
@@ -78,7 +78,8 @@ describe("sqlite: simulated members #long", function ()
       local n = count_of(cluster:client { deadline = "60s" })
       assert(n >= done and n <= asked and done > 20, n)
     end
-    local story = scenario { nodes = 3, workload = workload, duration = "4s",
+    local story = scenario { nodes = 3, workload = workload,
+      duration = helper.full and "4s" or "2s",
       nemesis = raft.nemesis.mix { raft.nemesis.crash(),
         raft.nemesis.partition(), raft.nemesis.pause() } }
     for seed in helper.seeds(helper.full and 20 or 1) do

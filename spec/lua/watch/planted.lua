@@ -4,6 +4,7 @@
 --
 -- Each has pairs of an old and a new text. Lint must name it by a warning of
 -- that 'kind' and 'line', or by a 'finding', whose text has what it 'says'.
+-- One that 'is_rare' needs more commands.
 
 local input = require "raft.support.input"
 
@@ -93,13 +94,15 @@ planted.MISTAKES = {
     "ready:borrow(", "ready:borow(" },
   { name = "a guard without a topic", kind = "topic", line = 73,
     says = "no topic", "== card, title", "== card" },
-  { name = "a nil in a list", kind = "hole", line = 83,
+  { name = "a nil in a list", is_rare = true,
+    kind = "hole", line = 83,
     says = "table.insert got a list with a nil",
     "return table.remove(self.loans, at)", "self.loans[at] = nil" },
   { name = "a write into a compact map's value", is_quick = true,
     kind = "lost_write", line = 85, says = "changes only a copy",
     "  self.history[title] = record", "" },
-  { name = "one table as every default", kind = "constant_changed", line = 110,
+  { name = "one table as every default", is_rare = true,
+    kind = "constant_changed", line = 110,
     says = "the constant NONE", TOP, "local NONE = {} " .. TOP,
     "holds = {}", "holds = NONE" },
   { name = "a migrate that ignores the version", is_quick = true,

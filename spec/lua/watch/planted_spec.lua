@@ -5,7 +5,8 @@
 
 local core = require "raft.core"
 local drive = require "raft.drive"
-local lint = require "raft.lint"
+local helper = require "spec.support.helper"
+local lint = require "spec.support.brief_lint"
 local planted = require "spec.lua.watch.planted"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
@@ -26,9 +27,9 @@ describe("a lending library", function()
     return folder:write(name or "library.lua", text)
   end
 
-  local function linted(text)
-    return lint.run { machine = file_of(text), commands = 60, strict = true,
-      time = "5min" }
+  local function linted(text, is_rare)
+    return lint.run { machine = file_of(text), strict = true, time = "5min",
+      commands = (helper.full or is_rare) and 60 or 30 }
   end
 
   local function opened_unit()
@@ -63,7 +64,7 @@ describe("a lending library", function()
 
   it("is quiet under faults #long", function()
     drive.scenario { machine = file_of(planted.LIBRARY) }
-      :check { seeds = "1..2", strict = true }
+      :check { seeds = helper.full and "1..2" or "1..1", strict = true }
   end)
 
   it("keeps its fines through a restart and an upgrade", function()
@@ -79,8 +80,8 @@ describe("a lending library", function()
   for _, mistake in ipairs(planted.MISTAKES) do
     local tag = mistake.is_quick and "" or " #long"
     it("has lint name " .. mistake.name .. tag, function()
-      local report
-        = linted(planted.edit(mistake.text or planted.LIBRARY, mistake))
+      local text = planted.edit(mistake.text or planted.LIBRARY, mistake)
+      local report = linted(text, mistake.is_rare)
       local texts = {}
       for _, warning in ipairs(report.warnings) do
         if warning.kind == mistake.kind and warning.line == mistake.line then

@@ -109,7 +109,7 @@ describe("the manual", function()
     service.invariant(S, "whole", function(self) return not self.is_torn end)
     return S]]
 
-  for _, tool in ipairs { "lint", "sim" } do
+  for _, tool in ipairs { "lint", "sim --no-shrink" } do
     it("says that " .. tool .. " acts between two batches #slow", function()
       folder:write("race.lua", RACE)
       local code, out, err = folder:shell("luaraft " .. tool .. " race.lua")

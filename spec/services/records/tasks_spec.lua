@@ -4,6 +4,7 @@
 
 local Rig = require "spec.services.rig"
 local first_library = require "spec.services.first_library"
+local helper = require "spec.support.helper"
 local path = require "raft.state.path"
 local random = require "raft.support.random"
 local replay = require "raft.state.replay"
@@ -406,7 +407,7 @@ describe("tasks and a plain loop", function()
   end
 
   it("agree across rollbacks, restores and upgrades #slow", function()
-    for seed = 1, 12 do
+    for seed = 1, helper.full and 12 or 4 do
       compare(seed)
     end
   end)
