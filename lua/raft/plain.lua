@@ -210,10 +210,12 @@ end
 
 --- Makes a mirror of the store's keys with a prefix. Its method 'wait' calls
 --- fn(items, changes) when the copy is complete, and after each change.
----@param prefix string the beginning of the keys
+---@param prefix string|{ collection: string } the beginning of the keys, or
+--- the name of a collection
 ---@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
 ---@param fn raft.client.OnMirror? as for client:mirror; default: required
 ---@return raft.plain.Call call
+---@overload fun(self: any, of: table, given: any, fn: function?): table
 function Client:mirror(prefix, given, fn)
   check_client(self, "mirror", 2)
   return setmetatable({ steps = mirror.steps(prefix, given, fn),

@@ -23,13 +23,16 @@ end
 
 --- Keeps a copy of the store's keys with a prefix while the client's loop runs.
 --- Calls fn(items, changes) when the copy is complete, and after each change.
---- See docs/services/store.md#mirror-a-prefix.
+--- See docs/services/store.md#mirror-a-prefix. For a collection, 'fn' gets
+--- other tables: see docs/records.md#mirror-a-collection.
 ---@param client raft.Client
----@param prefix string the beginning of the keys
+---@param prefix string|{ collection: string } the beginning of the keys, or
+--- the name of a collection
 ---@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
 ---@param fn raft.client.OnMirror? gets all items by key, and the changed ones.
 --- In 'changes', a deleted key is false; default: required
 ---@return raft.Call call
+---@overload fun(self: any, of: table, given: any, fn: function?): raft.Call
 function store.mirror(client, prefix, given, fn)
   tasks.check_client(client, "mirror")
   return tasks.start(client, nil, mirror.steps(prefix, given, fn))

@@ -120,8 +120,9 @@ end
 ---@param client raft.Client
 ---@param callback function?
 ---@param body fun(task: raft.client.Task): ...
+---@param report raft.client.Report? gets the results if nobody waits for them
 ---@return raft.Call
-function task.start(client, callback, body)
+function task.start(client, callback, body, report)
   local self = setmetatable({ client = client }, Task)
   local call, finish = calls.open(client, callback, function()
     return cancel(self)
@@ -133,6 +134,9 @@ function task.start(client, callback, body)
   end
   calls.resume(client, coroutine.create(function()
     finish(body(self))
+    if report and not (call.is_awaited or self:is_over()) then
+      report(call:wait())
+    end
   end))
   return call
 end

@@ -293,7 +293,8 @@ end
 
 --- Calls fn(items, changes) with a copy of the store's keys with a prefix,
 --- until the call is cancelled or the process that made it is stopped.
----@param prefix string the prefix of the keys
+---@param prefix string|{ collection: string } the beginning of the keys, or
+--- the name of a collection
 ---@param given raft.client.MirrorOptions|raft.client.OnMirror|nil
 ---@param fn raft.client.OnMirror? receives the copy. It may stand in place of
 --- the options.

@@ -33,7 +33,7 @@ function migration.wrap(class)
         and state.hash_fields(image, hash)
       local time = running.time
       if type(entry) == "table" then -- a machine that wraps us may pass none
-        running.time = entry.time
+        running.time, running.migrated_at = entry.time, entry.time
       end
       if type(own) == "table" and own.timers then
         downgrade.mark(image)

@@ -122,17 +122,21 @@ end
 ---@param client Client
 ---@param callback function? gets these results too
 ---@param body fun(task: ScenarioTask): ...
+---@param report raft.client.Report? gets them if nobody waits for them
 ---@return Call
-function tasks.start(client, callback, body)
+function tasks.start(client, callback, body, report)
   local self = new(client)
   local function on_cancel()
     return cancel(self)
   end
   local call, finish = calls.open(client, on_cancel)
   local function conclude(...)
+    local is_awaited = call.waiting[1] ~= nil
     finish(...)
     if callback then
       callback(...)
+    elseif report and not (is_awaited or self:is_over()) then
+      report(...)
     end
   end
   self.process = client.processes:spawn_background(function()

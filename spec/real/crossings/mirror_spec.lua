@@ -1,0 +1,76 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Mirrors of a collection at a real member with TLS, and how a program learns
+-- that a mirror, a watch or a followed query has failed.
+
+local Cluster = require "spec.real.cluster"
+local workshop = require "spec.support.workshop"
+
+local MACHINE = [[
+local S = require("raft.service").new()
+require("raft.records").define(S, "open", { mirror = true })
+require("raft.records").define(S, "closed", { mirror = true })
+function S.command:put(n) self.open:put { n = n } end
+require("raft.callers").allow(S, { put = true, ["open.mirror"] = true })
+return S]]
+
+describe("a real client", function()
+  local cluster, client, file
+
+  setup(function()
+    cluster = Cluster.new { count = 1, tls = true }
+    file = workshop.write(MACHINE)
+    cluster:start(1, nil, { machine = file })
+    cluster:ready()
+    client = cluster:client { timeout = "60s" }
+  end)
+
+  teardown(function()
+    client:close()
+    cluster:close()
+    os.remove(file)
+  end)
+
+  for _, module in ipairs { "raft.client", "raft.plain" } do
+    it("mirrors a collection with " .. module, function()
+      local reader = cluster:client({ timeout = "60s" }, module)
+      finally(function() reader:close() end)
+      local seen, call = {}, nil
+      call = reader:mirror({ collection = "open" }, { read = "stale" },
+        function(all, changes)
+          seen[#seen + 1] = changes
+          if #seen == 1 then
+            assert(client:propose { "put", module })
+          else
+            assert.same({ { new = { id = #all, n = module } } }, changes)
+            call:cancel()
+          end
+        end)
+      assert.equal("cancelled", (select(3, call:wait())))
+    end)
+  end
+
+  for _, case in ipairs { { "mirror", { collection = "closed" } },
+                          { "watch", "topic" }, { "follow", { "get" } } } do
+    it("reports a failed " .. case[1] .. " unless somebody waits", function()
+      local told, stderr = {}, io.stderr
+      local given = { on_contact = function(has_contact, _, code)
+        told[#told + 1] = { has_contact, code }
+      end }
+      finally(function() rawset(io, "stderr", stderr) end)
+      rawset(io, "stderr",
+        { write = function(_, text) told[#told + 1] = text end })
+      local function start(options)
+        return client[case[1]](client, case[2], options, error)
+      end
+      start(given):cancel()
+      assert.equal("denied", (select(3, start(given):wait())))
+      for _, options in ipairs { given, {} } do
+        local call = start(options)
+        cluster:wait("its end", function() return call:is_done() end, client)
+      end
+      assert.same({ 2, { false, "denied" } }, { #told, told[1] })
+      assert.matches(case[1] .. " has ended: .*%(denied%)\n", told[2])
+    end)
+  end
+end)
