@@ -74,3 +74,28 @@ describe("a real client", function()
     end)
   end
 end)
+
+describe("a member without a majority #long #all", function()
+  it("gives a mirror a stale copy, which later catches up", function()
+    local cluster, file = Cluster.new { count = 2 }, workshop.write(MACHINE)
+    cluster:start(1, nil, { machine = file })
+    cluster:start(2, nil, { machine = file })
+    cluster:ready()
+    local client, copy = cluster:client { timeout = "60s" }, nil
+    finally(function()
+      client:close()
+      cluster:close()
+      os.remove(file)
+    end)
+    assert(client:propose { "put", 1 })
+    assert(client:propose { "put", 2 }) -- so both know of the first commit
+    cluster:kill(2)
+    cluster:wait_end(2)
+    client:mirror({ collection = "open" }, { read = "stale" },
+      function(all) copy = all end)
+    cluster:wait("a copy", function() return copy end, client)
+    cluster:start(2, nil, { machine = file })
+    assert(client:propose { "put", 3 })
+    cluster:wait("all records", function() return #copy == 3 end, client)
+  end)
+end)

@@ -144,6 +144,15 @@ describe("the mirror of a collection", function()
     end)
   end
 
+  it("waits until a write wakes it", function()
+    local _, _, topic = rig.machine:query(
+      { "items.mirror", rig:ask("items.mirror").cursor },
+      { index = 0, time = 0 })
+    assert.truthy(topic)
+    rig:run("put", 1, 1)
+    assert.same({ [topic] = true }, rig.woken)
+  end)
+
   it("drops records that are newer than a restored state", function()
     start()
     settle()
@@ -182,7 +191,7 @@ describe("the mirror of a collection", function()
     assert.same({ { a = 1, b = 1, n = 0, pad = "" } }, all)
   end)
 
-  it("can be turned off and on, and its topic stays closed", function()
+  it("keeps its topic closed when turned off and on #long #all", function()
     rig:run("put", 1, 2)
     assert.same({ nil, "denied" }, { rig:ask("events", "items.mirror", "0-0") })
     rig:upgrade(source 'key = { "a", "b" }')
