@@ -27,7 +27,6 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field results table? all results of any other call, with their count 'n'
 ---@field on_cancel (fun(): boolean)? see calls.open
 ---@field give_up function? like cancel, but a sent command gets its answer
----@field is_awaited true? call:wait was called; only with on_cancel
 ---@field waiters thread[]? the coroutines that wait for the call
 local Call = {}
 Call.__index = Call
@@ -184,9 +183,6 @@ end
 function Call:wait()
   methods.check_self(self, Call, "wait", "call")
   if self.result == PENDING then
-    if self.on_cancel then
-      self.is_awaited = true
-    end
     wait_for(self.client, self)
   end
   return results_of(self)

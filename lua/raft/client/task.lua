@@ -132,9 +132,16 @@ function task.start(client, callback, body, report)
       cancel(self, true)
     end
   end
+  if report then
+    local wait = call.wait
+    function call.wait(...)
+      report = nil
+      return wait(...)
+    end
+  end
   calls.resume(client, coroutine.create(function()
     finish(body(self))
-    if report and not (call.is_awaited or self:is_over()) then
+    if report and not self:is_over() then
       report(call:wait())
     end
   end))
