@@ -20,7 +20,7 @@ Task.__index = Task
 --- What a lock needs to run its tasks. Scenarios have their own.
 ---@class raft.client.Tasks
 ---@field now fun(client: any): number monotonic time, in microseconds
----@field start fun(client: any, callback: function?, body: function): any
+---@field start fun(client: any, callback: function?, body: function, ...): any
 ---@field run fun(client: any, body: function): ...
 local task = {}
 

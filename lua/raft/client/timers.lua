@@ -8,14 +8,19 @@ local options = require "raft.support.options"
 local timers = {}
 
 ---@class raft.client.Timers
----@field kind string? selects the timers of this kind. client:drop_timers
---- requires it; default: all kinds
+---@field kind string? selects the timers of this kind; default: all kinds
 ---@field key string|number|nil selects the timers with this key; default: all
 --- keys
 ---@field limit integer? only for client:failed_timers and client:list_tasks:
 --- the most timers to list; default 1000
----@field tasks boolean? only for client:drop_timers: selects the tasks that run
---- or have failed; default false
+---@field timeout string? the timeout of each request; default: the client's
+
+---@class raft.client.DropTimers
+---@field kind string selects the timers of this kind
+---@field key string|number|nil selects the timers with this key; default: all
+--- keys
+---@field tasks boolean? selects the tasks that run or have failed; default
+--- false
 ---@field timeout string? the timeout of each request; default: the client's
 
 ---@class raft.client.FailedTimer
@@ -146,7 +151,7 @@ end
 
 --- client:drop_timers: removes failed timers of one kind, or ends its tasks.
 ---@param client raft.Client
----@param given raft.client.Timers
+---@param given raft.client.DropTimers
 ---@return true?
 ---@return any result its 'count' says how many were removed; on failure: the
 --- error message
