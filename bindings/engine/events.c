@@ -370,6 +370,7 @@ static void read_body (const struct field_table *table,
         = field_number (table, "member", 0, NUMBER_MAX);
       break;
     case RAFT_EVENT_DEFER:
+    case RAFT_EVENT_RESUME:
     case RAFT_EVENT_WAKE: /* engines created from Lua never enter idle mode */
     case RAFT_EVENT_TIME:
     case RAFT_EVENT_STEP_DOWN: break;

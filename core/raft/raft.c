@@ -297,6 +297,9 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
     case RAFT_EVENT_SENT: raft_on_sent (raft, event); break;
     case RAFT_EVENT_MEASURED: raft_on_measured (raft, event); break;
     case RAFT_EVENT_DEFER: raft->deference = event->as.deference; break;
+    case RAFT_EVENT_RESUME:
+      raft_commit_to (raft, event->as.applied.index);
+      break;
     case RAFT_EVENT_WAKE: break; /* raft_idle_after_event handles it */
   }
   return RAFT_OK;

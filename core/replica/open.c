@@ -84,4 +84,5 @@ void replica_open_engine (struct replica *replica) {
   replica_standing_start (replica);
   replica_connect_members (replica);
   replica_positions_start (replica);
+  replica_standing_resume (replica);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** past.h - the record with which a member checks its replay after a restart.
+** The record also says how far the member may replay without a leader.
 **
 ** The runtime stores the record about once a second, and when the member ends.
 ** It needs no sync for that, because an older record is as true as the newest.

@@ -214,6 +214,8 @@
   X(format, 1, "1 or 2", "the newest stored format that members announce")     \
   X(keeps_history, 0, "yes or no",                                             \
     "members keep a third snapshot and its log, as real members do")           \
+  X(resumes, 0, "yes or no",                                                   \
+    "restarted members replay without a leader, as real members do")           \
   X(features, 0, "set of bits",                                                \
     "features that members announce in addition to their own")                 \
   X(older, 0, "set of bits",                                                   \

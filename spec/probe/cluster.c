@@ -308,6 +308,7 @@ void cluster_start (struct cluster *cluster, raft_id id) {
   options.replaces_state = member->replaces_state;
   options.keeps_history = member->keeps_history;
   options.past = member->past;
+  options.resumes = true;
   options.holds_features = member->holds_features;
   options.owner = member;
   options.opened = on_opened;

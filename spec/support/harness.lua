@@ -189,6 +189,17 @@ function Client:open_session()
   return self:ask("open_session", {}).result
 end
 
+--- Starts member 'id', and holds its machine before it applies an entry.
+function harness.start_held(made, id)
+  made:hold_machine(id, true)
+  made:start(id)
+  made:settle()
+  while made:state(id) ~= "up" do
+    assert(made:step_machine(id))
+    made:settle()
+  end
+end
+
 --- Cuts or restores all links of member 'id' in a cluster of three.
 function harness.cut_off(made, id, is_cut)
   for other = 1, 3 do

@@ -24,6 +24,7 @@ struct replica_standing {
   ** ahead of that index or 'differs_from' is set. */
   struct standing_point past;
   raft_index replay_from;  /* the entry after the restored snapshot */
+  raft_index resumed;      /* the commit index from the record; 0: none */
   raft_index differs_from; /* where a replay began that differed; 0: none */
   raft_id lost_by;         /* a leader that lacks committed entries; 0: none */
   raft_time stop_at;       /* when to stop because of that, at the latest */
@@ -33,6 +34,11 @@ RAFT_HIDDEN_BEGIN
 
 /* Reads the stored record. Called when the member has opened. */
 void replica_standing_start (struct replica *replica);
+/* Commits the log up to the record's entry, if the record proves that. Called
+** once, before the engine gets any other event. */
+void replica_standing_resume (struct replica *replica);
+/* Returns that entry, or 0. Stale reads wait until it is applied. */
+raft_index replica_standing_resumed (const struct replica *replica);
 /* Called for each applied entry. Returns true if the member may vote again. */
 bool replica_standing_applied (struct replica *replica, raft_term term);
 /* Called when a rebuild from the entry 'first' on has given other results. */

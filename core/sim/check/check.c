@@ -141,11 +141,15 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
   /* A member whose disk was emptied or rolled back must never take part again,
   ** so the checker does not look at its new log. The checker keeps its copy of
   ** the member's old log. Those entries still count when it checks that a
-  ** majority stored each committed entry. */
+  ** majority stored each committed entry. What such a member replays without
+  ** a leader is checked all the same. */
+  raft_get_status (replica_raft (member->replica), &status);
   if (member->is_wiped) {
+    if (status.base > 0 && status.commit > status.base) {
+      sim_check_restored (sim, member, status.base);
+    }
     return;
   }
-  raft_get_status (replica_raft (member->replica), &status);
   check_recovered (sim, member, &status);
   own->is_open = true;
   own->dirty = 1;

@@ -381,6 +381,12 @@ end
 profiles.replays.features = 2048 -- STANDING in core/wire/version.h
 profiles.replays.keeps_history = 1
 
+--- Like the profile "replays", but restarted members replay without a leader.
+profiles.resumes = { resumes = 1 }
+for name, value in pairs(profiles.replays) do
+  profiles.resumes[name] = value
+end
+
 for _, profile in pairs(profiles) do
   profile.settings = settings.REAL
 end
@@ -393,7 +399,7 @@ profiles.names = {
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
   "copies", "format_1", "format_switch", "birth", "tiny", "wide", "interims",
-  "replays",
+  "replays", "resumes",
 }
 
 return profiles
