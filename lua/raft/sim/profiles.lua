@@ -26,6 +26,13 @@ local SMALL = {
 
 local profiles = {}
 
+local function add(profile, more)
+  for name, value in pairs(more) do
+    profile[name] = value
+  end
+  return profile
+end
+
 --- No faults at all.
 profiles.quiet = {}
 
@@ -108,10 +115,7 @@ local function contested(more)
     fault_us = 60 * MS, fault_length_us = 120 * MS,
     crash = 2, kill = 1, isolate = 3, split = 2, pause = 2, one_way = 2,
   }
-  for name, value in pairs(more) do
-    profile[name] = value
-  end
-  return profile
+  return add(profile, more)
 end
 
 --- Three members that change leaders all the time.
@@ -156,10 +160,7 @@ local function leased(more)
     deadline_us = 1500 * MS, sync_max_us = 1 * MS, isolate = 6, pause = 3,
     duration_us = 6000 * MS,
   }
-  for name, value in pairs(more) do
-    profile[name] = value
-  end
-  return profile
+  return add(profile, more)
 end
 
 --- Tests lease reads. A lease lasts longer than an election timeout, and an
@@ -273,10 +274,7 @@ local function changing(more)
       batch_bytes = 1024, snapshot_bytes = 4096, retained_entries = 4,
       catch_up_us = 2000 * MS, priority_settle_us = 500 * MS },
   }
-  for name, value in pairs(more) do
-    profile[name] = value
-  end
-  return profile
+  return add(profile, more)
 end
 
 --- Changes the membership. With `obey = 1`, the leader must also complete a
@@ -361,10 +359,7 @@ profiles.wide = { swarm = "wide" }
 
 --- Every fault, in a cluster that stays in stored format 1, as with
 --- `luaraft serve --format 1`.
-profiles.format_1 = {}
-for name, value in pairs(profiles.everything) do
-  profiles.format_1[name] = value
-end
+profiles.format_1 = add({}, profiles.everything)
 profiles.format_1.format = 1
 
 --- Members 1 and 2 run an older luaraft until they restart. The cluster then
@@ -374,18 +369,13 @@ profiles.format_switch = changing { older = 2 + 4, spares = 2, change = 2,
 
 --- Every fault, among members that tell each other whether they have checked
 --- their replays, and that keep their history.
-profiles.replays = {}
-for name, value in pairs(profiles.everything) do
-  profiles.replays[name] = value
-end
+profiles.replays = add({}, profiles.everything)
 profiles.replays.features = 2048 -- STANDING in core/wire/version.h
 profiles.replays.keeps_history = 1
 
 --- Like the profile "replays", but restarted members replay without a leader.
-profiles.resumes = { resumes = 1 }
-for name, value in pairs(profiles.replays) do
-  profiles.resumes[name] = value
-end
+profiles.resumes = add({}, profiles.replays)
+profiles.resumes.resumes = 1
 
 for _, profile in pairs(profiles) do
   profile.settings = settings.REAL
