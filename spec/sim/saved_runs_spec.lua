@@ -1,8 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs that release 1.1.0 has saved or shrunk still fail as they did then.
+-- Runs that earlier releases have saved or shrunk still fail as they did.
 
 local sim_command = require "spec.support.sim_command"
+
+-- Returns the output of a run, which must fail.
+local function replay(release, name)
+  local command = sim_command.open()
+  finally(function() command:close() end)
+  command:shell(("cp %s/spec/fixture/runs_%s/* . && mv %s.txt run.lua")
+    :format(command.root, release, name))
+  local code, out = command:sim "run.lua --no-shrink"
+  assert.equal(1, code, out)
+  return out
+end
 
 describe("a run of 1.1.0 #once", function()
   for _, row in ipairs {
@@ -16,13 +27,23 @@ describe("a run of 1.1.0 #once", function()
       'entry 17, {"add", "hat", 58}: the total is 403 (at 10.358 s)' },
   } do
     it("replays: " .. row[1], function()
-      local command = sim_command.open()
-      finally(function() command:close() end)
-      command:shell(("cp %s/spec/fixture/runs_1.1.0/* . && mv %s.txt run.lua")
-        :format(command.root, row[1]))
-      local code, out = command:sim "run.lua --no-shrink"
-      assert.equal(1, code, out)
+      local out = replay("1.1.0", row[1])
       assert.equal(row[2], out:match "is broken after ([^\n]*)")
+    end)
+  end
+end)
+
+-- These need elections, restarts and snapshots. One more random draw or message
+-- can make them pass, so a member's new behaviour needs a simulator option.
+describe("a run of 1.3.0 #once", function()
+  for _, row in ipairs {
+    { "deposed-saved", "the term has changed (at 6.860 s)" },
+    { "deposed-1-small", "the term has changed (at 6.717 s)" },
+    { "heir-1-small", "the heir leads (at 3.032 s)" },
+    { "queue-1-small", '11 differently: "take" gives 1 here (at 1.442 s)' },
+  } do
+    it("replays: " .. row[1], function()
+      assert.matches(row[2], replay("1.3.0", row[1]), 1, true)
     end)
   end
 end)
