@@ -81,7 +81,7 @@ void replica_open_engine (struct replica *replica) {
   replica_trace (replica, RAFT_TRACE_OPENED, log->last_index,
                  log->vote, 0);
   replica_features_start (replica, replica_snapshot_index (replica));
-  replica_standing_start (replica);
+  replica_standing_start (replica, replica_snapshot_regular (replica));
   replica_connect_members (replica);
   replica_positions_start (replica);
   replica_standing_resume (replica);

@@ -23,7 +23,7 @@ struct replica_standing {
   /* What a replay must reproduce. It follows the applied index, unless it is
   ** ahead of that index or 'differs_from' is set. */
   struct standing_point past;
-  raft_index replay_from;  /* the entry after the restored snapshot */
+  raft_index replay_from;  /* the entry after the last trusted snapshot */
   raft_index resumed;      /* the commit index from the record; 0: none */
   raft_index differs_from; /* where a replay began that differed; 0: none */
   raft_id lost_by;         /* a leader that lacks committed entries; 0: none */
@@ -32,8 +32,10 @@ struct replica_standing {
 
 RAFT_HIDDEN_BEGIN
 
-/* Reads the stored record. Called when the member has opened. */
-void replica_standing_start (struct replica *replica);
+/* Reads the stored record. Called when the member has opened. A replay counts
+** from the snapshot 'regular', because a later, interim one may stem from a
+** replay that never reached its check. */
+void replica_standing_start (struct replica *replica, raft_index regular);
 /* Commits the log up to the record's entry, if the record proves that. Called
 ** once, before the engine gets any other event. */
 void replica_standing_resume (struct replica *replica);

@@ -64,8 +64,7 @@ void replica_interim_describe (const struct replica *replica,
   const struct replica_snapshots *snapshots = replica->snapshots;
   if (snapshots->take.is_interim) {
     writer->head.log_bytes = snapshots->take.log_bytes;
-    writer->head.regular
-      = snapshots->is_interim ? snapshots->previous : snapshots->index;
+    writer->head.regular = replica_snapshot_regular (replica);
   } else if (snapshots->is_interim) {
     writer->replaces = snapshots->index == writer->head.index;
   }

@@ -91,6 +91,27 @@ describe("real: a replay", function ()
     assert.equal(5, call "query")
   end)
 
+  it("trusts no interim snapshot, whose replay may be unchecked", function ()
+    local good = begin().snapshot_index
+    stop()
+    cluster.member.limits.snapshot_work = "1us"
+    repair()
+    cluster:wait("an interim snapshot", function ()
+      call "propose"
+      return cluster:log_of(1):find "interim_snapshot"
+    end)
+    stop()
+    cluster.member.limits.snapshot_work = nil
+    repair()
+    local days = call("propose", 3)
+    stop()
+    cluster.member.machine = MACHINE
+    assert.equal(good + 1, start().replay_differs_from)
+    stop()
+    assert.is_nil(repair().replay_differs_from)
+    assert.equal(days, call "query")
+  end)
+
   -- Adds four days, with snapshots that would displace the log before them.
   local function go_on()
     local client = cluster:client()
