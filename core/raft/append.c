@@ -75,6 +75,22 @@ static void append_reject (struct raft *raft,
   raft_outbox_send (raft, &m, RAFT_NEED_TERM);
 }
 
+/* Answers a heartbeat while a snapshot replaces the log, so that the leader
+** keeps its majority. The answer confirms the round, which depends only on the
+** term, and acknowledges no entry. A leader that asks about an entry gets a
+** rejection of index 0, which it ignores: after an acknowledgement, it would
+** send its entries again in every round. */
+static void append_answer_installing (
+  struct raft *raft, const struct raft_message_append *append) {
+  struct raft_message m
+    = { .kind = RAFT_MESSAGE_APPEND_RESULT, .to = raft->leader };
+  m.as.append_result.rejected = append->previous_index != 0;
+  m.as.append_result.round = append->round;
+  m.as.append_result.stalled = true;
+  m.as.append_result.disk_full = raft->disk_full;
+  raft_outbox_send (raft, &m, RAFT_NEED_TERM);
+}
+
 void raft_maybe_acknowledge (struct raft *raft) {
   if (raft->role == RAFT_FOLLOWER && raft->leader != RAFT_ID_NONE
       && append_acknowledgeable (raft) > raft->answered) {
@@ -234,6 +250,9 @@ void raft_on_append (struct raft *raft, const struct raft_message *m) {
   raft_maybe_resend_read (raft);
   if (raft->is_installing && !raft_install_keeps_log (raft)) {
     /* The snapshot being installed will replace the log, so append nothing. */
+    if (append->entry_count == 0 && !raft->options.installs_silently) {
+      append_answer_installing (raft, append);
+    }
     return;
   }
   starts_round = append->round > raft->round_seen;

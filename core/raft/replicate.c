@@ -317,8 +317,10 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
     return;
   }
   progress->heard = raft->now;
-  if (!result->rejected || progress->rejects_since == 0) {
-    progress->rejects_since = result->rejected ? raft->now : 0;
+  if (!result->rejected || result->rejected_index == 0) {
+    progress->rejects_since = 0;
+  } else if (progress->rejects_since == 0) {
+    progress->rejects_since = raft->now;
   }
   progress->stalled = result->stalled;
   progress->disk_full = result->disk_full;

@@ -214,6 +214,48 @@ describe("§7 InstallSnapshot", function()
     assert.equal(10, t:commit(3))
   end)
 
+  local function installing()
+    local t = with_laggard()
+    t:heal()
+    t:hold(3)
+    t:run(100 * MS)
+    assert.truthy(t.members[3].must_install)
+    return t
+  end
+
+  it("keeps the leader in office, but commits nothing", function()
+    local t = installing()
+    t:isolate(2)
+    t:propose(1)
+    t:run(2000 * MS)
+    assert.same({ "leader", 10 }, { t:role(1), t:commit(1) })
+    t:install(3)
+    t:release(3)
+    t:run(100 * MS)
+    assert.equal(11, t:commit(1))
+  end)
+
+  it("does not make a new leader repeat its entries", function()
+    local t = installing()
+    t:transfer(1, 2)
+    t:settle()
+    t:sync(3) -- the new term
+    t:isolate(1)
+    t:run(2000 * MS)
+    assert.equal("leader", t:role(2))
+    t:wait(60 * MS)
+    t:tick(2)
+    while t:deliver(function(m) return m.kind == "append" end) do end
+    local answer = t:waiting("append_result")[1]
+    assert.same({ 3, true }, { answer.from, answer.stalled })
+    t:deliver()
+    assert.same({}, t:waiting "append")
+    t:install(3)
+    t:release(3)
+    t:run(200 * MS)
+    assert.same(t:terms(2), t:terms(3))
+  end)
+
   it("changes nothing if it fails", function()
     local t = with_laggard()
     t:heal()

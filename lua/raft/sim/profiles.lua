@@ -374,8 +374,10 @@ profiles.replays.features = 2048 -- STANDING in core/wire/version.h
 profiles.replays.keeps_history = 1
 
 --- Like the profile "replays", but restarted members replay without a leader.
+--- Members also answer heartbeats while they install a snapshot.
 profiles.resumes = add({}, profiles.replays)
 profiles.resumes.resumes = 1
+profiles.resumes.answers_installing = 1
 
 for _, profile in pairs(profiles) do
   profile.settings = settings.REAL
