@@ -6,7 +6,8 @@
 ** creates a file that contains 'text' and syncs it; with 'is_secret' the file
 ** gets the mode 0600. Both fail with the code "exists" if the file exists.
 ** file_replace (from, to) renames a file and syncs its directory.
-** file_directory (path) creates a directory unless it exists. These four
+** file_directory (path, is_secret) creates a directory unless it exists; with
+** 'is_secret' it gets the mode 0700. These four
 ** functions return true, or nil, message, code.
 **
 ** file_look (path) returns "file", "directory" or "other", or nil if the path
@@ -100,7 +101,8 @@ static int file_replace (lua_State *L) {
 static int file_directory (lua_State *L) {
   struct raft_detail detail = { "" };
   const char *path = luaL_checkstring (L, 1);
-  if (mkdir (path, 0777) != 0 && errno != EEXIST) {
+  mode_t mode = lua_toboolean (L, 2) ? 0700 : 0777;
+  if (mkdir (path, mode) != 0 && errno != EEXIST) {
     (void)raft_fail (&detail, RAFT_EIO, "%s: %s", path, strerror (errno));
     return binding_push_failure (L, RAFT_EIO, &detail);
   }

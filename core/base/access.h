@@ -34,6 +34,7 @@ struct raft_client {
   enum raft_access access;
   /* the name in the client's certificate, or empty if there is none */
   char name[RAFT_CLIENT_NAME_MAX];
+  raft_id member; /* the id in a member's certificate, or RAFT_ID_NONE */
 };
 
 RAFT_HIDDEN_BEGIN

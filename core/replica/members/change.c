@@ -15,6 +15,10 @@
 **            delay commits for long.
 ** Rule (Diss. 4.3): a leader whose latest configuration is joint performs step
 **            4, even without a request.
+** Rule: without an operator, the voters change only after a roll call. The
+**       leader appends its configuration again, and a majority of the new
+**       voters must store that entry. Earlier answers prove nothing, since an
+**       idle leader notices a partition late.
 ** Rule: only the leader's memory holds the request. Apart from step 4, a new
 **       leader leaves an unfinished change as it is, until the operator repeats
 **       the request. */
@@ -332,12 +336,63 @@ static bool take_step (struct replica *replica,
   return status == RAFT_OK;
 }
 
+/* Returns whether a majority of the new voters has stored the roll call, and
+** each learner among them. */
+static bool is_roll_call_answered (const struct replica *replica) {
+  const struct replica_admin *admin = &replica->members->admin;
+  struct raft_status raft;
+  uint32_t voters = 0, present = 0;
+  raft_get_status (replica->raft, &raft);
+  for (uint32_t i = 0; i < admin->wanted.member_count; i++) {
+    raft_id id = admin->wanted.members[i].id;
+    if (admin->wanted.members[i].roles != WIRE_VOTER) {
+      continue;
+    }
+    voters++;
+    if (id == replica->identity.member
+        || match_of (&raft, id) >= admin->roll_call) {
+      present++;
+    } else if (!raft_id_set_has (&replica->members->voters, id)) {
+      return false;
+    }
+  }
+  return present > voters / 2;
+}
+
+/* The roll call replaces step 2, so a learner that dies delays other changes
+** only briefly. Returns whether there was progress. */
+static bool drive_unattended (struct replica *replica) {
+  struct replica_admin *admin = &replica->members->admin;
+  const struct wire_configuration *now = &replica->members->configuration;
+  struct wire_configuration next = *now;
+  if (admin->roll_call == 0) {
+    next.recovered = 0;
+    if (take_step (replica, &next)) {
+      admin->roll_call = replica->members->configuration_index;
+    }
+    return admin->roll_call != 0;
+  }
+  if (admin->roll_call_ends == 0) {
+    admin->roll_call_ends = replica->now + ADMIN_ROLL_CALL_ELECTIONS
+                                             * replica_election_us (replica);
+  }
+  if (replica->now >= admin->roll_call_ends) {
+    change_end (replica, RAFT_EBUSY, "too few of the future voters answer; "
+                "nothing was changed");
+    return true;
+  }
+  enter (now, &admin->wanted, false, &next);
+  return is_roll_call_answered (replica) && take_step (replica, &next);
+}
+
 static bool drive (struct replica *replica) {
   const struct wire_configuration *now = &replica->members->configuration;
   const struct wire_configuration *wanted = &replica->members->admin.wanted;
   struct wire_configuration next = *now;
   if (replica_is_joint (now)) {
     new_half (now, &next);
+  } else if (replica->members->admin.needs_roll_call) {
+    return drive_unattended (replica);
   } else if (!add_learners (wanted, &next)) {
     if (!await_voters (replica)) {
       return false;
@@ -345,6 +400,21 @@ static bool drive (struct replica *replica) {
     enter (now, wanted, voters_changed (now, wanted) > 1, &next);
   }
   return take_step (replica, &next);
+}
+
+void replica_change_begin (struct replica *replica,
+                           const struct wire_configuration *wanted,
+                           bool is_unattended) {
+  struct replica_admin *admin = &replica->members->admin;
+  uint32_t changed = voters_changed (&replica->members->configuration, wanted);
+  raft_assert (!is_unattended || changed <= 1);
+  admin->is_changing = true;
+  admin->term = replica->term;
+  admin->wanted = *wanted;
+  admin->round_count = 0;
+  admin->needs_roll_call = is_unattended && changed > 0;
+  admin->roll_call = 0;
+  admin->roll_call_ends = 0;
 }
 
 bool replica_process_change (struct replica *replica) {

@@ -250,6 +250,15 @@ static void disconnect_removed (struct replica *replica) {
   dialled->count = kept;
 }
 
+static void note_voters (struct replica_members *members) {
+  for (uint32_t i = 0; i < members->peers.count; i++) {
+    struct replica_peer *peer = &members->peers.list[i];
+    if (raft_id_set_has (&members->voters, peer->member)) {
+      peer->was_voter = true;
+    }
+  }
+}
+
 /* Stops this member if it was removed, but only after a delay, so that its last
 ** messages can reach the others. Returns whether this call stopped the
 ** member. */
@@ -282,6 +291,7 @@ bool replica_process_members (struct replica *replica) {
   if (dialled->settled != replica->members->configuration_index) {
     dialled->settled = replica->members->configuration_index;
     disconnect_removed (replica);
+    note_voters (replica->members);
   } else if (dialled->removed_at == 0) {
     return false; /* this configuration did not remove this member */
   }

@@ -149,6 +149,9 @@ static int check_incarnation (struct replica *replica,
   if (peer == NULL || peer->incarnation == greeting->incarnation) {
     return RAFT_OK;
   }
+  if (peer->is_stranger) {
+    return RAFT_OK;
+  }
   return raft_fail (detail, RAFT_EWIPED, "expected incarnation %016llx, got "
                     "%016llx: its directory was made anew",
                     (unsigned long long)peer->incarnation,
@@ -164,6 +167,27 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
   return peer != NULL ? peer
                       : replica_peer_add (&replica->members->peers, member,
                                           incarnation, PEER_MET);
+}
+
+/* Like meet, for an accepted greeting. A greeting has an address only if its
+** sender is in its own configuration. */
+static struct replica_peer *meet_greeter (struct replica *replica,
+                                          const struct wire_greeting *greeting,
+                                          raft_id dialled) {
+  bool is_new = replica_peer_of (replica, greeting->member) == NULL;
+  struct replica_peer *peer
+    = meet (replica, greeting->member, greeting->incarnation);
+  if (peer == NULL || !(is_new || peer->is_stranger)) {
+    return peer;
+  }
+  if (peer->incarnation != greeting->incarnation) {
+    peer->incarnation = greeting->incarnation;
+    peer->state = PEER_MET;
+    peer->start = 0;
+  }
+  peer->is_stranger = dialled == RAFT_ID_NONE && greeting->address[0] == '\0'
+                      && !replica_is_member (replica, greeting->member);
+  return peer;
 }
 
 /* Warns that a peer runs different state machine code. The peer is not refused,
@@ -241,7 +265,7 @@ int replica_members_check (struct replica *replica,
   }
   if (status == RAFT_OK) {
     struct replica_peer *peer
-      = meet (replica, greeting->member, greeting->incarnation);
+      = meet_greeter (replica, greeting, origin->dialled);
     if (peer != NULL) {
       peer->version = version_of (greeting);
       peer->semantics = greeting->semantics;

@@ -47,6 +47,7 @@ struct replica_peer *replica_peer_add (struct replica_peers *peers,
   peer->link = LINK_NONE;
   peer->reported = LINK_NONE;
   peer->has_accepted = false;
+  peer->is_stranger = peer->was_voter = false;
   peer->version = (struct wire_version){ 0, 0, 0 };
   peer->semantics = 0;
   peer->holds_features = false;

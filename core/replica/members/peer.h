@@ -4,8 +4,9 @@
 ** this member, with their incarnations.
 **
 ** Invariant: a member's incarnation, the random number that identifies its data
-**            directory, never changes. This member ignores a peer's messages
-**            until that peer's incarnation is durable in the local log. */
+**            directory, never changes, unless the peer is a stranger. This
+**            member ignores a peer's messages until that peer's incarnation is
+**            durable in the local log. */
 
 #ifndef RAFT_REPLICA_MEMBERS_PEER_H
 #define RAFT_REPLICA_MEMBERS_PEER_H
@@ -34,6 +35,10 @@ struct replica_peer {
   enum replica_peer_state state;
   enum replica_link link; /* the last state that the runtime reported */
   enum replica_link reported; /* the last state passed on to the engine */
+  /* This directory has not been seen as part of a configuration. Nothing here
+  ** relies on its votes or entries, so another directory may take its id. */
+  bool is_stranger;
+  bool was_voter;        /* in a configuration that this process saw commit */
   bool has_accepted;     /* the peer accepted this process's greeting */
   /* The peer's protocol and features. All 0 until it has greeted this
   ** process. */

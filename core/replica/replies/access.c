@@ -15,7 +15,7 @@
 #define DENIAL_PERIOD_US (10 * RAFT_SECOND)
 #define DENIAL_TRACES 100 /* most denials traced per period */
 
-static void trace_denial (struct replica *replica, const char *why) {
+void replica_trace_denial (struct replica *replica, const char *why) {
   struct replica_denials *denials = &replica->replies->denials;
   uint64_t hash = raft_checksum (why, strlen (why), 0);
   denials->count++;
@@ -33,7 +33,7 @@ static void trace_denial (struct replica *replica, const char *why) {
 
 void replica_deny (struct replica *replica, const char *why) {
   replica_enter (replica);
-  trace_denial (replica, why);
+  replica_trace_denial (replica, why);
   replica_leave (replica);
 }
 
@@ -56,6 +56,6 @@ void replica_answer_denied (struct replica *replica,
                                              : "a client without a name",
                      raft_access_name (client->access));
   }
-  trace_denial (replica, why.text);
+  replica_trace_denial (replica, why.text);
   replica_answer_error (replica, caller, RAFT_EDENIED, why.text);
 }

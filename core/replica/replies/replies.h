@@ -141,6 +141,8 @@ void replica_answer_denied (struct replica *replica,
                             const struct replica_caller *caller,
                             const struct raft_client *client,
                             const char *method, enum raft_right right);
+/* Counts a denial, and traces it unless there are too many. */
+void replica_trace_denial (struct replica *replica, const char *why);
 
 /* ---- keep_alive.c: messages to clients that wait ---------------------- */
 void replica_keep_alive_on_time (struct replica *replica);

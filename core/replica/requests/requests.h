@@ -21,6 +21,7 @@ struct status_map;
 struct service_request {
   struct replica_connection *connection;
   struct replica_caller caller;
+  const struct raft_client *client;
   struct wire_view sender; /* the client's name; empty if it has none */
   struct wire_view params;
   uint32_t size; /* bytes of the whole request */

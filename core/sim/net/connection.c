@@ -342,7 +342,7 @@ static void on_connect (struct sim_net *net, struct sim_member *member,
 static int pass_request (struct sim_member *member,
                          const struct sim_connection *connection,
                          const struct sim_event *event) {
-  struct raft_client client = { RAFT_ACCESS_OPEN, "" };
+  struct raft_client client = { .access = RAFT_ACCESS_OPEN };
   memcpy (client.name, member->sim->clients[connection->client]->name,
           sizeof client.name);
   return replica_on_client (member->replica, event->tag, &client, event->bytes,

@@ -59,7 +59,7 @@ static void on_secured (struct real_stream *stream) {
     connection->client = peer->client;
     real_admission_authenticate (&connection->server->admission,
                                  &connection->applicant,
-                                 peer->member != RAFT_ID_NONE);
+                                 peer->client.member != RAFT_ID_NONE);
   }
 }
 

@@ -341,7 +341,7 @@ static int try_given (struct work *work, struct tls_trial *trial) {
   struct tls_identity identity;
   int status = tls_certificate_identity (own, &identity, work->why);
   if (status == RAFT_OK) {
-    status = tls_credentials_try (&set, identity.member != RAFT_ID_NONE,
+    status = tls_credentials_try (&set, identity.client.member != RAFT_ID_NONE,
                                   now < end ? now : end - 1, work->why);
   }
   if (status == RAFT_OK) {

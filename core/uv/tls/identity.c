@@ -91,8 +91,8 @@ bool tls_identity_parse (const char *uri, size_t size,
   }
   client->access = tls_access_of (role);
   if (client->access == RAFT_ACCESS_MEMBER) {
-    identity->member = id_of (client->name);
-    return identity->member != RAFT_ID_NONE;
+    identity->client.member = id_of (client->name);
+    return identity->client.member != RAFT_ID_NONE;
   }
   return client->access != RAFT_ACCESS_NONE;
 }
@@ -121,8 +121,8 @@ void tls_identity_format (const struct tls_identity *identity,
 
 int tls_identity_check_member (const struct tls_identity *identity,
                                raft_id member, struct raft_detail *why) {
-  bool is_member = identity->member != RAFT_ID_NONE;
-  if (is_member && identity->member == member) {
+  bool is_member = identity->client.member != RAFT_ID_NONE;
+  if (is_member && identity->client.member == member) {
     return RAFT_OK;
   }
   return raft_fail (why, RAFT_EDENIED, "expected the certificate of member "

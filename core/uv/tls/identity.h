@@ -24,7 +24,6 @@
 struct tls_identity {
   char cluster[WIRE_NAME_MAX];
   struct raft_client client; /* role and name; a member's name is its id */
-  raft_id member;            /* 0: a client */
 };
 
 RAFT_HIDDEN_BEGIN

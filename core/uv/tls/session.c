@@ -63,7 +63,7 @@ static int check_peer (struct tls_session *session, X509_STORE_CTX *store) {
            != RAFT_OK) {
     return X509_V_ERR_CERT_REJECTED;
   }
-  if (!SSL_is_server (session->ssl) && peer->member == RAFT_ID_NONE) {
+  if (!SSL_is_server (session->ssl) && peer->client.member == RAFT_ID_NONE) {
     (void)raft_fail (why, RAFT_EDENIED, "expected the certificate of a member, "
                      "got that of client %s", peer->client.name);
     return X509_V_ERR_CERT_REJECTED;

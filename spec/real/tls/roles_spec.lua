@@ -14,6 +14,7 @@ local ALLOWED = {
   backup = "backup admin", backup_read = "backup admin",
   check_read = "read write admin", forget = "write admin",
   erasure = "read write admin member",
+  set_self = "read write admin member", -- it checks further by itself
 }
 
 describe("a client with a certificate", function ()
