@@ -5,27 +5,29 @@ local cqueues, raft = require "cqueues", require "raft"
 
 local node = assert(raft.node { dir = arg[1], machine = "raft.kv",
   on_log = function(record) print(record.kind) end })
-local client = raft.client { node:address() }
+local client = assert(node:client { poll = function(fd, events, seconds)
+  cqueues.poll(fd and { pollfd = fd, events = events }, seconds)
+  if fd then
+    cqueues.cancel(fd)
+  end
+end })
 local loop, is_over = cqueues.new(), false
 
 loop:wrap(function()
-  while not is_over and node:step() do
-    cqueues.poll({ pollfd = node:fd(), events = "r" }, 0.5)
+  while not is_over do
+    assert(node:step())
+    cqueues.poll(node:fd() and { pollfd = node:fd(), events = "r" },
+      node:timeout() or 0.5)
   end
 end)
 
+local ok, visits
 loop:wrap(function()
-  client:propose({ "add", "visits", 1 }, function(ok, visits)
-    print("visits:", ok and visits)
-    is_over = true
-  end)
-  while not is_over do
-    client:step()
-    cqueues.poll({ pollfd = client:fd(), events = "r" },
-      client:timeout() or 0.5)
-  end
+  ok, visits = client:propose { "add", "visits", 1 }
+  is_over = true
 end)
 
 assert(loop:loop())
 client:close()
-assert(node:close())
+assert(node:stop())
+print("visits:", ok and visits)

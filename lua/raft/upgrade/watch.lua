@@ -11,8 +11,8 @@
 
 local core = require "raft.core"
 local difference = require "raft.upgrade.difference"
-local json = require "raft.support.json"
 local keep = require "raft.upgrade.keep"
+local log_record = require "raft.support.log_record"
 local outdated = require "raft.upgrade.outdated"
 local semantics = require "raft.machine.semantics"
 local served = require "raft.upgrade.served"
@@ -62,12 +62,7 @@ local function report(self, status, text, kind)
   if not text or not self.given.is_reported then
     return
   end
-  local record = { time = core.now(), level = "warn", member = status.id,
-    group = 0, term = status.term, kind = kind or "machine.file", text = text }
-  record.json = json.encode(record)
-  record.wall, record.fields = core.wall(), { text = text }
-  record.text = record.kind .. " " .. text
-  self.given.on_log(record)
+  self.given.on_log(log_record.warning(status, kind or "machine.file", text))
 end
 
 -- Returns the set of hashes that this code has under each revision of the

@@ -3,6 +3,7 @@
 -- serve.lua - the subcommand luaraft serve: runs a member until it stops.
 
 local address = require "raft.support.address"
+local core = require "raft.core"
 local diverged = require("raft.cli.member.serve.diverged")
 local flags = require "raft.cli.flags"
 local json = require("raft.support.json")
@@ -10,6 +11,7 @@ local log = require("raft.node.log")
 local lost_commits = require("raft.cli.member.serve.lost_commits")
 local parsers = require("raft.cli.parsers")
 local quantity = require("raft.support.quantity")
+local signals = require "raft.cli.signals"
 
 local OK, USAGE, DIVERGED = 0, 2, 7
 
@@ -26,8 +28,18 @@ local command = {
       .. " differs from the running version." },
     { "--repair N", "Run the file in place of version N, whose code stops the"
       .. " member.", read = parsers.number() },
-    { "--dir DIR", "The member's data directory, which init has made.",
-      count = 1, read = parsers.directory },
+    { "--dir DIR", "The member's data directory, which init, --create or"
+      .. " --join makes.", count = 1, read = parsers.directory },
+    { "--create", "Found a cluster of one member. This fails if the directory"
+      .. " is in use, or if an address of --join answers." },
+    { "--join ADDRESSES", "If the directory is empty, join the cluster of these"
+      .. " members: `host:port,host:port`.", read = address.list },
+    { "--admit", "As leader, let members join and leave by themselves. Without"
+      .. " TLS, anyone who reaches the port can then change the members." },
+    { "--id N", "With --create or --join: the id in the new member's"
+      .. " certificate.", read = address.id, implied = "the next unused id" },
+    { "--name NAME", "With --create: the name of the cluster.",
+      read = parsers.cluster_name, implied = "raft" },
     { "--listen HOST:PORT", "Address to listen at.", read = parsers.address,
       implied = "the member's own" },
     { "--addresses MEMBERS", "Where members are now, if the addresses in the"
@@ -83,7 +95,7 @@ function command.check(given)
   elseif given.tls_allow_plain and not given.tls then
     return "--tls-allow-plain needs --tls"
   end
-  return nil
+  return require("raft.node.start").problem(given, "--")
 end
 
 ---@param console raft.cli.Console
@@ -94,7 +106,8 @@ local function node_options(console, given)
   local timings = given.timings or {}
   return {
     dir = given.dir, machine = given.machine, listen = given.listen,
-    addresses = addresses,
+    addresses = addresses, create = given.create, join = given.join,
+    admit = given.admit, id = given.id, name = given.name,
     format = tonumber(given.format), hold_features = given.hold_features or nil,
     tls = given.tls, tls_allow_plain = given.tls_allow_plain,
     insecure = given.insecure or nil, memory = given.memory,
@@ -136,6 +149,24 @@ local function memory_hint(given)
     quantity.size_text(memory), quantity.size_text(2 * memory))
 end
 
+-- Steps a joiner until it listens. Otherwise closes it.
+---@param node raft.Node
+---@return raft.Node? node
+---@return string? message nil after a signal
+---@return string? code
+local function await_directory(node)
+  local caught = signals.catch(signals.ENDING)
+  local is_running
+  repeat
+    is_running = node:step "1s" and not core.posix.take_signal()
+  until not is_running or node:fd()
+  signals.restore(caught)
+  if is_running then
+    return node
+  end
+  return nil, select(2, node:close())
+end
+
 ---@type raft.cli.Run
 function command.run(console, given, context)
   local node, message, code
@@ -164,6 +195,12 @@ function command.run(console, given, context)
     return DIVERGED
   end
   node, message, code = context.raft.node(node_options(console, given))
+  if node and given.join and not node:fd() then
+    node, message, code = await_directory(node)
+    if not (node or message) then
+      return OK
+    end
+  end
   if not node then
     local exit_code = ended()
     return code == "machine" and USAGE or exit_code

@@ -1,0 +1,174 @@
+-- SPDX-License-Identifier: MIT
+--
+-- job.lua - a join or a leave: a coroutine that talks to the leader, and that
+-- node:step resumes. It yields wherever it would wait for the network.
+
+local calls = require "raft.client.calls"
+local client = require "raft.client"
+local core = require "raft.core"
+local tls = require "raft.support.tls"
+
+local ANSWER_US = 3 * 1000 * 1000
+local RETRY_US = 100 * 1000
+local POLL_US = 5 * 1000 -- while a request is in flight
+
+---@alias raft.node.OnEnd fun(ok: true?, message: string?, code: string?)
+
+---@class raft.node.Job
+---@field node raft.Node
+---@field on_end raft.node.OnEnd
+---@field resume function
+---@field due number when to resume
+---@field id integer? the member's id, once it is known
+---@field client raft.Client? of the request in flight
+local Job = {}
+Job.__index = Job
+
+--- Starts a job. An earlier job of the node pauses until this one has ended.
+---@param node raft.Node
+---@param body fun(job: raft.node.Job): true?, any, string?
+---@param on_end raft.node.OnEnd gets the results of 'body'
+function Job.start(node, body, on_end)
+  local job = setmetatable({ node = node, on_end = on_end, due = 0,
+    id = node.options.id }, Job)
+  job.resume = coroutine.wrap(function ()
+    return true, body(job)
+  end)
+  table.insert(node.jobs, 1, job)
+end
+
+--- Ends the node's first job, with the arguments for 'on_end'.
+---@param ... any
+function Job:finish(...)
+  table.remove(self.node.jobs, 1)
+  if self.client then
+    self.client:close()
+  end
+  self.on_end(...)
+end
+
+function Job:step()
+  if core.now() >= self.due then
+    local is_done, ok, message, code = self.resume()
+    if is_done then
+      self:finish(ok, message, code)
+    end
+  end
+end
+
+---@param us integer? default: the pause between two attempts
+function Job:sleep(us)
+  self.due = core.now() + (us or RETRY_US)
+  coroutine.yield()
+end
+
+--- Sends a request to one member.
+---@param at string
+---@param method string
+---@param params table
+---@return true?
+---@return any answer on failure: the error message
+---@return string? code
+function Job:ask(at, method, params)
+  local folder = self.node.tls
+  local made, message, code = client.new { at, session = false,
+    tls = folder and tls.of_member(folder, self.id) }
+  if not made then
+    return nil, message, code
+  end
+  self.client = made
+  local call = calls.track(made, nil,
+    made.handle:ask(0, method, params, ANSWER_US))
+  made:step()
+  while not call:is_done() do
+    self:sleep(POLL_US)
+    made:step()
+  end
+  made:close()
+  return call:wait()
+end
+
+-- Returns the addresses to ask, the best first, and the id of the cluster if
+-- the member has one.
+local function known_addresses(self)
+  local own = self.node.handle:status() or { members = {} }
+  local list = { own.leader_address }
+  self.id = own.id or self.id
+  for _, at in ipairs(self.node.options.join or {}) do
+    list[#list + 1] = at
+  end
+  for _, member in ipairs(own.members) do
+    list[#list + 1] = member.address
+  end
+  return list, own.cluster
+end
+
+--- Looks for the leader once, and returns the results of 'attempt'.
+---@param attempt fun(job: raft.node.Job, at: string, status: table): ...
+---@return true?
+---@return any answer on failure: the error message
+---@return string? code
+function Job:with_leader(attempt)
+  local queue, cluster = known_addresses(self)
+  local seen, problems, failure = {}, {}, "unreachable"
+  if not cluster and self.node:fd() then
+    return nil, "this member does not answer", "busy"
+  end
+  while queue[1] do
+    local at = table.remove(queue, 1)
+    if not seen[at] then
+      seen[at] = true
+      local ok, status, code = self:ask(at, "status", {})
+      if not ok then
+        problems[#problems + 1] = status
+        failure = code == "denied" and code or failure
+      elseif cluster and status.cluster ~= cluster then
+        problems[#problems + 1] = at .. " belongs to another cluster"
+      elseif status.role == "leader" then
+        return attempt(self, at, status)
+      elseif status.leader_address then
+        table.insert(queue, 1, status.leader_address)
+      else
+        problems[#problems + 1] = at .. " knows no leader"
+      end
+    end
+  end
+  return nil, "no leader answers: " .. table.concat(problems, "; "), failure
+end
+
+--- Sends the request of core/replica/members/self.c to the leader.
+---@param at string
+---@param ... any its params
+---@return true?
+---@return any answer on failure: the error message
+---@return string? code
+function Job:set_self(at, ...)
+  local ok, answer, code = self:ask(at, "set_self", { ... })
+  if code == "no_method" then
+    return nil, ("the leader at %s runs a luaraft before 1.4, which lacks the"
+      .. " option admit"):format(at), "unsupported"
+  end
+  return ok, answer, code
+end
+
+local IS_FINAL = { denied = true, invalid = true, unsupported = true }
+
+--- Repeats Job:with_leader until it succeeds, is refused for good, or the time
+--- is over.
+---@param attempt function
+---@param timeout_us integer
+---@return true?
+---@return any answer on failure: the error message
+---@return string? code
+function Job:persist(attempt, timeout_us)
+  local ends = core.now() + timeout_us
+  while true do
+    local ok, answer, code = self:with_leader(attempt)
+    if ok or IS_FINAL[code] or core.now() >= ends then
+      return ok, answer, code
+    end
+    self:sleep()
+  end
+end
+
+return Job

@@ -1,0 +1,175 @@
+-- SPDX-License-Identifier: MIT
+--
+-- start.lua - starts a node's member: in its directory, in a new cluster, or by
+-- joining a cluster.
+
+local bug = require "raft.support.bug"
+local callbacks = require "raft.node.callbacks"
+local core = require "raft.core"
+local gitignore = require "raft.support.gitignore"
+local http = require "raft.node.http"
+local join = require "raft.node.membership.join"
+local missing_dir = require "raft.support.missing_dir"
+local pending = require "raft.node.membership.pending"
+local tasks = require "raft.node.tasks"
+local tls = require "raft.support.tls"
+
+local start = {}
+
+local LEVELS = callbacks.LEVELS
+local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
+local PROBE_US = 2 * 1000 * 1000
+
+-- The program may change its working directory while the node runs.
+---@param path string
+---@return string
+local function absolute(path)
+  local here = not path:find "^/" and core.file_link "/proc/self/cwd"
+  return here and here .. "/" .. path or path
+end
+
+--- Returns what is wrong with the options for founding and joining.
+---@param o table options of raft.node, or flags of luaraft serve
+---@param prefix string precedes their names
+---@return string? problem
+function start.problem(o, prefix)
+  local is_new = o.create or o.join and join.is_empty(o.dir)
+  if is_new and (not o.listen or o.listen:find "^0%.0%.0%.0:"
+                 or o.listen:find "^%[[0:]+%]") then
+    return ("a new member needs %slisten, with an address that the others can"
+      .. " reach"):format(prefix)
+  elseif is_new and o.tls and not (o.id or o.create) then
+    return ("a joiner with TLS needs %sid, as in its certificate")
+      :format(prefix)
+  end
+end
+
+-- Starts the member in its directory. Returns the results of raft.node.
+local function open(node)
+  local o, limits = node.options, node.options.limits
+  local http_options, why = http.options(o)
+  o.is_reported = o.on_log and node.levels >= LEVELS.warn
+  local list, problem = tasks.list(o)
+  if not http_options or not list then
+    return nil, why or problem, "invalid"
+  end
+  bug.set(o.bug)
+  local handle, message, code = core.node_start {
+    addresses = o.addresses, replace_state = o.replace_state,
+    check_quorum = o.check_quorum, idle_after = o.idle_after, dir = o.dir,
+    election_spread = o.election_spread, format = o.format,
+    election_timeout = o.election_timeout, heartbeat = o.heartbeat,
+    hold_features = o.hold_features, awaits_upgrade = o.awaits_upgrade,
+    hold_unsynced = o.hold_unsynced, insecure = o.insecure,
+    tls = o.tls, tls_allow_plain = o.tls_allow_plain,
+    is_controlled = o.is_controlled, http = http_options,
+    -- A change of role wakes node:step by a record of the level info.
+    levels = math.max(node.levels, o.on_leadership and LEVELS.info or 0),
+    is_repair = o.repair ~= nil, limits = limits,
+    listen = o.listen, mixed_vm = o.mixed_vm,
+    admit = o.admit, is_joining = o.join ~= nil,
+    machine = {
+      machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
+      interpreted = limits ~= nil and limits.query_time_us ~= nil,
+      memory = o.memory, instructions = o.instructions, unversioned = true,
+      repairs = o.repair,
+    },
+  }
+  bug.set(nil)
+  if code == "not_initialised" then
+    return missing_dir.failure(o.dir, message, code)
+  elseif not handle then
+    return nil, message, code
+  end
+  gitignore.hide_member(o.dir)
+  node.handle, node.tasks = handle, list
+  if o.admit and (not o.tls or o.tls_allow_plain) then
+    callbacks.warn(node, "member.admit", ("without TLS, anyone who reaches %s"
+      .. " can add and remove members"):format(handle:address()))
+  end
+  return node
+end
+
+local function create(node)
+  local o, id = node.options, node.options.id or 1
+  if not join.is_empty(o.dir) then
+    return nil, o.dir .. ": expected an empty directory: create is only for the"
+      .. " first start of a cluster's first member", "not_empty"
+  end
+  for _, at in ipairs(o.join or {}) do
+    local _, message, code = core.ask(at, "status", NO_ARGUMENTS, PROBE_US,
+      tls.of_member(o.tls, id))
+    if code ~= "unreachable" then
+      return nil, ("a cluster may exist at %s (%s): start without create to"
+        .. " join it"):format(at, message or "it answers"), "exists"
+    end
+  end
+  local ok, message, code = core.node_init { dir = o.dir, id = id,
+    name = o.name, members = { { id = id, address = o.listen } },
+    limits = o.limits }
+  if not ok then
+    return nil, message, code
+  end
+  ok, message, code = open(node)
+  if ok then
+    return node
+  elseif code ~= "locked" then
+    -- The member has served nobody, and its log would refuse the next attempt.
+    for _, name in ipairs(core.file_list(o.dir) or {}) do
+      if name:find "^log%-" then
+        os.remove(o.dir .. "/" .. name)
+      end
+    end
+  end
+  return nil, message, code
+end
+
+local function finish_join(job)
+  if not job.node:fd() then
+    local ok, message, code = join.make_directory(job)
+    if ok then
+      ok, message, code = open(job.node)
+    end
+    if not ok then
+      return nil, message, code
+    end
+  end
+  return join.become_voter(job)
+end
+
+local function start_join(node)
+  local Job = require "raft.node.membership.job"
+  node.options.dir = absolute(node.options.dir)
+  Job.start(node, finish_join, function (ok, message, code)
+    if not (ok or node.failure) and code ~= "closed" then
+      node.failure = { message = "cannot join: " .. message, code = code }
+      node.handle:stop()
+    end
+  end)
+  return node
+end
+
+local function maybe_resume_join(node, ...)
+  if node and node.options.join and join.is_unfinished(node.options.dir) then
+    start_join(node)
+  end
+  return node, ...
+end
+
+--- Gives a node its handle. Returns the results of raft.node.
+---@param node raft.Node
+---@return raft.Node?
+---@return any ...
+function start.run(node)
+  local o = node.options
+  node.tls = o.tls and absolute(o.tls)
+  if o.create then
+    return create(node)
+  elseif o.join and join.is_empty(o.dir) then
+    node.handle = pending.new(o.listen)
+    return start_join(node)
+  end
+  return maybe_resume_join(open(node))
+end
+
+return start

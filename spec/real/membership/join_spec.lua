@@ -1,0 +1,223 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the options create, join and admit of raft.node, and node:leave.
+
+local Site = require "spec.real.membership.site"
+local join = require "raft.node.membership.join"
+local raft = require "raft"
+
+local site
+
+local function code_of(_, _, code)
+  return code
+end
+
+local function with_site(name, body)
+  describe(name, function ()
+    before_each(function () site = Site.new() end)
+    after_each(function () site:close() end)
+    body()
+  end)
+end
+
+with_site("create", function ()
+  it("refuses a used directory, and a cluster that answers", function ()
+    site:grow(1)
+    site:traced(1, "anyone who reaches", "member.admit")
+    assert.equal("exists", code_of(site:run(2, { create = true })))
+    site:stop(1)
+    assert.equal("not_empty", code_of(site:run(1, { create = true })))
+    assert(site:run(1))
+    assert.same({ true, 1 }, { site:client_of(1):query { "get", "x" } })
+  end)
+
+  it("can be repeated if the member did not start", function ()
+    assert.is_nil((site:run(1, { create = true, machine = "missing.lua" })))
+    assert.equal("1", site:grow(1))
+  end)
+
+  it("is the only way to found a cluster", function ()
+    assert(site:run(1, { join_timeout = "1ms" }))
+    assert.equal("busy", code_of(site.nodes[1]:status()))
+    assert.equal("unreachable", (site:fate(1)))
+    assert.is_true(join.is_empty(site:dir_of(1)))
+    assert.error_matches(function ()
+      site:run(2, { listen = "0.0.0.0:7100" })
+    end, "needs the option listen")
+  end)
+
+  it("ends when the peers of an earlier founder call #long #all", function ()
+    site:grow(2)
+    site:stop(1)
+    assert(site:run(1, { create = true, dir = site:dir_of "again" }))
+    assert.equal("wiped", (site:fate(1)))
+  end)
+end)
+
+with_site("a joiner", function ()
+  it("is refused without admit", function ()
+    site:grow(1, { admit = false })
+    assert(site:run(2))
+    assert.same({ "denied", "cannot join: the leader, member 1, runs without"
+      .. " the option admit" }, { site:fate(2) })
+    assert.equal("1", site:members())
+  end)
+
+  it("replaces a lost directory, but no running member #long #all", function ()
+    assert.equal("1 2 3", site:grow(3))
+    assert(site:run(4, { listen = site:at(3) }))
+    assert.matches("is still running", (select(2, site:fate(4))))
+    site:stop(3)
+    assert(site:run(5, { listen = site:at(3) }))
+    assert.matches("^1 [23] 4$", site:settle())
+  end)
+
+  it("finds room among abandoned joins #long #all", function ()
+    site:grow(1, { check_quorum = "500ms" })
+    for id = 2, 15 do
+      assert.equal("ok", site:set_self(nil, id, "learner", site:at(id + 20)))
+    end
+    assert.equal("busy", site:set_self(nil, 2, "voter"))
+    assert(site:run(2))
+    assert.matches("^1 %(3%) .* 16$", site:settle())
+  end)
+
+  for _, restarts in ipairs { false, true } do
+    it("takes the id of a member that was never added"
+      .. (restarts and ", after a restart #long #all" or ""), function ()
+      site:grow(1)
+      assert(raft.join { id = 2, dir = site:dir_of(9), to = { site:at(1) },
+        limits = { segment_bytes = 65536 } })
+      for _ = 1, 2 do -- the second start surely reports its position
+        assert(site:run(9))
+        site:traced(9, "", "link_up")
+        assert(site:client_of(1):propose { "set", "x", 2 })
+        site:stop(9)
+      end
+      if restarts then
+        site:stop(1)
+        assert(site:run(1))
+      end
+      assert(site:run(2))
+      assert.equal("1 2", site:settle())
+    end)
+  end
+end)
+
+with_site("a learner", function ()
+  it("stays one if it was demoted", function ()
+    site:grow(2)
+    assert(raft.admin(site:dir_of(1)):set { voters = { 1 }, learners = { 2 } })
+    site:stop(2)
+    assert.is_nil(assert(site:run(2)).jobs[1])
+    site:stop(2)
+    Site.write(site:dir_of(2) .. "/joining", "") -- as if killed before step 4
+    assert(site:run(2))
+    assert.equal("1 (2)", site:settle())
+  end)
+
+  it("is stopped if it was added, and has lost its directory", function ()
+    site:grow(1)
+    for n = 2, 3 do
+      assert(raft.join { id = 2, dir = site:dir_of(n), to = { site:at(1) },
+        limits = { segment_bytes = 65536 } })
+    end
+    assert(site:run(2))
+    site:traced(2, "", "link_up")
+    assert(raft.admin(site:dir_of(1)):set { voters = { 1 },
+      learners = "2=" .. site:at(2) })
+    site:traced(1, "", "link_up")
+    site:stop(2)
+    assert.equal("conflict", site:set_self(nil, 2, "learner", site:at(2)))
+    assert(site:run(3))
+    assert.equal("wiped", (site:fate(3)))
+  end)
+
+  it("gets an answer to each wrong request", function ()
+    site:grow(1)
+    assert.equal("ok", site:set_self(nil, 2, "learner", site:at(2)))
+    for _, row in ipairs {
+      { "conflict", 1, "learner", site:at(1) },
+      { "conflict", 2, "learner", site:at(3) },
+      { "invalid", 4, "learner", site:at(4) },
+      { "invalid", 3, "learner", "no port" },
+      { "malformed", 3, "king", site:at(3) },
+    } do
+      assert.equal(row[1], site:set_self(nil, row[2], row[3], row[4]))
+    end
+    assert.equal("not_found", site:set_self(nil, 3, "voter"))
+    assert.equal("not_found", site:set_self(nil, 3, "none"))
+    assert.equal("1 (2)", site:members())
+  end)
+end)
+
+with_site("with TLS, a member", function ()
+  before_each(function () site.is_secure = true end)
+
+  it("changes only itself, and cannot return", function ()
+    assert.equal("1 2 3", site:grow(3))
+    for _, who in ipairs { 2, "write" } do
+      assert.equal("denied", site:set_self(site:crt(who), 3, "none"))
+    end
+    assert.equal("denied", site:set_self(nil, 3, "none"))
+    assert.not_matches("member.admit", site.logs[1])
+    assert(site.nodes[3]:leave())
+    site:stop(3)
+    assert(site:run(3, { dir = site:dir_of "again" }))
+    assert.matches("never used again", (select(2, site:fate(3))))
+  end)
+
+  it("lets its client wait until it has joined", function ()
+    site:grow(1)
+    local node = assert(site:run(2))
+    local client = site:client_of(2)
+    local make = raft.core.node_join
+    local spy = stub(raft.core, "node_join").invokes(function (given)
+      site:stop(1) -- so the joiner lacks the entry that adds it
+      return make(given)
+    end)
+    finally(function () spy:revert() end)
+    site:wait("its start", function () return node:fd() end)
+    assert.not_equal("denied",
+      code_of(client:query({ "get", "x" }, { timeout = "300ms" })))
+    assert(site:run(1))
+    assert.same({ true, 1 }, { client:propose { "set", "x", 2 } })
+  end)
+end)
+
+with_site("node:leave", function ()
+  it("removes all but the last voter, and each says why it ended", function ()
+    site:grow(3)
+    local results = {}
+    for n = 1, 2 do
+      site.nodes[n]:leave(function (...) results[n] = { ... } end)
+    end
+    assert.same({ "removed", "removed" }, { site:fate(1), (site:fate(2)) })
+    assert.same({ { true }, { true } }, results)
+    assert.equal("invalid", code_of(site.nodes[3]:leave()))
+    assert.same({ true, 1 }, { site:client_of(3):query { "get", "x" } })
+    local node = site.nodes[1]
+    for _, method in ipairs { node.status, node.client, node.snapshot } do
+      local _, message, code = method(node)
+      assert.same({ "removed", "closed" }, { message:match "removed", code })
+    end
+    node:close()
+    assert.error_matches(function () node:status() end, "closed: .*removed")
+  end)
+
+  it("leaves the others their live majority", function ()
+    site:grow(3)
+    site:stop(3)
+    assert.is_nil((site.nodes[2]:leave { timeout = "1ms" }))
+    assert.equal("1 2 3", site:members())
+    assert(site:client_of(1):propose { "set", "x", 2 })
+  end)
+end)
+
+with_site("node:stop", function ()
+  it("hands over the leadership", function ()
+    site:grow(2)
+    assert(site.nodes[1]:stop())
+    assert.equal("leader", site:status(2).role)
+  end)
+end)
