@@ -1,0 +1,78 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Runs the registry of docs/embed.md, with the commands of that page.
+
+local Cluster = require "spec.real.cluster"
+local Site = require "spec.real.membership.site"
+local raft = require "raft"
+
+local DIR = "docs/examples/registry/"
+local PAGE = Site.read "docs/embed.md"
+
+-- With TLS, a copy's id is the name of its directory.
+local PRELUDE = [[
+set -e; root=$PWD; export RAFT_BUILD=$(realpath ${RAFT_BUILD:-build/gcc}); cd %s
+export RAFT_LUA=%s; unset LUA_PATH LUA_CPATH
+luaraft() { $root/scripts/lua $root/scripts/luaraft "$@"; }
+cat > lua <<END
+#!/bin/sh
+exec env \${TLS:+ID=\${2#data/}} $root/scripts/lua "\$@"
+END
+chmod +x lua; PATH=$PWD:$PATH
+trap 'kill $(jobs -p) 2> /dev/null || true; wait' EXIT
+]]
+
+describe("the embedded registry", function ()
+  -- luacheck: read globals getfenv setfenv _ENV
+  if setfenv then
+    setfenv(assert(loadfile(DIR .. "registry_spec.lua")), getfenv(1))()
+  else
+    assert(loadfile(DIR .. "registry_spec.lua", "t", _ENV))()
+  end
+
+  local site
+
+  before_each(function () site = Site.new() end)
+  after_each(function () site:close() end)
+
+  local function run(commands)
+    Site.write(site.dir .. "/page", PRELUDE:format(site.dir,
+      rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d") .. commands)
+    local code, out = Cluster.sh(("timeout 150 bash %s/page"):format(site.dir))
+    assert.equal(0, code, out)
+    return out
+  end
+
+  it("has at most 15 lines of glue, which the page shows", function ()
+    local glue = Site.read(DIR .. "regd.lua"):match "\n%-%- Raft\n(.-\n)\n"
+    assert.is_true(select(2, glue:gsub("\n", "")) <= 15)
+    assert.matches(glue:gsub("[^\n]+", "    %0"), PAGE, 1, true)
+  end)
+
+  for _, mode in ipairs { "without TLS", "with TLS" } do
+    it("starts, joins, reads and leaves #long #all " .. mode, function ()
+      local commands = PAGE:match "```sh\n(.-)```"
+        :gsub("127%.81%.9", site.host:match "(.*)%.")
+      if mode == "with TLS" then
+        local tls = site.dir .. "/own"
+        assert(raft.cert.authority { tls = tls, name = "raft" })
+        for id = 1, 3 do
+          assert(raft.cert.member { tls = tls, id = id })
+        end
+        commands = ("export TLS=%s\n%s"):format(tls, commands)
+      end
+      assert.matches("\nok \nok 10.0.0.7:80\nok \nadded\tweb",
+        run(commands .. "wait $!; grep ^added 3.log"))
+    end)
+  end
+
+  local COPY = "cp $root/" .. DIR .. "* $root/spec/real/membership/churn.lua .;"
+
+  it("passes its own tests #full", function ()
+    run(COPY .. "luaraft lint registry.lua; luaraft chaos chaos.lua")
+  end)
+
+  it("loses nothing while copies join and leave amid faults #full", function ()
+    assert.matches("left:.*left:", run(COPY .. "luaraft chaos churn.lua"))
+  end)
+end)
