@@ -7,8 +7,8 @@
 ** gets the mode 0600. Both fail with the code "exists" if the file exists.
 ** file_replace (from, to) renames a file and syncs its directory.
 ** file_directory (path, is_secret) creates a directory unless it exists; with
-** 'is_secret' it gets the mode 0700. These four
-** functions return true, or nil, message, code.
+** 'is_secret' it gets the mode 0700. These four functions return true, or nil,
+** message, code.
 **
 ** file_look (path) returns "file", "directory" or "other", or nil if the path
 ** is not found. Its second result is a string that is equal for all paths of

@@ -42,6 +42,19 @@ describe("replica: peers", function ()
     assert.same("wiped", (select(2, made:state(3))))
   end)
 
+  it("that were never added may return wiped, also to a busy disk", function ()
+    local made = harness.new { members = 4, voters = 3 }
+    local leader = harness.leader(made, 3)
+    made:run(2e6)
+    made:wipe(4)
+    made:hold_disk(leader % 3 + 1, true)
+    assert(harness.client(made, leader):apply "command")
+    assert(made:init(4))
+    made:start(4)
+    made:run(1e6)
+    assert.equal("up", (made:state(4)))
+  end)
+
   it("are ignored until their incarnation is durable", function ()
     local made = probe.cluster { members = 3 }
     assert(made:init())
