@@ -245,6 +245,10 @@ void binding_sim_push_status (lua_State *L, struct simulation *sim,
     field_set_number (L, "next_tick_us", status.next_tick_us);
   }
   push_peers (L, &status.raft);
+  if (sim_member_is_witness (member)) {
+    field_set_boolean (L, "witness", true);
+    return;
+  }
   field_push_hex (L, status.result_hash);
   lua_setfield (L, -2, "result_hash");
 }

@@ -36,7 +36,7 @@ static raft_index append_acknowledgeable (const struct raft *raft) {
 ** or state machine has stalled, or because its state is missing or wrong. */
 static bool append_is_unfit (const struct raft *raft) {
   return raft->stalled || raft->awaits_snapshot
-         || raft->deference == RAFT_DEFERS_WHOLLY;
+         || raft->deference >= RAFT_DEFERS_WHOLLY;
 }
 
 static void append_answer (struct raft *raft, uint64_t round) {

@@ -193,7 +193,7 @@ static void wake_voters (struct raft *raft) {
       = { .kind = RAFT_MESSAGE_APPEND_RESULT, .to = voters->ids[i] };
     m.as.append_result.round = raft->round_seen;
     m.as.append_result.stalled = raft->stalled || raft->awaits_snapshot
-                                 || raft->deference == RAFT_DEFERS_WHOLLY;
+                                 || raft->deference >= RAFT_DEFERS_WHOLLY;
     m.as.append_result.disk_full = raft->disk_full;
     if (m.to != raft->options.id) {
       raft_outbox_send (raft, &m, RAFT_NEED_TERM);

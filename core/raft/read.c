@@ -215,7 +215,7 @@ int raft_on_read (struct raft *raft, const struct raft_event *event) {
     return RAFT_ENOT_LEADER;
   }
   if (raft->awaits_snapshot
-      || (raft->role == RAFT_LEADER && raft->deference == RAFT_DEFERS_WHOLLY)) {
+      || (raft->role == RAFT_LEADER && raft->deference >= RAFT_DEFERS_WHOLLY)) {
     /* This leader has no state to read from, or a wrong one. It will transfer
     ** leadership. */
     return RAFT_EBUSY;

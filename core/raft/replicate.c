@@ -106,7 +106,7 @@ static int propose_is_allowed (const struct raft *raft,
     return RAFT_EDISK_FULL;
   }
   if (raft->transferee != RAFT_ID_NONE || raft->awaits_snapshot
-      || raft->deference == RAFT_DEFERS_WHOLLY) {
+      || raft->deference >= RAFT_DEFERS_WHOLLY) {
     return RAFT_EBUSY;
   }
   for (uint32_t i = 0; i < event->as.propose.count; i++) {

@@ -192,7 +192,7 @@ void raft_on_link_down (struct raft *raft, const struct raft_event *event) {
 void raft_on_timeout_now (struct raft *raft, const struct raft_message *m) {
   if (raft->role != RAFT_FOLLOWER || raft->leader != m->from
       || m->term != raft->term || !raft_has_state (raft)
-      || raft->deference == RAFT_DEFERS_WHOLLY
+      || raft->deference >= RAFT_DEFERS_WHOLLY
       || !raft_configuration_votes (&raft->membership.latest,
                                     raft->options.id)) {
     return;
@@ -253,6 +253,12 @@ static void on_pre_vote (struct raft *raft, const struct raft_message *m) {
     reason = RAFT_REASON_LOG_BEHIND;
   }
   vote_answer (raft, m, reason == RAFT_REASON_GRANTED, reason);
+  if (reason == RAFT_REASON_LOG_BEHIND && raft->role == RAFT_FOLLOWER
+      && raft->deference == RAFT_DEFERS_ALWAYS) {
+    /* The preferred candidate lacks entries, so waiting for it is in vain. */
+    raft->has_stood_back = true;
+    raft->election_deadline = raft_time_after (raft, 1);
+  }
   if (reason == RAFT_REASON_GRANTED && raft_gives_way (raft, m)) {
     raft->gave_way_in = raft->term;
     raft_become_follower (raft, raft->term, RAFT_ID_NONE, RAFT_REASON_GRANTED);

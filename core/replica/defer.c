@@ -5,7 +5,8 @@
 **
 ** Rule: a leader that must leave refuses all calls, and tries the sound voters
 **       in turn. They may all be unable to win, so it serves again after
-**       TRANSFERS_MAX attempts. It then makes one attempt every RETRY_US. */
+**       TRANSFERS_MAX attempts. It then makes one attempt every RETRY_US.
+** Rule: a witness never serves. It leads until a voter has all its entries. */
 
 #include "replica/machine/standing.h"
 #include "replica/members/members.h"
@@ -32,6 +33,9 @@ static bool maybe_transfer (struct replica *replica) {
 }
 
 static enum raft_deference wanted_deference (const struct replica *replica) {
+  if (replica->options.is_witness) {
+    return RAFT_DEFERS_ALWAYS;
+  }
   if (replica->role == RAFT_LEADER && replica->handovers >= TRANSFERS_MAX
       && replica->now < replica->handover_at + RETRY_US) {
     return RAFT_DEFERS_NOT;
@@ -42,7 +46,7 @@ static enum raft_deference wanted_deference (const struct replica *replica) {
 bool replica_process_deference (struct replica *replica) {
   enum raft_deference wanted = wanted_deference (replica);
   bool must_leave
-    = wanted == RAFT_DEFERS_WHOLLY && replica->role == RAFT_LEADER;
+    = wanted >= RAFT_DEFERS_WHOLLY && replica->role == RAFT_LEADER;
   if (replica->handovers > 0
       && replica_standing_is_sound (replica, replica->leader)) {
     replica->handovers = 0;

@@ -113,6 +113,30 @@ ROW (no_leader) {
   return number (facts, "leader") == 0 && SAY ("this member knows no leader");
 }
 
+ROW (witness_leads) {
+  return number (facts, "witness")
+         && number (facts, "leader") == number (facts, "id")
+         && SAY ("this witness leads until a server has caught up; if none "
+                 "can, restart it without --witness");
+}
+
+ROW (witness_majority) {
+  struct wire_view members = own (facts, "members"), member;
+  struct wire_cursor cursor = { members.data, members.size, 0 };
+  uint32_t count = 0;
+  unsigned long long voters = 0, witnesses = 0;
+  (void)wire_cursor_array (&cursor, &count);
+  while (count-- > 0 && wire_cursor_value (&cursor, &member) == RAFT_OK) {
+    if (number_of (wire_map_find (member, "voter"))) {
+      voters++;
+      witnesses += number_of (wire_map_find (member, "witness"));
+    }
+  }
+  return 2 * witnesses > voters
+         && SAY ("%llu of %llu voters are witnesses: restart one without "
+                 "--witness", witnesses, voters);
+}
+
 static bool is_stuck (const struct facts *facts) {
   return number (facts, "commit_stuck_us") >= PATIENCE_US
          && number (facts, "leader") == number (facts, "id");
@@ -258,7 +282,7 @@ ROW (no_ticks) {
 
 /* With --format 1 the operator has chosen to do without versions. */
 ROW (no_version) {
-  return number (facts, "machine_version") == 0
+  return number (facts, "machine_version") == 0 && !number (facts, "witness")
          && !number (facts, "ticks_blocked")
          && !number (facts, "machine_version_deferred")
          && (number (facts, "features") & WIRE_FEATURE_FORMAT_2) != 0
@@ -416,6 +440,7 @@ static const struct trouble troubles[] = {
   TROUBLE (query_stalled, MEMBER, CRITICAL, RAFT_EOVERLOADED),
   TROUBLE (sync_stalled, MEMBER, CRITICAL, RAFT_EOVERLOADED),
   TROUBLE (no_leader, MEMBER, CRITICAL, RAFT_ENOT_LEADER),
+  TROUBLE (witness_leads, MEMBER, CRITICAL, RAFT_EOVERLOADED),
   TROUBLE (leader_unconfirmed, MEMBER, CRITICAL, RAFT_ENOT_LEADER),
   TROUBLE (certificate_expired, MEMBER, CRITICAL, RAFT_EDENIED),
   TROUBLE (no_ticks, MEMBER, CRITICAL, RAFT_EOVERLOADED),
@@ -426,6 +451,7 @@ static const struct trouble troubles[] = {
   TROUBLE (peer_differs, PEERS, CRITICAL, RAFT_OK),
   TROUBLE (all_commands_fail, MEMBER, CRITICAL, RAFT_OK),
   TROUBLE (state_differs, PEERS, WARNING, RAFT_OK),
+  TROUBLE (witness_majority, MEMBER, WARNING, RAFT_OK),
   TROUBLE (commands_fail, MEMBER, WARNING, RAFT_OK),
   TROUBLE (queries_fail, MEMBER, WARNING, RAFT_OK),
   TROUBLE (not_following, MEMBER, WARNING, RAFT_ETOO_STALE),

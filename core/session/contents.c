@@ -353,7 +353,10 @@ static int decode (struct replica_meta_reader *reader, uint64_t cluster,
   if (!reader->has_head) {
     status = get_head (reader, &cursor, cluster, like, meta);
   }
-  if (status == RAFT_OK && reader->has_head) {
+  if (status == RAFT_OK && reader->has_head && reader->skips_sessions) {
+    cursor.at = cursor.size;
+    is_whole = !more;
+  } else if (status == RAFT_OK && reader->has_head) {
     status = replica_session_decode (&meta->sessions, &reader->sessions,
                                      &cursor, more, &is_whole);
   }

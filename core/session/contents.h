@@ -110,6 +110,7 @@ struct replica_meta_reader {
   struct raft_buffer bytes;   /* the beginning of an incomplete value */
   uint64_t left;              /* bytes that have not arrived */
   bool has_size;
+  bool skips_sessions;        /* set by the caller: the table stays empty */
   bool has_head;              /* the fields before the sessions are decoded */
   bool is_whole;
   struct session_reader sessions;

@@ -169,6 +169,8 @@
     "a new cluster starts as with TLS: a majority can write version 1")        \
   X(priorities, 0, "yes or no",                                                \
     "whether members have different priorities as leader")                     \
+  X(witnesses, 0, "set of bits",                                               \
+    "the witnesses, also as a list of ids; bit 0: at every other start")       \
   X(losses_max, 1, "members",                                                  \
     "members that may be wiped or damaged; always a minority")                 \
   /* the workload */                                                           \

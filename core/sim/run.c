@@ -243,6 +243,7 @@ static void request_transfer (struct simulation *sim, void *argument) {
     raft_id id = (leader->id + i - 1) % sim->member_count + 1;
     if (raft_configuration_votes (status.configuration, id)
         && sim_member_is_up (sim->members[id])
+        && !sim_member_is_witness (sim->members[id])
         && !sim_check_waits_for_old_leader (sim->members[id], leader)) {
       to = id;
     }

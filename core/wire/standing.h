@@ -14,7 +14,8 @@ enum wire_standing_kind {
   STANDING_UNCHECKED,      /* the member still replays, or awaits a snapshot */
   STANDING_REPLAY_DIFFERS, /* a replay gave other results than the first run */
   STANDING_DIVERGED,       /* stopped: it differs from a majority */
-  STANDING_LOST_COMMITS    /* stopped: its leader lacks committed entries */
+  STANDING_LOST_COMMITS,   /* stopped: its leader lacks committed entries */
+  STANDING_WITNESS         /* it computes no state */
 };
 
 #define WIRE_STANDING_FIELDS 6

@@ -85,7 +85,7 @@ end
 local function known_options()
   local known = { format = true, set_back = true, spares = true,
     lease_us = true, lease_drift_ppm = true, priorities = true,
-    wrong_expected = true, forge_every = true }
+    wrong_expected = true, forge_every = true, witnesses = true }
   for name in pairs(NODE_NAMES) do
     known[name] = true
   end
@@ -289,7 +289,7 @@ local function maker(asked, own)
       addresses = addresses_of(nodes, own.at, own.hosts),
       hosts = own.hosts, tls = asked.tls, is_plain = asked.plain,
       member = member_of(flat, machine, asked), modules = asked.modules,
-      keeps_copies = (flat.set_back or 0) > 0,
+      keeps_copies = (flat.set_back or 0) > 0, witnesses = flat.witnesses,
       founders = flat.members, settings = settings_of(flat),
       tries_wrong_index = (flat.wrong_expected or 0) > 0,
       keep_traces = asked.keep_traces, duration_us = asked.duration,

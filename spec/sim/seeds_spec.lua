@@ -46,6 +46,7 @@ local COUNTS = {
   birth = { 60, 10000 },
   tiny = { 60, 10000 },
   wide = { 30, 3000 },
+  witnesses = { 10, 3000 },
 }
 
 -- Events that must occur in at least one run of each profile, to show that the
@@ -54,6 +55,7 @@ local MUST = {
   birth = { "crashes", "versions", "snapshots_installed" },
   tiny = { "refusals", "unknowns", "snapshots_installed" },
   wide = { "forged", "slow_networks", "snapshots_installed" },
+  witnesses = { "crashes", "versions", "snapshots_installed" },
   quiet = { "acknowledged", "reads_done", "agreements", "versions" },
   replays = { "crashes", "versions", "snapshots_installed" },
   resumes = { "crashes", "versions", "snapshots_installed" },

@@ -31,7 +31,7 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
       | A (REST),
   /* Commands could not be applied, or the code is about to change. */
   [ACTIVITY_TICK] = HOLD_PROPOSALS | NO_STATE | A (AHEAD) | A (AWAIT)
-                    | A (INSTALL) | A (CONVERTED),
+                    | A (INSTALL) | A (CONVERTED) | A (WITNESS),
   [ACTIVITY_FREEZE] = A (APPLY) | NO_STATE | A (AHEAD) | A (AWAIT)
                       | A (INSTALL) | A (CONVERTED),
   /* RESTORE has no row. install.c waits until the machine has done all that
@@ -42,10 +42,10 @@ static const uint32_t waits_for[ACTIVITY_COUNT] = {
   [ACTIVITY_CONVERT] = A (APPLY) | A (SAVE) | A (INSTALL) | CHANGING_CODE,
   /* The old state stays, so a snapshot of it that is being written goes on. */
   [ACTIVITY_DISCARD] = A (APPLY) | A (FREEZE) | A (INSTALL) | CHANGING_CODE,
-  [ACTIVITY_FIRST] = A (AWAIT) | A (INSTALL) | A (RELOAD),
+  [ACTIVITY_FIRST] = A (AWAIT) | A (INSTALL) | A (RELOAD) | A (WITNESS),
   /* While the leader takes a snapshot, the other members are probably taking
   ** theirs, and could not convert their states. */
-  [ACTIVITY_UPGRADE] = A (SAVE) | A (PREFLIGHT),
+  [ACTIVITY_UPGRADE] = A (SAVE) | A (PREFLIGHT) | A (WITNESS),
   /* A rebuild reads snapshot and log, which SAVE and INSTALL replace. */
   [ACTIVITY_REBUILD] = A (OPEN) | A (QUERY) | A (SAVE) | A (INSTALL)
                        | A (RELOAD) | A (CONVERT) | A (REBUILD),

@@ -24,6 +24,7 @@ enum replica_activity {
   ACTIVITY_UNLOADED,  /* the machine has no code, or no usable state */
   ACTIVITY_AHEAD,     /* the machine's own files are of a later version */
   ACTIVITY_TIMED,     /* the machine's code has ticks */
+  ACTIVITY_WITNESS,   /* no code will ever run; never released */
   /* requests/ */
   ACTIVITY_WAIT,      /* queries may be waiting for a topic or an index */
   ACTIVITY_QUERY,     /* the machine has queries, or computes its digest */

@@ -105,7 +105,8 @@ static void on_opened (struct replica *replica, struct wire_view own) {
   struct machine_code *code = &replica->machine->code;
   replica->machine->lacks_snapshots = false;
   code->is_loaded = true;
-  code->is_missing = !replica_machine_is_open (replica);
+  code->is_missing
+    = !replica_machine_is_open (replica) && !replica->options.is_witness;
   replica_claim_if (replica, ACTIVITY_UNLOADED, code->is_missing);
   if (!code->is_missing && code->running.number == 0 && own.size > 0) {
     keep_own (replica, own);
@@ -138,6 +139,11 @@ void replica_code_load (struct replica *replica, struct raft_slice stored,
     replica_stop (replica, RAFT_EUNSUPPORTED, "the snapshot has a version of "
                   "the machine that this build cannot read");
     done (replica);
+  } else if (replica->options.is_witness) {
+    /* Opening without code only names the VM, which greetings need. */
+    replica_claim (replica, ACTIVITY_WITNESS);
+    open_with (replica, raft_slice_borrowed (NULL, 0),
+               &(struct decoded_version){ 0 }, done);
   } else if (versions.current.number != 0) {
     open_with (replica, stored, &versions.current, done);
   } else {

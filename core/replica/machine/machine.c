@@ -323,7 +323,7 @@ void replica_machine_adopt (struct replica *replica,
 
 void replica_machine_hash_from (struct replica *replica, raft_index index) {
   struct replica_machine *machine = replica->machine;
-  if (machine->held_index > index) {
+  if (machine->held_index > index || replica->options.is_witness) {
     machine->digest.is_partial = true;
   }
 }
@@ -407,7 +407,11 @@ void replica_machine_map (const struct replica *replica,
   if (replica_is_diverged (replica)) {
     map_number (map, "diverged_index", machine->digest.diverged);
   }
-  map_hash (map, "result_hash", machine->digest.hash);
-  map_number (map, "result_hash_index", machine->applied);
+  if (replica->options.is_witness) {
+    map_boolean (map, "witness", true);
+  } else {
+    map_hash (map, "result_hash", machine->digest.hash);
+    map_number (map, "result_hash_index", machine->applied);
+  }
   map_number (map, "compared_index", machine->digest.compared);
 }

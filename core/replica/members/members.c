@@ -107,6 +107,13 @@ void replica_members_get_status (const struct replica *replica,
     = members->admin.is_changing || members->admin.is_transferring;
 }
 
+bool replica_is_witness (const struct replica *replica, raft_id member) {
+  const struct replica_peer *peer = replica_peer_of (replica, member);
+  return member == replica->identity.member
+           ? replica->options.is_witness
+           : peer != NULL && peer->standing.kind == STANDING_WITNESS;
+}
+
 void replica_peer_set_standing (struct replica *replica, raft_id member,
                                 const struct wire_standing *standing) {
   replica_peer_find (&replica->members->peers, member)->standing = *standing;

@@ -40,7 +40,8 @@ static void map_progress (const struct replica *replica,
   }
   map_boolean (map, "silent",
                member->silent || (peer != NULL && peer->link == LINK_GONE));
-  map_boolean (map, "stalled", member->stalled);
+  map_boolean (map, "stalled",
+               member->stalled && !replica_is_witness (replica, member->id));
   map_boolean (map, "disk_full", member->disk_full);
   /* For a follower that has never answered, the two ages below count from when
   ** the leader began to track it, so that monitoring can alert on such a
@@ -64,7 +65,9 @@ static void map_standing (const struct replica *replica,
                           struct status_map *map, raft_id id) {
   const struct replica_peer *peer = replica_peer_of (replica, id);
   uint64_t kind = peer != NULL ? peer->standing.kind : STANDING_SOUND;
-  if (kind == STANDING_REPLAY_DIFFERS) {
+  if (replica_is_witness (replica, id)) {
+    map_boolean (map, "witness", true);
+  } else if (kind == STANDING_REPLAY_DIFFERS) {
     map_text (map, "differs", "replay_differs");
   } else if (kind == STANDING_DIVERGED) {
     map_text (map, "differs", "diverged");

@@ -208,6 +208,7 @@ static void adopt (struct replica *replica) {
   replica_mark_clear (replica);
   replica_compare_reset (replica);
   replica->snapshots->awaited = 0;
+  receive->copy_least = 0;
   replica_release (replica, ACTIVITY_AWAIT);
   replica_standing_replaced (replica, receive->from);
   receive->is_adopted = true;

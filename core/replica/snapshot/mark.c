@@ -112,7 +112,7 @@ void replica_mark_clear (struct replica *replica) {
 static bool has_to_skip (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   enum replica_take_state state = snapshots->take.state;
-  return snapshots->receive.state != RECEIVE_IDLE
+  return snapshots->receive.state != RECEIVE_IDLE || replica->options.is_witness
          || !replica_takes_snapshots (replica)
          || !replica_may (replica, ACTIVITY_FREEZE)
          || (state != TAKE_IDLE && state != TAKE_ENCODING

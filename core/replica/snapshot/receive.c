@@ -24,7 +24,9 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
+#include "replica/snapshot/copy.h"
 #include "replica/snapshot/inside.h"
 
 /* ---- answering the leader ---------------------------------------------- */
@@ -55,6 +57,9 @@ static raft_index wanted_index (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   raft_index last = replica_last (replica);
   raft_index kept = snapshots->replaced < last ? snapshots->replaced : last;
+  if (snapshots->awaited == 0) {
+    return snapshots->receive.copy_least;
+  }
   return kept > snapshots->awaited ? kept : snapshots->awaited;
 }
 
@@ -166,6 +171,7 @@ static void refuse (struct replica *replica, const char *why, int status) {
   if (status == RAFT_EDISK_FULL) {
     (void)replica_history_give_up (replica);
   }
+  replica_copy_fail (replica, status, why);
   replica_receive_answer (replica, WIRE_SNAPSHOT_REFUSED);
 }
 
@@ -186,6 +192,7 @@ static bool take_meta (struct replica *replica, struct wire_view data) {
   struct replica_receive *receive = &replica->snapshots->receive;
   int status = RAFT_OK;
   if (!receive->has_meta) {
+    receive->decoding.skips_sessions = replica->options.is_witness;
     status = replica_meta_read (&receive->decoding, &data,
                                 replica->identity.cluster,
                                 replica_sessions (replica), &receive->meta);
@@ -276,7 +283,7 @@ static bool is_of_use (const struct replica *replica, raft_index index) {
   if (replica->snapshots->awaited > 0) {
     return index >= replica->snapshots->awaited;
   }
-  return index > replica->commit;
+  return index > replica->commit || replica_copy_is_wanted (replica, index);
 }
 
 void replica_on_snapshot (struct replica *replica, raft_id from,
@@ -325,6 +332,10 @@ static bool process_whole (struct replica *replica) {
   int status = RAFT_EMALFORMED;
   if (!replica_may (replica, ACTIVITY_INSTALL)) {
     return false;
+  }
+  if (replica_copy_is_wanted (replica, receive->what.index)
+      && receive->what.index <= replica->commit) {
+    return replica_copy_keep (replica);
   }
   if (meta->configuration_index > 0
       && meta->configuration_index <= receive->what.index) {
@@ -377,7 +388,9 @@ static bool process_open (struct replica *replica) {
 }
 
 static bool has_to_ask (const struct replica *replica) {
-  return replica->snapshots->awaited > 0
+  bool wants_copy = replica->snapshots->receive.copy_least > 0
+                    && replica_standing_is_sound (replica, replica->leader);
+  return (replica->snapshots->awaited > 0 || wants_copy)
          && replica->snapshots->receive.state == RECEIVE_IDLE
          && replica->leader != RAFT_ID_NONE;
 }
@@ -387,7 +400,8 @@ static bool has_to_ask (const struct replica *replica) {
 static bool process_idle (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   if (has_to_ask (replica) && replica->now >= receive->ask_at) {
-    receive->ask_at = replica->now + SNAPSHOT_ASK_US;
+    receive->ask_at
+      = replica->now + SNAPSHOT_ASK_US + replica_copy_pause_us (replica);
     if (replica_peer_can_read (replica, replica->leader,
                                WIRE_MESSAGE_SNAPSHOT_REQUEST)) {
       ask (replica);
@@ -407,6 +421,9 @@ bool replica_process_receive (struct replica *replica) {
     case RECEIVE_WHOLE: return process_whole (replica);
     case RECEIVE_CANCELLING:
       replica_receive_done (replica);
+      return true;
+    case RECEIVE_KEEPING:
+      replica_copy_kept (replica);
       return true;
     case RECEIVE_FREEING: return process_freeing (replica);
     default: return false; /* install.c handles the other states */

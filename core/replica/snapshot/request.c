@@ -62,6 +62,7 @@ void replica_admin_snapshot (struct replica *replica,
     return;
   }
   take->caller = *caller;
+  replica->snapshots->receive.copy_least = 0; /* a witness asks anew */
   take->is_asked = true;
 }
 

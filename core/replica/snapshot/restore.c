@@ -70,7 +70,7 @@ static void fail (struct replica *replica, int status) {
 
 static void push_rest (struct replica *replica) {
   struct replica_restore *restore = &replica->snapshots->restore;
-  if (restore->rest_size > 0) {
+  if (restore->rest_size > 0 && restore->wants_machine) {
     restore->piece.payload = restore->rest;
     restore->piece.payload_size = restore->rest_size;
     restore->rest_size = 0;
@@ -196,6 +196,10 @@ static void on_code (struct replica *replica) {
   if (replica_code_is_missing (replica)) {
     replica_code_stop_missing (replica);
   }
+  if (replica->options.is_witness) {
+    next_block (replica); /* only to verify the file */
+    return;
+  }
   restore->wants_machine = lacks_state (replica, restore->reader.head.index);
   if (restore->wants_machine && is_wanted (replica)) {
     submit (replica, MACHINE_RESTORE);
@@ -243,6 +247,8 @@ static void next_block (struct replica *replica) {
   if (restore->next < wal_snapshot_blocks (&restore->reader)) {
     restore->next++;
     wal_snapshot_read (&restore->reader, restore->next - 1);
+  } else if (restore->has_meta && !restore->wants_machine) {
+    close_file (replica);
   } else if (restore->has_meta) {
     submit (replica, MACHINE_RESTORED);
   } else {
@@ -286,6 +292,7 @@ void replica_restore_start (struct replica *replica, raft_index index,
   restore->has_machine = false;
   restore->has_meta = false;
   restore->is_known = false;
+  restore->decoding.skips_sessions = replica->options.is_witness;
   restore->is_machine_fault = false;
   restore->next = 0;
   restore->rest_size = 0;

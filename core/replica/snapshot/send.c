@@ -23,6 +23,7 @@
 #include "replica/inside.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/machine/standing.h"
 #include "replica/members/members.h"
 #include "replica/snapshot/inside.h"
 
@@ -194,9 +195,21 @@ static bool process_missing (struct replica *replica,
       || replica_applied (replica) < send->least) {
     return false;
   }
-  replica->snapshots->take.is_asked = true;
+  /* A witness cannot know that the machine takes no snapshots. */
+  if (replica_takes_snapshots (replica)
+      || !replica_is_witness (replica, send->member)) {
+    replica->snapshots->take.is_asked = true;
+  }
   send->resend_at = replica->now + pause_of (replica);
   return true;
+}
+
+/* A witness always defers, even if nothing speaks against its snapshot. */
+static bool withholds_snapshot (const struct replica *replica) {
+  if (replica->options.is_witness) {
+    return replica_standing_deference (replica) == RAFT_DEFERS_WHOLLY;
+  }
+  return replica->deference == RAFT_DEFERS_WHOLLY;
 }
 
 static bool is_missing (const struct replica *replica,
@@ -317,8 +330,7 @@ static bool process_one (struct replica *replica, struct replica_send *send) {
     return true;
   }
   if (send->is_refused
-      || (replica->deference == RAFT_DEFERS_WHOLLY
-          && send->state < SEND_CLOSING)) {
+      || (withholds_snapshot (replica) && send->state < SEND_CLOSING)) {
     fail_refused (replica, send);
     return true;
   }

@@ -33,7 +33,7 @@ static raft_index proposed_index (const struct replica *replica) {
 
 static bool is_trial (const struct replica *replica) {
   return replica_last (replica) == proposed_index (replica)
-         && replica->leader != RAFT_ID_NONE;
+         && replica->leader != RAFT_ID_NONE && !replica->options.is_witness;
 }
 
 static void set_phase (struct replica *replica, enum upgrade_phase phase) {
@@ -206,8 +206,11 @@ static bool process_yes (struct replica *replica) {
   if (convert->phase == CONVERT_SWITCHED) {
     return false;
   }
-  if (replica_is_active (replica, ACTIVITY_AHEAD)
-      || !replica_machine_needs (replica, proposed_index (replica) + 1)) {
+  if (replica->options.is_witness) {
+    set_phase (replica, CONVERT_SWITCHED);
+  } else if (replica_is_active (replica, ACTIVITY_AHEAD)
+             || !replica_machine_needs (replica,
+                                        proposed_index (replica) + 1)) {
     set_phase (replica, CONVERT_SWITCHED);
     replica_claim (replica, ACTIVITY_REPLACED);
     replica_code_skip_ahead (replica);

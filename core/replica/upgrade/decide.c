@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "raft/membership.h"
 #include "replica/common/activity.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
@@ -127,6 +128,25 @@ int replica_version_propose (struct replica *replica,
   return status;
 }
 
+/* Returns whether the leader has a majority only with witnesses. They convert
+** nothing, so an upgrade would hold the commands until its timeout. */
+static bool relies_on_witness (const struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  uint32_t servers = 1, witnesses = 0;
+  struct raft_status status;
+  raft_get_status (replica->raft, &status);
+  for (uint32_t i = 0; i < status.member_count; i++) {
+    const struct raft_member_status *member = &status.members[i];
+    const struct replica_peer *peer = replica_peer_of (replica, member->id);
+    if (replica_is_witness (replica, member->id)) {
+      witnesses += raft_id_set_has (voters, member->id);
+    } else if (peer != NULL && raft_id_set_has (voters, member->id)) {
+      servers += peer->link == LINK_UP && !member->silent;
+    }
+  }
+  return witnesses > 0 && servers <= voters->count / 2;
+}
+
 /* Checks whether an upgrade can start now. The leader must have applied all
 ** entries of earlier terms, because they may change the version. */
 static int check_moment (const struct replica *replica,
@@ -141,6 +161,10 @@ static int check_moment (const struct replica *replica,
     int status = replica_first_obstacle (replica, &obstacle);
     return raft_fail (why, status == RAFT_OK ? RAFT_EBUSY : status,
                       "the log has no version 1 yet: %s", obstacle.text);
+  }
+  if (relies_on_witness (replica)) {
+    return raft_fail (why, RAFT_EMACHINE, "nothing changed: an upgrade needs a "
+                      "majority of the voters, and a witness does not count");
   }
   if (replica_may (replica, ACTIVITY_UPGRADE)) {
     return RAFT_OK;
@@ -301,7 +325,7 @@ static bool expects_more (const struct replica *replica) {
     raft_id id = status.members[i].id;
     const struct replica_peer *peer = replica_peer_of (replica, id);
     if (peer != NULL && peer->link == LINK_UP && !status.members[i].silent
-        && !status.members[i].disk_full
+        && !status.members[i].disk_full && !replica_is_witness (replica, id)
         && !status.members[i].snapshotting && !is_ready (replica, id)) {
       return true;
     }

@@ -109,6 +109,9 @@ static bool has_right_code (const struct replica *replica) {
 }
 
 bool replica_first_admits (const struct replica *replica) {
+  if (replica->options.is_witness) {
+    return true;
+  }
   return has_right_code (replica)
          && (replica_first (replica)->index != 0
              || replica->upgrade->first.may_run_file

@@ -44,12 +44,15 @@ static bool is_same (struct upgrade_report a, struct upgrade_report b) {
          && a.hash == b.hash && a.parts.limits == b.parts.limits;
 }
 
+/* A witness has no code, and sides with the leader. */
 static bool has_majority (const struct replica *replica, raft_id id) {
   const struct raft_id_set *voters = replica_voters (replica);
   struct upgrade_report code = code_of (replica, id);
   uint32_t count = 0;
   for (uint32_t i = 0; i < voters->count; i++) {
-    count += is_same (code, code_of (replica, voters->ids[i]));
+    count += replica_is_witness (replica, voters->ids[i])
+               ? id == replica->leader
+               : is_same (code, code_of (replica, voters->ids[i]));
   }
   return count > voters->count / 2;
 }
@@ -147,7 +150,8 @@ static int check_all (const struct replica *replica, bool expects_more,
     if (check_code (replica, id, why) != RAFT_OK) {
       return RAFT_EUNSUPPORTED;
     }
-    if (code_of (replica, id).member == RAFT_ID_NONE) {
+    if (code_of (replica, id).member == RAFT_ID_NONE
+        && !replica_is_witness (replica, id)) {
       status = raft_fail (why, expects_more ? RAFT_EBUSY : RAFT_EUNSUPPORTED,
                           "member %llu has not been heard",
                           (unsigned long long)id);

@@ -115,7 +115,7 @@ static bool have_log (struct simulation *sim,
                       const struct raft_status *leading) {
   unsigned level = 0;
   unsigned voters = 0;
-  if (!has_log (leader, leading)
+  if (!has_log (leader, leading) || sim_member_is_witness (leader)
       || (sim_is_unhealed (sim, leader->id)
           && !sim_unhealed_may_lead (sim))) {
     return false;
@@ -188,6 +188,7 @@ static bool is_preferred (struct simulation *sim,
   const struct raft_configuration *value = leading->configuration;
   for (uint32_t i = 0; i < value->voters.count; i++) {
     if (sim->partial_heal.heal == SIM_HEAL_ALL
+        && !sim_member_is_witness (sim->members[value->voters.ids[i]])
         && raft_configuration_priority (value, leader->id)
              < raft_configuration_priority (value, value->voters.ids[i])
         && has_log (sim->members[value->voters.ids[i]], leading)) {

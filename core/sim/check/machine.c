@@ -160,6 +160,9 @@ void sim_check_restored (struct simulation *sim, struct sim_member *member,
   struct check_member *own = &checks->members[member->id];
   raft_index index = base < checks->applied_index ? base
                                                   : checks->applied_index;
+  if (sim_member_is_witness (member)) {
+    return;
+  }
   while (index > 0 && !checks->applied[index].is_known) {
     index--;
   }
@@ -180,6 +183,9 @@ void sim_check_hash (struct simulation *sim, struct sim_member *member) {
   own->has_agreed = own->has_agreed || status.features_agreed != 0;
   checks->agreed |= status.features_agreed;
   sim_check_version_status (sim, member, &status);
+  if (sim_member_is_witness (member)) {
+    return;
+  }
   hash = status.result_hash | 1;
   checks->hashes
     = sim_check_grow (checks->hashes, &checks->hash_capacity,

@@ -142,7 +142,8 @@ static void check_first (struct simulation *sim,
   for (raft_id id = 1; id <= sim->member_count; id++) {
     uint64_t starts = sim->members[id]->process;
     bool is_renamed = sim_has_editions (sim) && starts == 1
-                      && sim->options.renamed == id;
+                      && sim->options.renamed == id
+                      && !sim_member_is_witness (sim->members[id]);
     if (raft_configuration_has (members, id)
         && (starts == 0 || (is_renamed && members->voters.count > 1))) {
       sim_violate (sim, "first_version", "version 1 is proposed, but member "

@@ -42,6 +42,10 @@ void sim_nemesis_change (struct sim_nemesis *nemesis) {
   }
   action.from |= action.from == 0 ? 1u << last : 0;
   action.to &= ~action.from;
+  if (2 * __builtin_popcountll (action.from & sim->options.witnesses)
+      > __builtin_popcountll (action.from)) {
+    return; /* a leader refuses this only if it has heard the witness */
+  }
   action.target = (uint32_t)leader->id;
   sim_act (sim, &action);
 }

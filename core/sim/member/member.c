@@ -184,6 +184,13 @@ static void on_stopped (void *owner, int status,
   member->stop_detail = *detail;
 }
 
+bool sim_member_is_witness (const struct sim_member *member) {
+  uint64_t bits = member->sim->options.witnesses;
+  return (bits >> member->id & 1) != 0
+         && sim_member_build (member).features != 0
+         && ((bits & 1) == 0 || member->process % 2 == 1);
+}
+
 static void fill_options (struct sim_member *member,
                           struct replica_options *options) {
   const struct sim_options *sim = &member->sim->options;
@@ -201,6 +208,7 @@ static void fill_options (struct sim_member *member,
   options->limits = sim->limits;
   options->hash_interval = sim->hash_interval;
   options->is_punctual = sim->instant != 0;
+  options->is_witness = sim_member_is_witness (member);
   sim_member_fill_version (member, options);
   options->past = member->past;
   options->past_changed = sim_past_on_changed;

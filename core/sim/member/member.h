@@ -141,6 +141,7 @@ bool sim_member_rot (struct sim_member *member,
                      const struct sim_action *action);
 /* Whether the member must run and take part after all faults have ended. */
 bool sim_member_must_return (const struct sim_member *member);
+bool sim_member_is_witness (const struct sim_member *member);
 
 /* Handles an event for this member. An event that was meant for an earlier
 ** process of the member is dropped. If the process is paused, the event waits

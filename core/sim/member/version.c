@@ -24,6 +24,7 @@ struct wire_version sim_member_build (const struct sim_member *member) {
   const struct sim_options *sim = &member->sim->options;
   struct wire_version version = wire_version_of_format (sim->format);
   version.features &= ~withheld (sim);
+  version.features |= sim->witnesses != 0 ? WIRE_FEATURE_STANDING : 0;
   if (member->process <= 1 && ((sim->older >> member->id) & 1) != 0) {
     version.features = 0;
   } else if (sim->features != 0) {

@@ -302,6 +302,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field member table options of raft.node
 ---@field duration_us integer?
 ---@field keeps_copies boolean?
+---@field witnesses integer? as the option of the simulator
 ---@field tls boolean?
 ---@field is_plain boolean? the clients are those of raft.plain
 ---@field keep_traces integer
@@ -332,6 +333,7 @@ function chaos_cluster.new(given)
   for id = 1, given.nodes do
     self.members[id] = chaos_process.new { id = id, dir = given.dir,
       options = given.member, modules = given.modules,
+      witnesses = given.witnesses,
       within = given.hosts and function(fn)
         return given.hosts:within(id, fn)
       end }

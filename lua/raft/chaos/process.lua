@@ -10,6 +10,7 @@ local user_line = require "raft.support.user_line"
 local chaos_member = require "raft.chaos.member"
 local core = require "raft.core"
 local output = require "raft.support.output"
+local sim_options = require "raft.sim.options"
 
 ---@class MemberProcess
 ---@field id integer
@@ -23,6 +24,7 @@ local output = require "raft.support.output"
 --- faults, which are sent again at each start
 ---@field names string[] the keys of set_faults, in order
 ---@field options table options of raft.node
+---@field witnesses integer? as the option of the simulator
 ---@field options_path string the file that passes the options to the process
 ---@field modules string package.cpath of the process
 ---@field within fun(fn: function): ... calls fn in its network namespace
@@ -66,16 +68,16 @@ require(%q).run(%q)
 
 --- Creates a member whose process is not started.
 ---@param given { id: integer, dir: string, options: table, modules: string?,
---- within: function? } 'dir' is the parent directory of all members, and
---- 'options' is passed to raft.node. within(fn) calls fn in the member's
---- network namespace.
+--- within: function?, witnesses: integer? } 'dir' is the parent directory of
+--- all members, and 'options' is passed to raft.node. within(fn) calls fn in
+--- the member's network namespace.
 ---@return MemberProcess
 function chaos_process.new(given)
   local base = ("%s/%d"):format(given.dir, given.id)
   return setmetatable({
     id = given.id, dir = base, log = base .. ".log", state = "down",
     options = given.options, options_path = base .. ".options",
-    readers = {},
+    readers = {}, witnesses = given.witnesses,
     set_faults = {}, names = {}, paused = false, starts = 0, term = 0,
     modules = given.modules or package.cpath,
     within = given.within or function(fn)
@@ -88,6 +90,11 @@ local function write_options(self)
   local given = { id = self.id, dir = self.dir, listen = self.listen }
   for name, value in pairs(self.options) do
     given[name] = value
+  end
+  if sim_options.has_bit(self.witnesses, self.id)
+     and (self.starts % 2 == 0 or not sim_options.has_bit(self.witnesses, 0))
+  then
+    given.witness, given.machine = true, nil
   end
   local ok, message = output.write(self.options_path, "own",
     { select(2, assert(core.encode(given))) })

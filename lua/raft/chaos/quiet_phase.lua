@@ -76,7 +76,7 @@ local function check_agreement(self, goals)
       local status = member:status()
       local reason = disagreement_of(member, status, first,
         goal_of(self, status, goals))
-      if status then
+      if status and not status.witness then
         compare(self, status)
       end
       if reason then

@@ -99,6 +99,8 @@ names.PLAIN = {
     .. " apply_stall, else 0." },
   { "raft_sync_stalled", "gauge", "sync_stalled",
     "1 if a sync of the log lasts longer than the limit sync_stall, else 0." },
+  { "raft_witness", "gauge", "witness",
+    "1 if the member is a witness, which runs no machine. Otherwise absent." },
   { "raft_disk_full", "gauge", "disk_full",
     "1 if the disk has no space for new log entries, else 0." },
   { "raft_diverged", "gauge", "diverged",

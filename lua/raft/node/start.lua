@@ -18,6 +18,7 @@ local start = {}
 
 local LEVELS = callbacks.LEVELS
 local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
+local WITNESS_BYTES = 4 * 1024 * 1024
 local PROBE_US = 2 * 1000 * 1000
 
 -- The program may change its working directory while the node runs.
@@ -28,13 +29,18 @@ local function absolute(path)
   return here and here .. "/" .. path or path
 end
 
---- Returns what is wrong with the options for founding and joining.
+--- Returns what is wrong with the options for founding, joining and witnesses.
 ---@param o table options of raft.node, or flags of luaraft serve
 ---@param prefix string precedes their names
 ---@return string? problem
 function start.problem(o, prefix)
   local is_new = o.create or o.join and join.is_empty(o.dir)
-  if is_new and (not o.listen or o.listen:find "^0%.0%.0%.0:"
+  if o.witness and o.machine then
+    return ("%switness runs no machine: leave out %s"):format(prefix, o.machine)
+  elseif o.witness and o.create then
+    return ("a witness cannot serve alone: give %screate to a server")
+      :format(prefix)
+  elseif is_new and (not o.listen or o.listen:find "^0%.0%.0%.0:"
                  or o.listen:find "^%[[0:]+%]") then
     return ("a new member needs %slisten, with an address that the others can"
       .. " reach"):format(prefix)
@@ -66,7 +72,7 @@ local function open(node)
     -- A change of role wakes node:step by a record of the level info.
     levels = math.max(node.levels, o.on_leadership and LEVELS.info or 0),
     is_repair = o.repair ~= nil, limits = limits,
-    listen = o.listen, mixed_vm = o.mixed_vm,
+    listen = o.listen, mixed_vm = o.mixed_vm, witness = o.witness,
     admit = o.admit, is_joining = o.join ~= nil,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
@@ -163,6 +169,12 @@ end
 function start.run(node)
   local o = node.options
   node.tls = o.tls and absolute(o.tls)
+  if o.witness then
+    o.limits = o.limits or {}
+    o.limits.cached_bytes = o.limits.cached_bytes or WITNESS_BYTES
+    -- A start reads whole segments into memory.
+    o.limits.segment_bytes = o.limits.segment_bytes or WITNESS_BYTES
+  end
   if o.create then
     return create(node)
   elseif o.join and join.is_empty(o.dir) then

@@ -135,7 +135,8 @@ end
 local SHOWN = { "id", "state", "paused", "role", "term", "leader", "last",
                 "commit", "applied", "snapshot_index", "log_base",
                 "result_hash", "machine_version", "code", "detail", "program",
-                "ticks", "tick_failures", "next_tick_us", "waiting_reads" }
+                "ticks", "tick_failures", "next_tick_us", "waiting_reads",
+                "witness" }
 
 --- Returns the status of a member. It has 'id', and a 'state' such as "up" or
 --- "down". A running member also has 'role', 'term', 'leader', 'last',
@@ -163,7 +164,7 @@ end
 ---@return any state the copy, or nil if the member has no state at this moment
 ---@return string? message
 ---@return string? code "unreachable" while the member is down, or "busy" while
---- it restores or converts its state
+--- it restores or converts its state, or "not_found" for a simulated witness
 function Cluster:state(id)
   check_id(self, "cluster:state", id)
   local ok, value, code = self.handle:state(id, function(condition)

@@ -12,6 +12,7 @@ local expect = require "raft.scenario.result.expect"
 local options = require "raft.support.options"
 local schedule = require "raft.schedule"
 local sim = require "raft.sim"
+local sim_options = require "raft.sim.options"
 local messages = require "raft.support.messages"
 
 local scenario_options = {}
@@ -259,7 +260,21 @@ end
 -- The maximum size of a simulated cluster, spares included.
 local MEMBERS_MAX = 15
 
---- Raises an error if a cluster with these options would have too many members.
+local function check_witnesses(flat, voters)
+  local count = 0
+  for id = 1, voters do
+    if sim_options.has_bit(flat.witnesses, id) then
+      count = count + 1
+    end
+  end
+  if 2 * count > voters
+     or (flat.witnesses or 0) >= 2 ^ (sim.members_of(flat) + 1) then
+    error(("raft.scenario: option witnesses: expected the ids of at most half"
+      .. " of the %.0f members"):format(voters), 0)
+  end
+end
+
+--- Raises an error if a cluster would have too many members or witnesses.
 ---@param flat table options of the simulator
 function scenario_options.check_members(flat)
   local spares = tonumber(flat.spares) or 0
@@ -268,6 +283,7 @@ function scenario_options.check_members(flat)
       .. " and %.0f spares"):format(MEMBERS_MAX,
       sim.members_of(flat) - spares, spares), 0)
   end
+  check_witnesses(flat, sim.members_of(flat) - spares)
 end
 
 -- Validates the recorded schedule before the run. Does nothing if the option
@@ -317,6 +333,10 @@ function scenario_options.read(given)
   local flat = sim.read_options(sim.mix(read.options or {},
     { members = read.nodes }), scenario_options.NO_PLACE)
   scenario_options.check_members(flat)
+  if (flat.witnesses or 0) > 0 and (read.program or read.driver) then
+    error("raft.scenario: expected a machine beside witnesses, got a "
+      .. (read.program and "program" or "driver"), 0)
+  end
   check_schedule(read, flat)
   return read
 end

@@ -84,6 +84,9 @@ end
 ---@return function[]
 function members.fewer_members(schedule)
   local list = {}
+  if schedule.options.witnesses then
+    return list -- other ids would make other members witnesses
+  end
   for a = schedule.nodes, 2, -1 do
     for b = a - 1, 1, -1 do
       list[#list + 1] = function (best)

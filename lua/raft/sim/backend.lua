@@ -15,6 +15,9 @@ function Sim.observer_memory()
 end
 
 function Sim:state(id)
+  if self:status(id).witness then
+    return nil, "a witness has no state", "not_found"
+  end
   local bytes, message, code = self:view(id)
   if not bytes then
     return nil, message, code

@@ -70,6 +70,26 @@ local function heal_of(word, level)
     table.concat(core.sim_heals, ", "), word), level + 2)
 end
 
+local function bits_of(ids, level)
+  local bits = 0
+  for _, id in pairs(ids) do
+    if type(id) ~= "number" or id % 1 ~= 0 or id < 1 or id > 15 then
+      error("option witnesses: "
+        .. select(2, messages.expected("the id of a member", id)), level + 2)
+    elseif not sim_options.has_bit(bits, id) then
+      bits = bits + math.floor(2 ^ id)
+    end
+  end
+  return bits
+end
+
+---@param bits integer? an option that is a set of bits
+---@param n integer
+---@return boolean
+function sim_options.has_bit(bits, n)
+  return (bits or 0) % 2 ^ (n + 1) >= 2 ^ n
+end
+
 --- Converts the value of one option to a number.
 ---@param name string an option of the simulator
 ---@param value any as the user wrote it
@@ -79,6 +99,8 @@ end
 function sim_options.value_of(name, value, level, alias)
   if name == "heal" and type(value) == "string" then
     return heal_of(value, level + 1)
+  elseif name == "witnesses" and type(value) == "table" then
+    return (bits_of(value, level + 1))
   end
   local read = ROWS[name] and READERS[ROWS[name].unit]
   if type(value) ~= "string" or not read then

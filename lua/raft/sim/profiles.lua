@@ -375,9 +375,12 @@ profiles.replays.keeps_history = 1
 
 --- Like the profile "replays", but restarted members replay without a leader.
 --- Members also answer heartbeats while they install a snapshot.
-profiles.resumes = add({}, profiles.replays)
-profiles.resumes.resumes = 1
-profiles.resumes.answers_installing = 1
+profiles.resumes = add({ resumes = 1, answers_installing = 1 },
+  profiles.replays)
+
+--- Two servers and a witness, under every fault and with upgrades.
+profiles.witnesses = add(add({}, profiles.resumes),
+  { members = 3, witnesses = 8, older = 0, editions = 1, upgrade = 4 })
 
 for _, profile in pairs(profiles) do
   profile.settings = settings.REAL
@@ -391,7 +394,7 @@ profiles.names = {
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
   "copies", "format_1", "format_switch", "birth", "tiny", "wide", "interims",
-  "replays", "resumes",
+  "replays", "resumes", "witnesses",
 }
 
 return profiles

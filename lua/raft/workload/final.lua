@@ -88,7 +88,8 @@ end
 local function replica_clients(cluster)
   local clients = {}
   for id = 1, cluster.nodes - cluster.spare_count do
-    if not cluster.was_left_out[id] and cluster:status(id).state == "up" then
+    local status = not cluster.was_left_out[id] and cluster:status(id)
+    if status and status.state == "up" and not status.witness then
       clients[#clients + 1] = { id = id,
         client = cluster:client(id, { only = true, timeout = CLIENT_TIMEOUT }) }
     end

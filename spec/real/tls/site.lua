@@ -161,6 +161,7 @@ function Site:start(id, given)
     options[name] = value
   end
   options.tls = options.tls or nil
+  options.machine = options.machine or nil
   self.logs[id] = ""
   local node, message, code = raft.node(options)
   self.nodes[id] = node

@@ -101,6 +101,9 @@ end
 local function member_text(member, leader)
   local words = { ("%-4d %-22s %-8s"):format(member.id, member.address,
     member.learner and "learner" or member.voter and "voter" or "leaves") }
+  if member.witness then
+    words[#words + 1] = "witness"
+  end
   if member.priority ~= 100 then
     words[#words + 1] = ("priority %d"):format(member.priority)
   end

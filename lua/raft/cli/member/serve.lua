@@ -28,6 +28,7 @@ local command = {
       .. " differs from the running version." },
     { "--repair N", "Run the file in place of version N, whose code stops the"
       .. " member.", read = parsers.number() },
+    { "--witness", "Vote and store, but run no machine and serve no client." },
     { "--dir DIR", "The member's data directory, which init, --create or"
       .. " --join makes.", count = 1, read = parsers.directory },
     { "--create", "Found a cluster of one member. This fails if the directory"
@@ -121,6 +122,7 @@ local function node_options(console, given)
     election_spread = timings.election_spread,
     check_quorum = timings.check_quorum, idle_after = timings.idle_after,
     replace_state = given.replace_state or nil,
+    witness = given.witness or nil,
     on_log = log.writer(given.log, console.err),
   }
 end

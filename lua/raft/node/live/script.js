@@ -192,6 +192,7 @@ function cellsOf(member, members, leader) {
   const names = new Set(wrong.map(({ name }) => name.replaceAll("_", " ")));
   const lag = lagOf(member.id, leader);
   const role = member.learner ? "learner"
+    : status.witness && status.role === "follower" ? "witness"
     : status.role && status.role.replace("_", "-");
   return [
     [`Member ${member.id}`, member.address],

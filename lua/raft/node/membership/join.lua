@@ -163,6 +163,8 @@ function join.become_voter(job)
     elseif own.silent or own.match < wanted then
       return nil, ("the leader has replicated %.0f of %.0f entries to %s")
         :format(own.match, status.commit, own.address), "busy"
+    elseif job.node.options.witness and not own.witness then
+      return nil, "the leader has not heard that this is a witness", "busy"
     end
     return job:set_self(at, job.id, "voter")
   end

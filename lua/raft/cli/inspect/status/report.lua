@@ -16,10 +16,17 @@ local cli_status = {}
 local COLUMNS = { "address", "id", "role", "term", "leader", "commit",
   "applied", "last" }
 
+local function role_text(row)
+  return row.witness and row.role == "follower" and "witness" or row.role
+end
+
 local function status_line(row)
   local words = {}
   for i, column in ipairs(COLUMNS) do
     local value = row[column]
+    if column == "role" then
+      value = role_text(row)
+    end
     words[i] = ("%-" .. (i == 1 and 22 or 10) .. "s"):format(
       value == nil and "-" or tostring(value))
   end
@@ -197,6 +204,7 @@ local function peer_text(row, peer)
   local kind = peer.learner and "learner" or peer.voter and "voter"
     or "leaves"
   local text = peer.address .. ", " .. kind
+    .. (peer.witness and ", witness" or "")
   if peer.id == row.leader then
     text = text .. ", leads"
   end
@@ -214,7 +222,7 @@ local UTC = "!%Y-%m-%d %H:%M UTC"
 
 local function page(row)
   local lines = { ("%s  member %.0f of %s, %s of term %.0f%s"):format(
-    row.address, row.id, row.name, row.role, row.term,
+    row.address, row.id, row.name, role_text(row), row.term,
     row.leader == row.id and "" or row.leader == 0 and ", no leader known"
       or (", member %.0f leads"):format(row.leader)) }
   local function line(name, format, ...)
