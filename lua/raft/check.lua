@@ -17,6 +17,7 @@ local check_user = require "raft.check.user"
 local models = require "raft.check.models"
 local options = require "raft.support.options"
 local messages = require "raft.support.messages"
+local ties = require "raft.check.ties"
 
 local check = {}
 
@@ -272,17 +273,7 @@ function check.run(history, given, level)
   return result
 end
 
---- Like check.run, but takes validated options and returns errors instead of
--- raising them.
----@param history History
----@param o table the fields of CheckOptions. The optional function
---- o.progress(what, count, total) is called often; 'what' says what is being
---- counted: "operations", "objects" (parts of the history) or "states"
----@return CheckResult?
----@return string? message
----@return table? operation the one that caused the error, if an operation does
---- not fit the model
-function check.try(history, o)
+local function try_order(history, o, deadline)
   local chosen = o.model or history.model
   if chosen == nil and history.no_model then
     return nil, history.no_model
@@ -314,7 +305,7 @@ function check.try(history, o)
   local setting = {
     initial = initial, ids = parts.ids, limits = {
       states = o.states, bytes = math.max(0, o.bytes - own),
-      fail_at = o.fail_at, clock = o.time and os.clock() + o.time / 1e6,
+      fail_at = o.fail_at, clock = o.time and deadline(),
       progress = function (states)
         report("states", states)
       end,
@@ -342,6 +333,27 @@ function check.try(history, o)
   return total
 end
 
+--- Like check.run, but takes validated options and returns errors instead of
+-- raising them.
+---@param history History
+---@param o table the fields of CheckOptions. The optional function
+--- o.progress(what, count, total) is called often; 'what' says what is being
+--- counted: "operations", "objects" (parts of the history) or "states"
+---@return CheckResult?
+---@return string? message
+---@return table? operation the one that caused the error, if an operation does
+--- not fit the model
+function check.try(history, o)
+  local clock
+  local function deadline() -- counts from the first search
+    clock = clock or os.clock() + o.time / 1e6
+    return clock
+  end
+  return ties.decide(history, function (ordered)
+    return try_order(ordered, o, deadline)
+  end, o.bytes)
+end
+
 --- Checks whether transactions on lists have kept an isolation level.
 ---@param history History the history to check
 ---@param given { isolation: string? }? 'isolation' is the
@@ -356,8 +368,9 @@ function check.transactions(history, given)
     error("check.transactions: expected a history, got "
       .. messages.describe(history), 2)
   end
-  local result, message, culprit = check_transactions.check(history,
-    o.isolation)
+  local result, message, culprit = ties.decide(history, function (ordered)
+    return check_transactions.check(ordered, o.isolation)
+  end)
   if culprit then
     message = ("operation %d: %s"):format(culprit.number, message)
   end

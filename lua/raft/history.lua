@@ -39,6 +39,7 @@ local messages = require "raft.support.messages"
 ---@field is_cut_short boolean? Ctrl-C has ended its run
 ---@field no_model string? if read from a file: why no model fits its operations
 ---@field notes string[]? if read from a file: warnings for the user
+---@field was_sorted boolean? not public: the reader has sorted the events
 ---@field ignored string[]? if read from a file: names of unknown fields
 local History = {}
 History.__index = History

@@ -49,6 +49,7 @@ local function note_times(self, path, counts)
   end
   local place = ("%s:%d: the times go back by %.6g s"):format(path,
     counts.back_line, counts.back_us / 1e6)
+  self.was_sorted = counts.is_sorted
   self.notes = { counts.is_sorted
     and place .. ": the events were sorted by their times"
     or place .. " and cannot be sorted: the order of the file counts. If files"

@@ -262,6 +262,7 @@ end
 function Workload.part_of(whole, as)
   local head, part = as.name .. ".", history.new { model = as.model }
   local numbers = {}
+  part.was_sorted = whole.was_sorted
   for _, event in ipairs(whole:events()) do
     local number = numbers[event.operation]
     if event.type == "invoke" and event.f:sub(1, #head) == head then

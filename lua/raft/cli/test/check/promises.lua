@@ -7,6 +7,7 @@ local json = require "raft.support.json"
 local list = require "raft.support.list"
 local objects = require "raft.check.promises.objects"
 local promises = require "raft.check.promises"
+local ties = require "raft.check.ties"
 
 local cli_promises = {}
 
@@ -44,7 +45,9 @@ local function check(h, names)
   for _, operation in h:each() do
     is_foreign = is_foreign and not objects.is_final(operation.process)
   end
-  return promises.check(h.operations, h.model, names, is_foreign)
+  return ties.decide(h, function (ordered)
+    return promises.check(ordered.operations, h.model, names, is_foreign)
+  end)
 end
 
 --- Checks one history and prints the result.

@@ -14,6 +14,7 @@ local json = require("raft.support.json")
 local exit_code = require("raft.support.exit_code")
 local limits = require("raft.support.limits")
 local workload = require("raft.workload")
+local ties = require "raft.check.ties"
 
 local cli_check = {}
 
@@ -213,6 +214,15 @@ local function report(io, path, part, given)
   return CODES[checked.result.verdict]
 end
 
+local function warn_of_ties(io, path, h, given)
+  if not h.was_sorted and not cli_transactions.ignores_time(given)
+     and ties.exist(h) then
+    io.err(("luaraft check: %s: events of different processes have equal times,"
+      .. " and the order of the file counts. If you have sorted the files of"
+      .. " several clients, join them unsorted\n"):format(path))
+  end
+end
+
 --- Checks whether the histories in the given files are linearizable, prints
 --- each verdict, and returns the exit code of the worst.
 ---@param io { out: function, err: function, progress: function? }
@@ -239,7 +249,11 @@ function cli_check.run(io, given)
       count(USAGE)
     end
     for _, part in ipairs(parts or {}) do
-      count(report(io, path, part, given))
+      local verdict = report(io, path, part, given)
+      if verdict == CODES["not"] then
+        warn_of_ties(io, path, part.history, given)
+      end
+      count(verdict)
     end
   end
   return worst

@@ -6,6 +6,7 @@ local exit_code = require "raft.support.exit_code"
 local json = require "raft.support.json"
 local levels = require "raft.check.transactions.levels"
 local transactions = require "raft.check.transactions"
+local ties = require "raft.check.ties"
 
 local cli_transactions = {}
 
@@ -74,7 +75,9 @@ end
 ---@return integer exit_code
 function cli_transactions.report(io, path, h, given)
   local started = os.clock()
-  local result, message, culprit = transactions.check(h, given.isolation)
+  local result, message, culprit = ties.decide(h, function (ordered)
+    return transactions.check(ordered, given.isolation)
+  end)
   if not result then
     io.err(("luaraft check: %s:%d: %s\n"):format(path, assert(culprit).line,
       message))
