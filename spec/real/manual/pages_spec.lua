@@ -26,6 +26,14 @@ describe("the commands of #once", function ()
     assert.truthy(out:find("\nnull\n3\n", 1, true), out)
   end)
 
+  it("docs/backup.md keep the last archive if a backup fails", function ()
+    local lines = commands_of "docs/backup.md":match "[^\n]*| gzip.-\n.-\n"
+    local _, out = page.run("set +e; mkdir -p data; all=--wrong\n"
+      .. "echo earlier > data/shop.backup.gz\n" .. lines
+      .. "cat data/shop.backup.gz\n")
+    assert.matches("earlier\n", out)
+  end)
+
   it("docs/backup.md restore a backup, and recover a cluster", function ()
     local code, out = page.run(commands_of "docs/backup.md")
     assert.equal(0, code, out)
