@@ -18,6 +18,9 @@ local parsers = {}
 -- removed again after parsing.
 local MARK = "\1"
 
+-- A request has at most 8 MiB, but JSON may spell one byte with six.
+local STDIN_MIB = 64
+
 local function plain(value)
   if type(value) == "string" and value:sub(1, 1) == MARK then
     return value:sub(2)
@@ -171,13 +174,28 @@ function parsers.key(text)
   return text
 end
 
+---@return any text nil: it is too long
+local function read_stdin()
+  local parts = {}
+  for i = 1, STDIN_MIB + 1 do
+    parts[i] = io.read(1024 * 1024)
+    if not parts[i] then
+      return table.concat(parts)
+    end
+  end
+end
+
 --- Parses a JSON text, or reads it from stdin if the argument is "-". Returns a
 --- table with the result in its field 'value', because JSON null becomes nil,
 --- and a bare nil would signal an error.
 function parsers.json(text)
   local is_typed = text ~= "-"
   if not is_typed then
-    text = io.read("*a")
+    text = read_stdin()
+    if not text then
+      return nil, ("expected at most %d MiB of JSON on stdin, got more; split"
+        .. " it into requests within the limit entry_bytes"):format(STDIN_MIB)
+    end
   end
   local ok, value = json.decode(text)
   if not ok then
