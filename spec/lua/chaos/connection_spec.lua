@@ -165,7 +165,7 @@ describe("the connection of a driver", function()
       assert.equal(table.remove(row, 1), (select(2, run(get, row))))
     end
     assert.matches("^GET /a HTTP/1.1\r\nHost: 127.0.0.1:" .. conn.port
-      .. "\r\nA: b\r\n\r\nGET", heard)
+      .. "\r\nAccept%-Encoding: identity\r\nA: b\r\n\r\nGET", heard)
     assert.matches("expected no line break", select(2, pcall(http.request, conn,
       "GET", "/", nil, { A = "b\r\nC: d" })))
   end)
@@ -180,9 +180,28 @@ describe("the connection of a driver", function()
     it("sends one host and one length with " .. row[1], function()
       run(function(own) return http.request(own, "POST", "/", row[2], row[3])
         end, { "HTTP/1.1 204 None\r\n\r\n" })
-      assert.equal("POST / HTTP/1.1\r\nHost: a\r\n" .. row[4], heard)
+      assert.equal("POST / HTTP/1.1\r\nHost: a\r\nAccept-Encoding: identity\r\n"
+        .. row[4], heard)
     end)
   end
+
+  it("sends no fragment, and the caller's encoding", function()
+    run(function(own)
+      return http.request(own, "GET", "/a?b#c", nil,
+        { Host = "a", ["accept-encoding"] = "br" })
+    end, { "HTTP/1.1 204 None\r\n\r\n" })
+    assert.equal("GET /a?b HTTP/1.1\r\nHost: a\r\naccept-encoding: br\r\n\r\n",
+      heard)
+  end)
+
+  it("reads folded headers and padded sizes", function()
+    assert.same({ "ok", { 200, "abc",
+      { a = "b c: d e", ["transfer-encoding"] = "chunked" } } },
+      { run(function(own) return { http.request(own, "GET", "/") } end,
+        { "HTTP/1.1 200 OK\r\nA: b\r\n  c: d\r\n\te\r\nTransfer-Encoding:\r\n"
+          .. " chunked\r\n\r\n0000000000000002\r\nab\r\n 1 \r\nc\r\n"
+          .. "0000000000000000\r\n\r\n" }) })
+  end)
 
   it("joins the repeated headers of a response", function()
     assert.same({ "ok", { vary = "a, b",

@@ -8,6 +8,7 @@ local ordered = require "raft.ordered"
 local http = {}
 
 local function size_of(conn, digits, base)
+  digits = digits and digits:match "^0*(.+)"
   local size = digits and #digits <= 12 and tonumber(digits, base)
   return size or conn:fail "expected the size of an HTTP body"
 end
@@ -18,6 +19,10 @@ end
 local function read_headers(conn)
   local headers, cookies, line = {}, {}, conn:line()
   while line ~= "" do
+    local following = conn:line()
+    while following:find "^[ \t]" do -- a folded line (RFC 9112, 5.2)
+      line, following = line .. following:gsub("^%s+", " "), conn:line()
+    end
     local name, value = line:match "^([^:]*):?%s*(.-)%s*$"
     local earlier = headers[name:lower()]
     local is_cookie = name:lower() == "set-cookie"
@@ -27,7 +32,7 @@ local function read_headers(conn)
     if earlier and earlier ~= value then
       value = is_cookie and value .. ", " .. earlier or earlier .. ", " .. value
     end
-    headers[name:lower()], line = value, conn:line()
+    headers[name:lower()], line = value, following
   end
   return setmetatable(headers, { __index = { cookies = cookies } })
 end
@@ -35,7 +40,7 @@ end
 local function read_chunks(conn)
   local parts = {}
   while true do
-    local size = size_of(conn, conn:line():match "^%x+", 16)
+    local size = size_of(conn, conn:line():match "^%s*(%x+)", 16)
     if size == 0 then
       read_headers(conn)
       return table.concat(parts)
@@ -76,7 +81,7 @@ local function header_lines(conn, method, body, headers)
   if conn.port then -- the functions of bytes.offer know no member
     lines[1] = ("%s:%d"):format(lines[1], conn.port)
   end
-  local has_length = false
+  local has_length, has_encoding = false, false
   for name, value in ordered.pairs(headers) do
     local lower = name:lower()
     if lower == "host" then
@@ -86,7 +91,12 @@ local function header_lines(conn, method, body, headers)
     end
     if lower == "content-length" or lower == "transfer-encoding" then
       has_length = true
+    elseif lower == "accept-encoding" then
+      has_encoding = true
     end
+  end
+  if not has_encoding then -- or the server may compress (RFC 9110, 12.5.3)
+    table.insert(lines, 2, "Accept-Encoding: identity")
   end
   if not has_length and (body or EXPECTS_BODY[method]) then
     table.insert(lines, "Content-Length: " .. #(body or ""))
@@ -107,7 +117,7 @@ end
 --- "set-cookie" begins with the last cookie, and 'cookies' lists all in order.
 function http.request(conn, method, path, body, headers)
   local lines = header_lines(conn, method, body, headers or {})
-  table.insert(lines, 1, ("%s %s HTTP/1.1"):format(method, path))
+  table.insert(lines, 1, ("%s %s HTTP/1.1"):format(method, path:match "^[^#]*"))
   if table.concat(lines):find "[\r\n]" or path:find " " then
     error("http.request: expected no line break in the path and the headers,"
       .. " and no space in the path", 2)
