@@ -24,4 +24,9 @@ describe("luaraft lint", function()
     assert.matches("remark: [^\n]*unknown.*unexercised: [^\n]*unknown", out)
     assert.not_matches("[\27\255]", out)
   end)
+
+  it("warns at the path that it was given", function()
+    local out, path = run "return name + {}"
+    assert.matches("warning: " .. path .. ":2: ", out, 1, true)
+  end)
 end)

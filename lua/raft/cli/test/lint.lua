@@ -48,6 +48,14 @@ local command = {
   },
 }
 
+-- A machine names its files relative to its own directory.
+local function locate(report, text)
+  local directory = report.machine:gsub("^%./", ""):match "^.*/" or ""
+  return text and text:gsub("%S+%.lua", function(name)
+    return core.file_look(directory .. name) == "file" and directory .. name
+  end)
+end
+
 local function finding_line(report, given)
   local finding = report.finding
   local text = finding.text
@@ -71,7 +79,8 @@ local function finding_line(report, given)
     options = ("%s --min-coverage %g"):format(options, given.min_coverage)
   end
   return ("%s: %s\n%s  again: luaraft lint %s --seed %d --commands %d%s%s%s\n")
-    :format(finding.kind, text, warnings.indented(finding.traceback),
+    :format(finding.kind, text,
+      warnings.indented(locate(report, finding.traceback)),
       shell.typed(given.machine), given.seed, given.commands, options,
       given.no_sandbox and " --no-sandbox" or "",
       given.strict and " --strict" or "")
@@ -159,8 +168,13 @@ local function saved_line(finding)
 end
 
 local function as_text(console, report, given)
+  for _, warning in ipairs(report.warnings) do
+    warning.file = locate(report, warning.file)
+    warning.traceback = locate(report, warning.traceback)
+  end
   for _, remark in ipairs(report.remarks) do
-    console.out(("remark: %s: %s\n"):format(remark.place, remark.text))
+    console.out(("remark: %s: %s\n"):format(locate(report, remark.place),
+      remark.text))
   end
   console.out(warnings.text(report.warnings))
   if report.search then
