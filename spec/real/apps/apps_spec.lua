@@ -88,7 +88,7 @@ describe("an application #once", function()
     end]])
   end)
 
-  it("fails the run if it exits, unless it may", function()
+  it("fails the run if it exits, unless it may #all", function()
     local TEXT = [[apps = { api = { PYTHON, ECHO, may_exit = %s } },
     run = function(cluster)
       local _, _, code = cluster:http("api", "POST", "/exit", nil, LONG)
@@ -117,7 +117,7 @@ describe("an application #once", function()
     assert(core.file_look(log) and not core.file_look(log .. ".pipe"))
   end)
 
-  it("has the status named with which it is not ready", function()
+  it("has the status named with which it is not ready #all", function()
     assert.matches("does not succeed (HTTP status 301)", run(1, [[
       run = function() end, apps = { api = { PYTHON, ECHO, ready = (function()
         require("raft.chaos.apps.cluster").limits.ready_us = 4e6
@@ -141,13 +141,13 @@ describe("an application #once", function()
     return said
   end
 
-  it("must recover, and has each status counted by itself", function()
+  it("must recover, and has each status counted by itself #all", function()
     local said = run_strictly(1, 500)
     assert.matches("no operation was acknowledged .*HTTP status 500", said)
     assert.matches("error, 1 time: http: HTTP status 503", said)
   end)
 
-  it("may be sold out, and is told that no fault has hit it", function()
+  it("may be sold out, and is told that no fault has hit it #all", function()
     local said = run_strictly(0, 409)
     assert.matches("remark: .*the last refusal: HTTP status 409", said)
     assert.matches('not checked: .*nemesis.kill { target = { "api" } }', said)
@@ -160,7 +160,7 @@ describe("an application #once", function()
       500, REDIS .. 'nemesis = raft.nemesis.kill { every = "1h" }'))
   end)
 
-  it("calls under its own name, or else as chaos", function()
+  it("calls under its own name, or else as chaos #all", function()
     runs:write("names", [[local S = require("raft.service").new()
       function S.command:work() return "worked" end
       function S.command:look() return "looked" end
@@ -200,12 +200,13 @@ describe("an application #once", function()
       return S]]):format(most))
   end
 
-  it("can break an invariant of its store", function()
+  it("can break an invariant of its store #all", function()
     write_counter(3)
     assert.matches("is small", run(1, BUSY))
   end)
 
-  it("may keep writing while the store settles, also with TLS", function()
+  it("may keep writing while the store settles, also with TLS #all",
+  function()
     write_counter "1e9"
     local code, said = runs:run(write(BUSY, 3) .. " --tls")
     assert.equal(0, code, said)
