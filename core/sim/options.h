@@ -218,6 +218,8 @@
     "members keep a third snapshot and its log, as real members do")           \
   X(resumes, 0, "yes or no",                                                   \
     "restarted members replay without a leader, as real members do")           \
+  X(forgets_strangers, 0, "yes or no",                                         \
+    "members ignore a peer until it is added, as real members do")             \
   X(answers_installing, 0, "yes or no",                                        \
     "members answer heartbeats amid a snapshot install, as real members do")   \
   X(features, 0, "set of bits",                                                \

@@ -14,7 +14,7 @@ describe("sim: members that replay without a leader #long #all", function ()
     it("pass the profile " .. name, function ()
       for seed in helper.seeds(helper.full and 200 or 3) do
         local options = sim.mix(sim.profiles[name], { seed = seed,
-          resumes = 1, features = STANDING })
+          resumes = 1, forgets_strangers = 1, features = STANDING })
         assert.is_nil(sim.run(options).violation, seed)
       end
     end)

@@ -7,7 +7,9 @@
 **       in the local log before the engine gets the first message of that peer.
 **       So if a peer returns with the same id but a new directory, every member
 **       that relied on the peer's votes and entries detects the data loss, even
-**       if that member has restarted since. */
+**       if that member has restarted since.
+** Rule: a stranger's incarnation is not logged, so its messages are ignored. An
+**       incarnation that is in the log never changes. */
 
 #include <string.h>
 
@@ -177,12 +179,12 @@ static struct replica_peer *meet_greeter (struct replica *replica,
   bool is_new = replica_peer_of (replica, greeting->member) == NULL;
   struct replica_peer *peer
     = meet (replica, greeting->member, greeting->incarnation);
-  if (peer == NULL || !(is_new || peer->is_stranger)) {
+  if (peer == NULL || replica->options.logs_strangers
+      || !(is_new || peer->is_stranger)) {
     return peer;
   }
   if (peer->incarnation != greeting->incarnation) {
     peer->incarnation = greeting->incarnation;
-    peer->state = PEER_MET;
     peer->start = 0;
   }
   peer->is_stranger = dialled == RAFT_ID_NONE && greeting->address[0] == '\0'
@@ -518,7 +520,8 @@ bool replica_process_peers (struct replica *replica) {
         && replica_log_has_stepped (replica, peer->wal_ticket)) {
       peer->state = PEER_KNOWN;
     }
-    if (replica->state == REPLICA_OPEN && peer->state == PEER_MET) {
+    if (replica->state == REPLICA_OPEN && peer->state == PEER_MET
+        && !peer->is_stranger) {
       moved = write_peer (replica, peer) || moved;
     }
     if (replica->state == REPLICA_OPEN && peer->state == PEER_KNOWN

@@ -49,17 +49,10 @@ static int keep_peers (struct replica *replica,
     const struct wal_peer *peer
       = &recovered->peers[i % recovered->peer_count];
     bool is_member = replica_is_member (replica, peer->member);
-    struct replica_peer *added;
-    if (is_member != (i < recovered->peer_count)) {
-      continue;
-    }
-    added = replica_peer_add (&replica->members->peers, peer->member,
-                              peer->incarnation, PEER_KNOWN);
-    if (added != NULL) {
-      added->is_stranger
-        = replica->members->configuration_index != 0
-          && peer->member > replica->members->configuration.used;
-    } else if (is_member) {
+    if (is_member == (i < recovered->peer_count)
+        && replica_peer_add (&replica->members->peers, peer->member,
+                             peer->incarnation, PEER_KNOWN) == NULL
+        && is_member) {
       return raft_fail (detail, RAFT_ECORRUPT, "the log names more than %d "
                         "peers", REPLICA_PEERS_MAX);
     }

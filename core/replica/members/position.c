@@ -91,11 +91,7 @@ bool replica_takes_part (struct replica *replica) {
 
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting) {
-  const struct replica_peer *peer = replica_peer_of (replica, answered);
   struct wal_position noted = replica_log_noted (replica, answered);
-  if (peer != NULL && peer->state != PEER_KNOWN) {
-    noted = (struct wal_position){ 0, 0 }; /* it is that of a stranger */
-  }
   if (has_feature (replica_version (replica))) {
     greeting->start = replica_log_position (replica).start;
     greeting->noted_start = noted.start;

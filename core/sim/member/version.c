@@ -45,6 +45,7 @@ void sim_member_fill_version (const struct sim_member *member,
   options->assumes_format_2 = sim_assumes_format_2 (member->sim);
   options->keeps_history = member->sim->options.keeps_history != 0;
   options->resumes = member->sim->options.resumes != 0;
+  options->logs_strangers = member->sim->options.forgets_strangers == 0;
   options->installs_silently = member->sim->options.answers_installing == 0;
   if ((options->version.features & WIRE_FEATURE_IDLE) != 0) {
     options->idle_after_us = member->sim->options.idle_after_us;

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 
 local harness = require "spec.support.harness"
+local members_harness = require "spec.support.members_harness"
 local probe = require "raft.probe"
 
 -- Returns the leader's matchIndex for member 'id'.
@@ -40,6 +41,25 @@ describe("replica: peers", function ()
     made:run(3e6)
     assert.is_true(made:refused() > 0)
     assert.same("wiped", (select(2, made:state(3))))
+  end)
+
+  it("are known as wiped by a member whose log lacks their id", function ()
+    local made, leader, operator = members_harness.new(4)
+    local late = leader % 3 + 1
+    made:crash(late, 0)
+    assert(members_harness.set(made, operator,
+      { voters = members_harness.members { 1, 2, 3, 4 } }).result)
+    made:crash(leader, 0)
+    made:crash(late % 3 + 1, 0)
+    made:start(late)
+    made:run(2e6)
+    made:wipe(4)
+    made:crash(late, 0)
+    made:start(late)
+    assert(made:init(4))
+    made:start(4)
+    made:run(3e6)
+    assert.equal("wiped", (select(2, made:state(4))))
   end)
 
   it("that were never added may return wiped, also to a busy disk", function ()
