@@ -132,7 +132,7 @@ end
 
 local function finish_join(job)
   if not job.node:fd() then
-    local ok, message, code = join.make_directory(job)
+    local ok, message, code = join.make_log(job)
     if ok then
       ok, message, code = open(job.node)
     end
@@ -156,7 +156,7 @@ local function start_join(node)
 end
 
 local function maybe_resume_join(node, ...)
-  if node and node.options.join and join.is_unfinished(node.options.dir) then
+  if node and node.options.join and join.is_unfinished(node) then
     start_join(node)
   end
   return node, ...
@@ -178,6 +178,10 @@ function start.run(node)
   if o.create then
     return create(node)
   elseif o.join and join.is_empty(o.dir) then
+    local ok, message, code = join.prepare(o)
+    if not ok then
+      return nil, message, code
+    end
     node.handle = pending.new(o.listen)
     return start_join(node)
   end

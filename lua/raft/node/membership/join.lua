@@ -2,13 +2,13 @@
 --
 -- join.lua - the option 'join' of raft.node. A restart continues at any step:
 --
---   1  the leader commits a new id as a learner
---   2  the directory gets the file "joining", and then a log
+--   1  the directory gets the file "joining"
+--   2  the leader commits a new id as a learner, and the directory gets a log
 --   3  the member starts, and catches up
 --   4  the leader promotes it, and the file "joining" is removed
 --
--- Rule: step 1 precedes the directory, so an empty directory never gets the id
---       of a member that has voted.
+-- Rule: the id precedes the log, so an empty directory never gets the id of a
+--       member that has voted.
 -- Rule: only a member with the file "joining" asks for promotion.
 
 local address = require "raft.support.address"
@@ -24,23 +24,22 @@ local REFUSED_US = 1000 * 1000 -- its pause if the leader admits nobody
 
 -- As in wal_init_allows (core/wal/init.c).
 local IS_LEFTOVER = { ["."] = true, [".."] = true, [".gitignore"] = true,
-  joining = true, lock = true, ["log-new"] = true, results = true }
+  joining = true, lock = true, ["log-new"] = true, results = true,
+  ["lost+found"] = true }
 
 ---@param dir string
 ---@return boolean
 function join.is_empty(dir)
-  for _, name in ipairs(core.file_list(dir) or {}) do
+  local names = core.file_list(dir)
+  if not names then
+    return not core.file_look(dir) -- an unreadable one may hold a member
+  end
+  for _, name in ipairs(names) do
     if not IS_LEFTOVER[name] then
       return false
     end
   end
   return true
-end
-
----@param dir string
----@return boolean
-function join.is_unfinished(dir)
-  return core.file_look(dir .. MARKER) ~= nil
 end
 
 local function find(status, field, value)
@@ -49,6 +48,60 @@ local function find(status, field, value)
       return member
     end
   end
+end
+
+--- Returns whether a member that has just restarted must ask for promotion.
+---@param node raft.Node
+---@return boolean
+function join.is_unfinished(node)
+  local marker = node.options.dir .. MARKER
+  if not core.file_look(marker) then
+    return false
+  end
+  local status = node.handle:status()
+  local own = status and find(status, "id", status.id)
+  if own and own.voter then
+    os.remove(marker)
+    return false
+  end
+  return true
+end
+
+-- A joiner that cannot listen must not change the members.
+local function check_listen(o)
+  local at = assert(address.parse(o.listen))
+  if not (o.tls or o.insecure or at.host:find "^127%.[%d.]+$"
+          or at.host == "::1" or at.host == "localhost") then
+    return nil, "listen: expected a loopback address such as 127.0.0.1, or tls,"
+      .. " or insecure, got " .. o.listen, "denied"
+  end
+  local server, why = core.web_listen(at.host, tostring(at.port))
+  if not server then
+    return nil, ("cannot listen at %s: %s"):format(o.listen, why),
+      tostring(why):find "in use" and "address_in_use" or "invalid"
+  end
+  server:close()
+  return true
+end
+
+--- Step 1.
+---@param o table the options of raft.node
+---@return true?
+---@return string? message
+---@return string? code
+function join.prepare(o)
+  local ok, message, code = check_listen(o)
+  if not ok then
+    return nil, message, code
+  end
+  for slash in o.dir:gmatch "()/+[^/]" do
+    core.file_directory(o.dir:sub(1, slash))
+  end
+  ok, message, code = core.file_directory(o.dir, true)
+  if not ok or core.file_look(o.dir .. MARKER) then
+    return ok, message, code
+  end
+  return core.file_store(o.dir .. MARKER, "")
 end
 
 -- Returns the member that has the joiner's address, or else a silent learner if
@@ -81,7 +134,7 @@ local function evict(job, at, old)
   return job:set_self(at, old.id, "none")
 end
 
--- Step 1. Returns true and the first entry of the log.
+-- Returns true and the first entry of the log.
 local function reserve(job, at, status)
   local o = job.node.options
   local old = find_obstacle(status, o.listen)
@@ -104,10 +157,14 @@ local function reserve(job, at, status)
   return nil, message, code == "conflict" and o.id and "invalid" or code
 end
 
--- Ids must rise, so a joiner with a given id lets lower ids go first.
-local function reserve_in_turn(job)
+--- Step 2. Ids must rise, so a joiner with a given id lets lower ids go first.
+---@param job raft.node.Job
+---@return true?
+---@return string? message
+---@return string? code
+function join.make_log(job)
   local o, used, gap_ends = job.node.options, nil, nil
-  return job:persist(function (_, at, status)
+  local ok, answer, code = job:persist(function (_, at, status)
     if status.used ~= used then
       used, gap_ends = status.used, core.now() + GAP_US
     end
@@ -116,30 +173,10 @@ local function reserve_in_turn(job)
     end
     return reserve(job, at, status)
   end, o.join_timeout)
-end
-
---- Steps 1 and 2.
----@param job raft.node.Job
----@return true?
----@return string? message
----@return string? code
-function join.make_directory(job)
-  local o = job.node.options
-  for slash in o.dir:gmatch "()/+[^/]" do
-    core.file_directory(o.dir:sub(1, slash))
-  end
-  local ok, answer, code = core.file_directory(o.dir, true)
-  if ok then
-    ok, answer, code = reserve_in_turn(job)
-  end
-  local first = answer
-  if ok and not join.is_unfinished(o.dir) then
-    ok, answer, code = core.file_store(o.dir .. MARKER, "")
-  end
   if not ok then
     return nil, answer, code
   end
-  return core.node_join { dir = o.dir, id = job.id, first = first,
+  return core.node_join { dir = o.dir, id = job.id, first = answer,
     limits = o.limits }
 end
 
