@@ -252,6 +252,16 @@ with_site("node:leave", function ()
     assert.error_matches(function () node:status() end, "closed: .*removed")
   end)
 
+  it("never asks another cluster", function ()
+    site:grow(2)
+    site:stop(1)
+    site:stop(2)
+    assert(site:run(3, { create = true }))
+    assert(site:run(2, { join = site:at(3) }))
+    assert.matches("belongs to another cluster",
+      (select(2, site.nodes[2]:leave { timeout = "1ms" })))
+  end)
+
   it("leaves the others their live majority", function ()
     site:grow(3)
     site:stop(3)
