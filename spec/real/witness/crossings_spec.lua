@@ -147,6 +147,11 @@ describe("real: a witness #long #all", function ()
     trio:trouble(1, "replay_differs")
     trio:start(3, nil, { witness = true, replace_state = true })
     trio:trouble(3, "replay_differs")
+    for _, role in ipairs { "server", "witness" } do
+      trio:stop(3)
+      trio[role](trio, 3)
+      trio:trouble(3, "replay_differs")
+    end
     trio:server(2)
     trio:wait("server 2 to lead", function ()
       return trio:status(3).leader == 2
@@ -171,6 +176,12 @@ describe("real: a witness #long #all", function ()
     trio:stop(2)
     trio:start(2, nil, { machine = trio.machine, replace_state = true })
     trio:ready()
+    trio:stop(3)
+    trio:start(3, nil, { witness = true, replace_state = true })
+    trio:wait("the witness's new copy", function ()
+      return (trio:status(3) or {}).snapshots_installed == 1
+    end)
+    assert.is_falsy(trio:status(1).diverged)
     trio:stop(1)
     assert.equal(0, trio:call("propose", "value"))
   end)
@@ -198,6 +209,8 @@ describe("real: a witness #long #all", function ()
     local _, params = assert(raft.core.encode { GET, "stale" })
     assert.matches("is a witness",
       (select(2, raft.core.ask(trio.addresses[3], "query", params, 60e6))))
+    assert.matches("is a witness", (select(3, trio:luaraft(
+      "backup --stale --to %s %s/b", trio.addresses[3], trio.dir))))
     trio:stop(3)
     trio:server(3)
     trio:server(2)
