@@ -217,7 +217,7 @@
   X(keeps_history, 0, "yes or no",                                             \
     "members keep a third snapshot and its log, as real members do")           \
   X(resumes, 0, "yes or no",                                                   \
-    "restarted members replay without a leader, as real members do")           \
+    "replays need no leader, and snapshot transfers outlast terms")            \
   X(forgets_strangers, 0, "yes or no",                                         \
     "members ignore a peer until it is added, as real members do")             \
   X(answers_installing, 0, "yes or no",                                        \

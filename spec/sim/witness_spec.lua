@@ -6,12 +6,15 @@ local raft = require "raft"
 
 local function scenario(run, witnesses)
   return raft.scenario { run = run, sim_options = { settings = 2,
-    witnesses = witnesses or { 3 }, keep_traces = 10000 } }
+    witnesses = witnesses or { 3 }, keep_traces = 10000, resumes = 1,
+    limits = { batch_bytes = 4096, retained_entries = 1,
+      snapshot_rate = 65536 } } }
 end
 
 local function passes(one, seed)
   local result = one:run { seed = seed }
-  assert(result.ok, result.ok or result.failure.text)
+  assert(result.ok,
+    result.traceback or (result.failure or result.violation or {}).text)
 end
 
 describe("sim: a witness", function ()
@@ -42,6 +45,60 @@ describe("sim: a witness", function ()
       cluster:disk(3, { full = false })
       cluster:sleep "20s"
       assert.is_true(cluster:status(3).snapshot_index > 0)
+    end))
+  end)
+
+  it("keeps a copy only once its own log has reached it", function ()
+    passes(scenario(function (cluster)
+      local client = cluster:client()
+      client:propose { "set", "x", 0 }
+      cluster:disk(3, { slow = "300ms" })
+      for _ = 1, 20 do -- a sync for each
+        client:propose { "set", "x", ("x"):rep(4096) }
+      end
+      cluster:snapshot(3)
+      assert(cluster:wait_until(function ()
+        return cluster:status(3).snapshot_index > 0
+      end, "60s"))
+      local status = cluster:status(3)
+      assert.is_true(status.snapshot_index <= status.applied)
+    end))
+  end)
+
+  it("completes a transfer although it is elected again and again", function ()
+    passes(scenario(function (cluster)
+      local client = cluster:client()
+      client:propose { "set", "x", 0 }
+      cluster:crash(2)
+      for i = 1, 6 do
+        client:propose { "set", "x" .. i, ("x"):rep(60000) }
+      end
+      cluster:sleep "1s"
+      cluster:snapshot(3)
+      cluster:sleep "30s"
+      cluster:crash(1)
+      cluster:restart(2)
+      for _ = 1, 8 do
+        cluster:sleep "2s"
+        cluster:pause(2)
+        cluster:sleep "3s"
+        cluster:resume(2)
+      end
+      assert.is_true(cluster:status(2).snapshot_index > 0)
+    end))
+  end)
+
+  it("does not count for an upgrade, even while it leads", function ()
+    passes(scenario(function (cluster)
+      local client = cluster:client()
+      client:propose { "set", "x", 0 }
+      cluster:crash(2)
+      client:propose { "set", "x", 1 }
+      cluster:crash(1)
+      cluster:restart(2)
+      assert(cluster:wait_until(function () return cluster:leader() == 3 end))
+      local _, message = cluster:upgrade "raft.machines.lists"
+      assert.matches("a witness does not count", message)
     end))
   end)
 

@@ -256,6 +256,11 @@ static void on_block (struct replica *replica,
   bool is_writing = receive->state == RECEIVE_OPEN
                     && (receive->is_busy || receive->held_count > 0);
   receive->heard = replica->now;
+  /* The sender may have been elected again. The engine refuses a snapshot of an
+  ** earlier term, so the whole transfer would be repeated. */
+  if (replica->options.resumes) {
+    receive->what.term = block->term;
+  }
   if (hold_block (replica, block)) {
     receive->held_count++; /* acknowledged when it is written */
   } else if (receive->state != RECEIVE_CANCELLING && !is_writing) {
