@@ -21,7 +21,8 @@ describe("sim: members that replay without a leader #long #all", function ()
   end
 
   it("pass a run with an older disk that has a snapshot", function ()
-    local result = sim.run(sim.mix(sim.profiles.resumes, { seed = 6 }))
+    local result = sim.run(sim.mix(sim.profiles.resumes,
+      { seed = 6, forgets_strangers = 0 }))
     assert.is_nil(result.violation)
     assert.is_true(result.set_backs > 0)
   end)

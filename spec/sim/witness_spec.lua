@@ -24,6 +24,11 @@ describe("sim: a witness", function ()
     end
   end)
 
+  it("lets its only server record any file as version 1", function ()
+    assert.is_nil(raft.sim.run(raft.sim.mix(raft.sim.profiles.witnesses,
+      { seed = 5301 })).violation)
+  end)
+
   it("shows no state", function ()
     passes(scenario(function (cluster)
       cluster:client():propose { "set", "x", 1 }

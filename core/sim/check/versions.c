@@ -139,13 +139,17 @@ void sim_check_upgrade_answer (struct simulation *sim, uint32_t id,
 
 static void check_first (struct simulation *sim,
                          const struct raft_configuration *members) {
+  uint32_t servers = 0;
+  for (uint32_t i = 0; i < members->voters.count; i++) {
+    servers += !sim_member_is_witness (sim->members[members->voters.ids[i]]);
+  }
   for (raft_id id = 1; id <= sim->member_count; id++) {
     uint64_t starts = sim->members[id]->process;
     bool is_renamed = sim_has_editions (sim) && starts == 1
                       && sim->options.renamed == id
                       && !sim_member_is_witness (sim->members[id]);
     if (raft_configuration_has (members, id)
-        && (starts == 0 || (is_renamed && members->voters.count > 1))) {
+        && (starts == 0 || (is_renamed && servers > 1))) {
       sim_violate (sim, "first_version", "version 1 is proposed, but member "
                    "%llu has never run its file", (number)id);
     }

@@ -374,9 +374,9 @@ profiles.replays.features = 2048 -- STANDING in core/wire/version.h
 profiles.replays.keeps_history = 1
 
 --- Like the profile "replays", but restarted members replay without a leader.
---- Members also answer heartbeats while they install a snapshot.
-profiles.resumes = add({ resumes = 1, answers_installing = 1 },
-  profiles.replays)
+--- They also have the options `answers_installing` and `forgets_strangers`.
+profiles.resumes = add({ resumes = 1, answers_installing = 1,
+  forgets_strangers = 1 }, profiles.replays)
 
 --- Two servers and a witness, under every fault and with upgrades.
 profiles.witnesses = add(add({}, profiles.resumes),
