@@ -88,7 +88,7 @@ describe("the watcher of an atomic machine #slow", function()
   end)
 end)
 
-describe("raft.atomic in #slow", function()
+describe("raft.atomic in #long", function()
   local folder
 
   before_each(function() folder = sim_command.open() end)

@@ -107,7 +107,7 @@ describe("a driven run #slow", function()
   end)
 end)
 
-describe("lint #slow", function()
+describe("lint #long #all", function()
   it("names a task that feeds itself, and a costly batch", function()
     local path = workshop.write(Rig.file_of([[
       require "raft.atomic"

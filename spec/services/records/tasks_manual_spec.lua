@@ -110,7 +110,7 @@ describe("the manual", function()
     return S]]
 
   for _, tool in ipairs { "lint", "sim --no-shrink" } do
-    it("says that " .. tool .. " acts between two batches #slow", function()
+    it("says that " .. tool .. " acts between two batches #long", function()
       folder:write("race.lua", RACE)
       local code, out, err = folder:shell("luaraft " .. tool .. " race.lua")
       assert.matches("whole", out .. err)
