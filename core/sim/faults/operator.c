@@ -14,6 +14,17 @@ static bool may_change (const struct sim_nemesis *nemesis) {
   return nemesis->losses == 0 && nemesis->sim->counters.wipes == 0;
 }
 
+static bool are_mostly_witnesses (const struct simulation *sim,
+                                  uint64_t voters) {
+  int surplus = 0;
+  for (raft_id id = 1; id <= sim->member_count; id++) {
+    if ((voters >> id & 1) != 0) {
+      surplus += (sim->options.witnesses >> id & 1) != 0 ? 1 : -1;
+    }
+  }
+  return surplus > 0;
+}
+
 /* Requests a random configuration that adds, removes, promotes or demotes a few
 ** members. A removed member is never added again, so a long run ends with few
 ** members. */
@@ -42,8 +53,7 @@ void sim_nemesis_change (struct sim_nemesis *nemesis) {
   }
   action.from |= action.from == 0 ? 1u << last : 0;
   action.to &= ~action.from;
-  if (2 * __builtin_popcountll (action.from & sim->options.witnesses)
-      > __builtin_popcountll (action.from)) {
+  if (are_mostly_witnesses (sim, action.from)) {
     return; /* a leader refuses this only if it has heard the witness */
   }
   action.target = (uint32_t)leader->id;

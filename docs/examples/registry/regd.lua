@@ -25,7 +25,7 @@ end
 -- Raft
 local node = assert(raft.node { dir = dir, machine = here .. "/registry.lua",
   listen = host .. ":7100", join = peers, create = arg[4] == "create",
-  admit = true, tls = os.getenv "TLS", id = os.getenv "ID",
+  admit = true, tls = os.getenv "TLS", id = tonumber(os.getenv "ID" or ""),
   insecure = os.getenv "INSECURE" == "yes",
   on_log = function(record) print(record.text) end,
   on_leadership = function(is_leader) leads = is_leader end })
