@@ -47,7 +47,7 @@ static const char *text_of (struct raft_buffer *buffer, int status) {
 static void make_folder (void) {
   static struct raft_buffer made[3];
   const char *names[] = { "tls.key", "ca.crt", "tls.crt" };
-  struct tls_order order = { .client = { RAFT_ACCESS_MEMBER, "1" },
+  struct tls_order order = { .client = { RAFT_ACCESS_MEMBER, "1", 1 },
                              .seconds = 1000000 };
   struct tls_authority ca = { 0 };
   struct tls_receipt receipt;
