@@ -96,6 +96,20 @@ local function open(node)
   return node
 end
 
+-- Returns whether anything listens at an address, and the error if it gives no
+-- answer. A joiner listens for a moment to test its port, so this asks twice.
+local function probe(at, credentials)
+  local message, code
+  for _ = 1, 2 do
+    message, code = select(2,
+      core.ask(at, "status", NO_ARGUMENTS, PROBE_US, credentials))
+    if code == nil or code == "unreachable" then
+      break
+    end
+  end
+  return code ~= "unreachable", message
+end
+
 local function create(node)
   local o, id = node.options, node.options.id or 1
   if not join.is_empty(o.dir) then
@@ -103,9 +117,8 @@ local function create(node)
       .. " first start of a cluster's first member", "not_empty"
   end
   for _, at in ipairs(o.join or {}) do
-    local _, message, code = core.ask(at, "status", NO_ARGUMENTS, PROBE_US,
-      tls.of_member(o.tls, id))
-    if code ~= "unreachable" then
+    local is_used, message = probe(at, tls.of_member(o.tls, id))
+    if is_used then
       return nil, ("a cluster may exist at %s (%s): start without create to"
         .. " join it"):format(at, message or "it answers"), "exists"
     end

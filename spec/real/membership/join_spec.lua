@@ -31,6 +31,18 @@ with_site("create", function ()
     assert.same({ true, 1 }, { site:client_of(1):query { "get", "x" } })
   end)
 
+  it("takes a joiner that tests its port for no cluster", function ()
+    local joiner = assert(io.popen(([[timeout 60 lua5.4 -E -e '
+      local server = assert(require("socket").bind("%s", 7102))
+      print "listens"; io.flush()
+      local peer = server:accept()
+      peer:receive(1); server:close(); peer:close()']]):format(site.host)))
+    assert.equal("listens", joiner:read "*l")
+    local node, message = site:run(1, { create = true, join = site:at(2) })
+    joiner:close()
+    assert(node, message)
+  end)
+
   it("can be repeated if the member did not start", function ()
     assert.is_nil((site:run(1, { create = true, machine = "missing.lua" })))
     assert.equal("1", site:grow(1))
