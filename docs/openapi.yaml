@@ -4,7 +4,7 @@ info:
   title: luaraft
   version: 1.3.0
   description: >-
-    The HTTP interface of a member; docs/http.md explains it. With TLS, every
+    The HTTP interface of a member; docs/reference/http.md explains it. With TLS, every
     path but /health needs a client certificate, or the token where it is listed.
 servers:
   - url: http://127.0.0.1:7101
@@ -323,7 +323,7 @@ components:
       type: object
       required: [error, message]
       properties:
-        error: {type: string, description: "A code of docs/protocol.md, such as not_leader."}
+        error: {type: string, description: "A code of docs/reference/protocol.md, such as not_leader."}
         message: {type: string}
         refused: {type: string, description: "With apply_failed: the code with which a service has refused the call, such as not_ready."}
         detail:

@@ -548,7 +548,7 @@ class Queue {
 
 // ---- requests ---------------------------------------------------------------
 
-/** The key series that no call of this process uses; see docs/protocol.md.
+/** The key series that no call uses; see docs/reference/protocol.md.
  *  @type {{stem: string, number: number}[]} */
 const idleSeries = [];
 

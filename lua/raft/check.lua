@@ -22,8 +22,8 @@ local ties = require "raft.check.ties"
 local check = {}
 
 ---@class CheckOptions
----@field model string|table|nil the [model](docs/histories.md#models) to check
---- against; default: the history's
+---@field model string|table|nil the [model](docs/reference/histories.md#models)
+--- to check against; default: the history's
 ---@field partition boolean? whether each key is searched separately; default:
 --- true
 ---@field counterexample boolean? whether to find a counterexample if the
@@ -357,9 +357,9 @@ end
 --- Checks whether transactions on lists have kept an isolation level.
 ---@param history History the history to check
 ---@param given { isolation: string? }? 'isolation' is the
---- [level](docs/histories.md#transactions), such as "serializable". Without a
---- level, the verdict is "unknown", and the result has the strongest level that
---- held.
+--- [level](docs/reference/histories.md#transactions), such as "serializable".
+--- Without a level, the verdict is "unknown", and the result has the strongest
+--- level that held.
 ---@return TransactionsResult
 function check.transactions(history, given)
   local o = options.check("check.transactions", given,

@@ -39,9 +39,9 @@ drive.REAL_US = 30 * 1000 * 1000
 --- "sleep", "2s" }. The number is the seed of that step; default: random steps
 ---@field expect Expectations? as for a scenario
 ---@field name string? the name in reports
----@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field bug string? a [known bug](docs/reference/bugs.md) to switch on
 ---@field settings integer? [the simulator's
---- settings](docs/simulator.md#settings); default: 2
+--- settings](docs/reference/simulation.md#settings); default: 2
 ---@field same_faults boolean? whether the faults of 'steps' last as long as in
 --- the random run of that seed; default: false
 

@@ -48,8 +48,8 @@ History.__index = History
 local history = { History = History }
 
 ---@class HistoryOptions
----@field model string|table|nil the [model](docs/histories.md#models) that
---- history:check uses
+---@field model string|table|nil the [model](docs/reference/histories.md#models)
+--- that history:check uses
 ---@field initial any? the initial state; default: the model's initial state
 
 local SCHEMA = {

@@ -6,8 +6,8 @@
 --     invariants = raft.program.raft, settled = raft.program.converged, … }
 --
 -- A program is a user's protocol that runs in the simulator in place of the
--- engine (docs/programs.md). The directory program/ has the code that runs it;
--- begin with host.lua.
+-- engine (docs/reference/programs.md). The directory program/ has the code that
+-- runs it; begin with host.lua.
 
 local log = require "raft.program.log"
 

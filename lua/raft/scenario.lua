@@ -177,9 +177,9 @@ local function run_once(self, given)
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
     new_runtime, watch ~= nil, asked.lines)
   local ran, result, cluster = play(self, read, runtime, asked)
-  -- Machine upgrades need stored format 2 (docs/formats.md), but settings 1
-  -- default to format 1. If the scenario attempted an upgrade, it is therefore
-  -- run again with format 2.
+  -- Machine upgrades need stored format 2 (docs/reference/formats.md), but
+  -- settings 1 default to format 1. If the scenario attempted an upgrade, it is
+  -- therefore run again with format 2.
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2

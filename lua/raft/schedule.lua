@@ -60,8 +60,8 @@ local quantity = require "raft.support.quantity"
 local schedule_rows = require "raft.schedule.rows"
 local source = require "raft.schedule.source"
 
---- A [recorded run](docs/simulator.md#record-replay-and-shrink). It may have
---- further options of raft.scenario, such as 'name' and 'machine'.
+--- A [recorded run](docs/reference/simulation.md#record-replay-and-shrink). It
+--- may have further options of raft.scenario, such as 'name' and 'machine'.
 ---@class Schedule
 ---@field nodes integer the number of members. You may also write 'members'.
 ---@field seed integer decides the members' election timeouts

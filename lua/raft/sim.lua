@@ -22,7 +22,7 @@ local user_line = require "raft.support.user_line"
 
 ---@class Violation
 ---@field name string the check, such as an
---- [invariant](docs/reference/simulator.md#invariants)
+--- [invariant](docs/reference/simulator-options.md#invariants)
 ---@field text string what went wrong
 ---@field time integer the clock of the run at that moment, in microseconds
 ---@field operation integer? the number of the faulty operation in the history
@@ -37,7 +37,7 @@ local user_line = require "raft.support.user_line"
 --- that finds the entry at which states begin to differ
 
 --- print(result) describes the result of a scenario. A simulated run also has
---- [counters](docs/reference/simulator.md#counters-in-a-result).
+--- [counters](docs/reference/simulator-options.md#counters-in-a-result).
 ---@class SimResult
 ---@field ok boolean whether every check held
 ---@field trace_hash string a hash of the run's trace, to check that two runs
@@ -180,8 +180,8 @@ end
 
 --- Runs one whole simulation: members, workload, faults, and a final phase
 --- without faults.
----@param given table? [the options](docs/reference/simulator.md#options), or a
---- profile
+---@param given table? [the
+--- options](docs/reference/simulator-options.md#options), or a profile
 ---@return SimResult
 function sim.run(given)
   return run(sim_options.read("sim.run", given, 1))
@@ -209,8 +209,8 @@ end
 
 --- Creates a cluster to be run step by step. Its members have not been started
 --- yet.
----@param given table? [the options](docs/reference/simulator.md#options), or a
---- profile
+---@param given table? [the
+--- options](docs/reference/simulator-options.md#options), or a profile
 ---@return Simulation
 function sim.new(given)
   local read = sim_options.read("sim.new", given, 1)

@@ -3,8 +3,8 @@
 -- peers.lua [ROUNDS] - luaraft beside etcd, Redis, Tarantool and libraft.
 --
 -- The systems take turns within each round, so that a temporary slowdown of the
--- computer hardly affects the ratios. docs/performance.md says what each system
--- does for a request.
+-- computer hardly affects the ratios. docs/reference/performance.md says what
+-- each system does for a request.
 
 local arguments = require("lib.arguments")
 local load = require("lib.load")

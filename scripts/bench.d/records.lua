@@ -3,7 +3,7 @@
 -- records.lua [RECORDS] - one member with collections, beside Tarantool.
 --
 -- The servers take turns at the same calls, and must give the same answers.
--- Times are the CPU time of a server. docs/performance.md has the method.
+-- Times are the CPU time of a server. See docs/reference/performance.md.
 
 local arguments = require("lib.arguments")
 local calls = require("records.calls")

@@ -53,7 +53,7 @@ describe("a child #once", function()
   end)
 
   it("runs the manual's program, which keeps its count, and repeats", function()
-    local file = assert(io.open "docs/other-languages.md")
+    local file = assert(io.open "docs/reference/other-languages.md")
     local source = file:read "*a":match "```python\n(.-)```"
     file:close()
     local one = scenario(python(source), { run = function(cluster)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The examples of docs/programs.md, run by the command as their reader would.
+-- The examples of docs/reference/programs.md, run by the command as their
+-- reader would.
 
 local helper = require "spec.support.helper"
 local scenario_file = require "raft.scenario.file"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- events.lua - converts the engine's trace records to the events of a program
--- (docs/programs.md), which raft.lab.monitor and steps.lua read.
+-- (docs/reference/programs.md), which raft.lab.monitor and steps.lua read.
 --
 -- Records name only the indexes of entries. A leader's new entries get its
 -- term, and a follower's the terms that they have in its leader's log.

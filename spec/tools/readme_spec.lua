@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs every code block of README.md and docs/contributing.md. Shell commands
--- must succeed, and Lua code must print the text that follows "-->". Also runs
--- the Lua examples of the pages on testing and on learning Raft, and checks the
--- links of all pages.
+-- Runs every code block of README.md and docs/internals/contributing.md. Shell
+-- commands must succeed, and Lua code must print the text that follows "-->".
+-- Also runs the Lua examples of the pages on testing and on learning Raft, and
+-- checks the links of all pages.
 
 local whole_file = require "spec.support.whole_file"
 
@@ -86,9 +86,10 @@ local function run_lua(text)
   return printed, promised
 end
 
-for _, page in ipairs { "docs/histories.md", "docs/scenarios.md",
-  "docs/nemeses.md", "docs/simulator.md", "docs/learning.md",
-  "docs/programs.md", "docs/reference/traces.md" } do
+for _, page in ipairs { "docs/reference/histories.md", "docs/scenarios.md",
+  "docs/reference/nemeses.md", "docs/reference/simulation.md",
+  "docs/learning.md", "docs/reference/programs.md",
+  "docs/reference/traces.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       if block.language == "lua" then
@@ -103,7 +104,7 @@ for _, page in ipairs { "docs/histories.md", "docs/scenarios.md",
   end)
 end
 
-for _, page in ipairs { "README.md", "docs/contributing.md" } do
+for _, page in ipairs { "README.md", "docs/internals/contributing.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       if block.language == "sh" then
@@ -168,15 +169,15 @@ describe("links #once", function ()
 
   it("lead from the architecture to every page on internals", function ()
     for page in pages "docs/internals/*.md" do
-      local link = "(" .. page:match "^docs/(.*)" .. ")"
-      assert.truthy(read "docs/architecture.md":find(link, 1, true), page)
+      local link = "(" .. page:match "[^/]*$" .. ")"
+      assert(link == "(architecture.md)" or link == "(contributing.md)"
+        or read "docs/internals/architecture.md":find(link, 1, true), page)
     end
   end)
 
   -- scripts/lib/install copies the sources that these pages name.
   it("lead users only to files that the rock has", function ()
-    local OF_CHECKOUT = { architecture = true, bugs = true, contributing = true,
-      performance = true }
+    local OF_CHECKOUT = { bugs = true, performance = true }
     local SHIPPED = { chaos = true, gallery = true, machines = true,
       paper = true }
     for page in pages "docs/*.md docs/reference/*.md docs/reference/*/*.md" do
@@ -199,7 +200,8 @@ describe("links #once", function ()
       .. "sh scripts/lib/install"):gsub("@", dir))
     assert.equal("0", status, output)
     assert(io.open(dir .. "/lua/raft/lab/stages/01/README.md")):close()
-    for source in read "docs/formats.md":gmatch "`([%w_/]+%.%a+)` |" do
+    local formats = read "docs/reference/formats.md"
+    for source in formats:gmatch "`([%w_/]+%.%a+)` |" do
       assert(io.open(dir .. "/" .. source)):close()
     end
     for page in pages(("@/README.md @/docs/*.md @/docs/reference/*.md"

@@ -9,7 +9,7 @@ local raft = require "raft"
 local sections = require "scripts.lib.reference.sections"
 
 local function page(name)
-  return generators.pages(name)["docs/reference/" .. name .. ".md"]
+  return select(2, next(generators.pages(name)))
 end
 
 -- Returns the error of a generator while declared[key] has this value.

@@ -48,7 +48,7 @@ describe("the rock #once", function ()
         "lua/raft/init.lua", "lua/raft/compat/moved.lua", "spec/bugs/clients",
         "scripts/rock", "scripts/lib", "scripts/luaraft",
         "scripts/luarocks-offline.lua", "luaraft-scm-1.rockspec", "LICENSE",
-        "README.md", "docs/formats.md", "docs/reference/errors.md",
+        "README.md", "docs/reference/formats.md", "docs/reference/errors.md",
         "core/wal/record.h", "scripts/chaos/bridge.lua", "spec/tla/Model.cfg",
         "scripts/machines/plain.lua", "scripts/paper/terms.lua",
         "scripts/gallery/install", "spec/tla/Raft.tla", "docs/clients",

@@ -33,7 +33,7 @@ describe("the generator of the known bugs #once", function ()
   local function page(caught)
     return bugs.pages { { path = "spec/bugs/votes/stale_vote.patch",
       name = "stale_vote", seen = "here", does = "harm", caught = caught },
-    }["docs/bugs.md"]
+    }["docs/reference/bugs.md"]
   end
 
   it("gives a bug its row", function ()

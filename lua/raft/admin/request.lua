@@ -33,7 +33,7 @@ local PAUSE_US = 50 * 1000
 --- Sends a request to one member and waits for its answer.
 ---@param at string a directory with a slash in it, or "host:port"
 ---@param tls string?
----@param method string a method of the protocol, see docs/protocol.md
+---@param method string a method of the protocol, see docs/reference/protocol.md
 ---@param params table
 ---@param timeout_us integer
 ---@return true?

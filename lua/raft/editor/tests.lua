@@ -23,8 +23,8 @@
 ---@field observe (fun(self, f: string, result: any, value: any): any)? converts
 --- the machine's result to the value in the history. Shrinking needs it to
 --- rebuild the history from recorded calls.
----@field model string|table|nil the [model](docs/histories.md#models) against
---- which the history is checked for linearizability
+---@field model string|table|nil the [model](docs/reference/histories.md#models)
+--- against which the history is checked for linearizability
 ---@field initial any the initial state of the model
 ---@field independent boolean? true: no call depends on an earlier answer, and
 --- any subset of the calls can be judged. Only then does shrinking remove
@@ -46,10 +46,11 @@
 --- default: false
 ---@field keep_traces integer? how many trace records are kept; default: 20000
 ---@field keep_steps integer? how many steps are kept for the stage of a report
----@field bug string? a [known bug](docs/bugs.md) to switch on; default: the
---- scenario's
+---@field bug string? a [known bug](docs/reference/bugs.md) to switch on;
+--- default: the scenario's
 ---@field settings integer? overrides [the simulator's
---- settings](docs/simulator.md#settings), unless the scenario has a schedule
+--- settings](docs/reference/simulation.md#settings), unless the scenario has a
+--- schedule
 ---@field strict boolean? whether a [warning](docs/debugging.md#warnings) about
 --- the machine fails the run; default: false
 ---@field lines boolean? whether the result has line_hits, for
@@ -67,15 +68,15 @@
 --- scenario's, or 1
 ---@field members integer? the number of members; default: the scenario's
 ---@field duration string? how long the workload runs; default: the scenario's
----@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field bug string? a [known bug](docs/reference/bugs.md) to switch on
 ---@field level string? the log level of the members: "info", "debug" or "wire";
 --- default: "info"
 ---@field port integer? member N listens at 127.0.0.1, on this port plus N;
 --- default: 7100, at a random address in 127.0.0.0/8
 ---@field keep_traces integer? how many trace records are kept; default: 200000
 ---@field namespaces boolean? whether each member has a [network
---- namespace](docs/injection.md#networks); default: only for another service
---- whose faults need them
+--- namespace](docs/reference/injection.md#networks); default: only for another
+--- service whose faults need them
 ---@field owns_process boolean? whether the run may create namespaces unasked,
 --- even if this process cannot return from them; default: false
 ---@field strict boolean? whether a [warning](docs/debugging.md#warnings) about

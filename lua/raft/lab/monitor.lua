@@ -3,9 +3,10 @@
 -- monitor.lua - follows a run of a Raft, and finds the first rule that it
 -- breaks (rules.lua).
 --
--- A monitor reads the events of docs/programs.md: turns with a RaftState, and
--- the messages and answers that leave a member. It needs no simulator, so the
--- trace of any Raft can be converted to such events and checked.
+-- A monitor reads the events of docs/reference/programs.md: turns with a
+-- RaftState, and the messages and answers that leave a member. It needs no
+-- simulator, so the trace of any Raft can be converted to such events and
+-- checked.
 --
 -- The monitor keeps its own copy of each member's state. The modules in checks/
 -- compare that copy before and after a turn. They judge by what the members

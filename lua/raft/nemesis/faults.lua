@@ -28,7 +28,8 @@ local nemesis = {}
 --- default: "1s"
 ---@field lasts string|string[]|nil how long the fault lasts; default: "500ms"
 ---@field on string? a Lua pattern. The fault waits until a target [prints such
---- a line](docs/nemeses.md#faults-at-a-log-line), and strikes that process
+--- a line](docs/reference/nemeses.md#faults-at-a-log-line), and strikes that
+--- process
 
 -- The faults that can hit an application.
 local TAKES_NAMES = { kill = true, pause = true, partition = true,
@@ -186,7 +187,7 @@ end
 -- would make errors point to the wrong caller.
 
 ---@class PartitionOptions: FaultOptions
----@field kind string? [the shape](docs/nemeses.md#faults): "halves",
+---@field kind string? [the shape](docs/reference/nemeses.md#faults): "halves",
 --- "majority", "isolate", "one_way", "bridge", "ring", "deaf" or "random";
 --- default: "halves"
 ---@field from Targets? cuts only [the links](docs/reference/chaos.md#targets)

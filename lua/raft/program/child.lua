@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- child.lua - runs a program in any language: one child process per member,
--- which speaks Maelstrom's JSON lines (docs/other-languages.md).
+-- which speaks Maelstrom's JSON lines (docs/reference/other-languages.md).
 --
 -- In turns, each input is followed by a wait for the child's "done". In real
 -- time nothing waits, and child/real_time.lua collects the outputs.

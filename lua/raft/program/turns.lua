@@ -28,7 +28,7 @@ local decode, whole = core.decode, log.whole
 
 ---@alias Invariant fun(state: any, id: integer, memory: table, states: table)
 
----@class ProgramEvent what an observer sees; docs/programs.md lists the fields
+---@class ProgramEvent what an observer sees; see docs/reference/programs.md
 ---@field kind string
 ---@field [string] any
 

@@ -295,8 +295,8 @@ end
 
 --- [Changes the machine's code](docs/upgrade.md), and waits for the outcome. In
 --- a scenario with 'run', the first call makes the simulator [repeat the
---- run](docs/formats.md#in-the-simulator). A call without 'machine' ends the
---- run as not applicable.
+--- run](docs/reference/formats.md#in-the-simulator). A call without 'machine'
+--- ends the run as not applicable.
 ---@param machine string a module name or a Lua file
 ---@param given ScenarioUpgrade?
 ---@return true?

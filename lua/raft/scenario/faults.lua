@@ -171,7 +171,7 @@ end
 --- selects. Short delays are more likely than long ones.
 ---@field bandwidth string|integer|false? bytes per second of each link and
 --- direction, such as "64KiB". It works only [in
---- namespaces](docs/injection.md#networks).
+--- namespaces](docs/reference/injection.md#networks).
 
 --- Changes the fault rates of the whole network. An option that is not given
 --- keeps its value.

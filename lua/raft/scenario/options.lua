@@ -42,14 +42,14 @@ scenario_options.NO_PLACE = 1000000
 --- workload
 ---@field duration string? how long the workload runs; default: "10s"
 ---@field strikes integer? ends the workload after this number of [faults at a
---- log line](docs/nemeses.md#faults-at-a-log-line). 'duration' is then a limit,
---- of one minute by default.
+--- log line](docs/reference/nemeses.md#faults-at-a-log-line). 'duration' is
+--- then a limit, of one minute by default.
 ---@field concurrency integer? the number of the workload's clients, at most 60;
 --- default: 5
 ---@field expect Expectations? [how well clients must be
 --- served](docs/scenarios.md#expectations)
 ---@field schedule table[]? a [recorded
---- run](docs/simulator.md#record-replay-and-shrink)
+--- run](docs/reference/simulation.md#record-replay-and-shrink)
 ---@field starts boolean? with 'schedule': whether the members start
 --- automatically; default: true
 ---@field of string? with 'schedule': the scenario file that was recorded. With
@@ -70,27 +70,29 @@ scenario_options.NO_PLACE = 1000000
 --- application](docs/chaos.md#test-your-application) that `luaraft chaos` runs,
 --- by name
 ---@field program string|function|string[]|nil [your own
---- protocol](docs/programs.md), which the members run in place of luaraft. It
---- is a file, a function that receives 'node', or the words of a command.
+--- protocol](docs/reference/programs.md), which the members run in place of
+--- luaraft. It is a file, a function that receives 'node', or the words of a
+--- command.
 ---@field program_options table? what the program sees as node.options
 ---@field exactly_once boolean? whether the program's clients have sessions;
 --- default: false
----@field invariants table<string, Invariant>? [checks](docs/programs.md#checks)
---- that run after each turn of the program, by name
+---@field invariants table<string, Invariant>?
+--- [checks](docs/reference/programs.md#checks) that run after each turn of the
+--- program, by name
 ---@field settled (fun(states: table, memory: table, now: integer): any, any)?
 --- says whether the program has recovered. It must return true after the faults
 --- have ended.
 ---@field observer (fun(event: ProgramEvent, memory: table): any, any)? sees
 --- each turn and output of the program
 ---@field sim_options table? [options of the
---- simulator](docs/reference/simulator.md#options), such as { heartbeat =
---- "20ms", loss = 10 }
+--- simulator](docs/reference/simulator-options.md#options), such as { heartbeat
+--- = "20ms", loss = 10 }
 ---@field timeout string? the run fails after this much simulated time. The
 --- 'duration' of a workload is added to the default; default: "10min"
 ---@field settle boolean? whether the cluster must reach one leader and equal
 --- states at the end, and a service or an application must accept a write;
 --- default: true
----@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field bug string? a [known bug](docs/reference/bugs.md) to switch on
 
 local STRIKES_US = 60 * 1000 * 1000 -- the default duration with 'strikes'
 

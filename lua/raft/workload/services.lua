@@ -29,7 +29,7 @@ local services = { Workload = Workload }
 --- breaks for the rest of the run: by a full disk, a stalled machine, or a
 --- pause
 ---@field within string? a live client must be [served within this
---- time](docs/nemeses.md#workloads-for-services)
+--- time](docs/reference/nemeses.md#workloads-for-services)
 
 local SCHEMA = {
   broken = { "one_of", words = { "full", "stall", "pause", "any" } },

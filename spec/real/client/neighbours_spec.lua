@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the example clients, which rely only on docs/protocol.md, against three
--- members of which one is down.
+-- Runs the example clients, which rely only on docs/reference/protocol.md,
+-- against three members of which one is down.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -34,10 +34,10 @@ local EXAMPLES = {
     command = "nvim --headless -u NONE -c 'luafile %s' -c qa 2>&1" },
 }
 
-describe("docs/protocol.md #once", function ()
+describe("docs/reference/protocol.md #once", function ()
   it("has the numbers and names of errors as they are", function ()
     local count = 0
-    for line in io.lines "docs/protocol.md" do
+    for line in io.lines "docs/reference/protocol.md" do
       local number, name = line:match "^| (%d+) | `([%w_]+)` |"
       if number then
         count = count + 1

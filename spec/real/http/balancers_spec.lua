@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the configurations of haproxy and nginx that docs/http.md shows.
+-- Runs the configurations of haproxy and nginx that docs/reference/http.md
+-- shows.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
@@ -26,7 +27,7 @@ local START = {
   end,
 }
 
-describe("the configuration in docs/http.md #once #all", function ()
+describe("the configuration in docs/reference/http.md #once #all", function ()
   local cluster, balancer
 
   -- Starts three members, of which member 1 leads, and the balancer.
@@ -37,7 +38,8 @@ describe("the configuration in docs/http.md #once #all", function ()
       cluster:start(id)
     end
     cluster:ready()
-    local text = web.read "docs/http.md":match("```" .. name .. "\n(.-)```")
+    local text = web.read "docs/reference/http.md"
+      :match("```" .. name .. "\n(.-)```")
       :gsub("127[%d.]+", cluster.host)
       :gsub("mode http", tls and "mode tcp" or "%0")
     balancer = select(2, Cluster.sh(("PATH=$PATH:/usr/sbin timeout 300 %s"

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs the commands shown in docs/http.md and docs/reference/kubernetes.md.
+-- Runs the commands shown in docs/reference/http.md and
+-- docs/reference/kubernetes.md.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
@@ -66,8 +67,8 @@ local function run(commands)
 end
 
 describe("the commands of #once", function ()
-  it("docs/http.md print what it says", function ()
-    local text = run((commands_of "docs/http.md":gsub("127[%d.]+",
+  it("docs/reference/http.md print what it says", function ()
+    local text = run((commands_of "docs/reference/http.md":gsub("127[%d.]+",
       Cluster.host())))
     assert.matches('"result":3}.*"result":4}.*"result":4}.*"result":6}.*'
       .. '"result":true}.*"result":0}.*raft_term', text)

@@ -159,12 +159,12 @@ return raft.scenario { driver = driver, members = 2,
     assert.matches("the partitions cut nothing", said)
   end)
 
-  it_here("#full do what docs/injection.md says", function()
+  it_here("#full do what docs/reference/injection.md says", function()
     if Cluster.sh "command -v etcd" ~= 0 then
       pending "etcd is not installed"
       return
     end
-    local file = assert(io.open("docs/injection.md", "rb"))
+    local file = assert(io.open("docs/reference/injection.md", "rb"))
     local path = runs:write("bad", (file:read "*a":match "```\n(.-)```"))
     file:close()
     local code, said = user.run(runs, path)

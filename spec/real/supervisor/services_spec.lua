@@ -172,7 +172,7 @@ describe("power losses of other services #once", function()
 
   it_on "redis-server" ("pass Redis on the manual's strict disk #all",
   function()
-    local text = assert(input.read "docs/injection.md")
+    local text = assert(input.read "docs/reference/injection.md")
       :match "## A strict disk.-```\n(.-)```"
     local code, said = user.run(runs, runs:scenario("manual", text))
     assert.equal(0, code, said)

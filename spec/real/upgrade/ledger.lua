@@ -45,11 +45,11 @@ function ledger.write(cluster, number, more)
 end
 
 --- Starts or restarts the only member of a cluster, by default with stored
--- format 2 (docs/formats.md). That format makes a new leader delay commands,
--- for up to 10 s, until the first version of the machine's code is in the log.
--- Without the delay, a slow sync could let a command enter the log before that
--- version, which would cause an automatic snapshot that the specs do not
--- expect.
+-- format 2 (docs/reference/formats.md). That format makes a new leader delay
+-- commands, for up to 10 s, until the first version of the machine's code is in
+-- the log. Without the delay, a slow sync could let a command enter the log
+-- before that version, which would cause an automatic snapshot that the specs
+-- do not expect.
 function ledger.restart_single(cluster, options)
   cluster:kill(1)
   cluster:wait_end(1)

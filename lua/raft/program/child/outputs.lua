@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- outputs.lua - checks the lines that a child writes, and carries them out.
--- docs/other-languages.md defines them.
+-- docs/reference/other-languages.md defines them.
 
 local core = require "raft.core"
 local json = require "raft.support.json"

@@ -21,9 +21,9 @@ local check = {}
 ---@field seeds string|integer|nil "1..200", or one seed. The environment
 --- variable LUARAFT_SEEDS overrides it; default: the scenario's seed, or 1
 ---@field members integer? the number of members; default: the scenario's
----@field bug string? a [known bug](docs/bugs.md) to switch on
+---@field bug string? a [known bug](docs/reference/bugs.md) to switch on
 ---@field settings integer? overrides [the simulator's
---- settings](docs/simulator.md#settings)
+--- settings](docs/reference/simulation.md#settings)
 ---@field dir string? where the files of a failure go; default: the current
 --- directory
 ---@field shrink boolean? whether a failing run is shrunk; default: true

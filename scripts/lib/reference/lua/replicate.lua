@@ -51,9 +51,10 @@ These names are for the option 'machine', and not for 'require'.
 
 - raft.machines.set, raft.machines.queue, raft.machines.bank,
   raft.machines.lists and raft.machines.rooms are
-  [machines for tests](docs/nemeses.md#workloads).
+  [machines for tests](docs/reference/nemeses.md#workloads).
 - raft.machine.kv_1 and raft.machine.kv_2 are
-  [earlier sources](docs/older.md#earlier-texts-of-raftkv) of raft.kv.]],
+  [earlier sources](docs/reference/changelog.md#earlier-texts-of-raftkv) of
+  raft.kv.]],
   },
   { heading = "Modules that need their own require", text = [[
 raft.cli and raft.machine are not fields of 'raft'. Load them by name, as in

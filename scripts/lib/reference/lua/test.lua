@@ -66,14 +66,14 @@ local workload = {
 A workload is the value of the option 'workload' of raft.scenario. Give the
 scenario the machine that the workload needs.]],
   object("BuiltInWorkload", "Built-in workloads",
-    "See [what each workload finds](docs/nemeses.md#workloads)."),
+    "See [what each workload finds](docs/reference/nemeses.md#workloads)."),
   { "workload", "workload.", as = "raft.workload.",
     without = "parts all lock jobs watch" },
   { heading = "Options of built-in workloads", class = "WorkloadOptions",
     is_options = true },
   object("ServiceWorkload", "Workloads for services", [[
 These test a built-in service, or your own with
-[the same handlers](docs/nemeses.md#workloads-for-services).]]),
+[the same handlers](docs/reference/nemeses.md#workloads-for-services).]]),
   { "workload", "workload.", as = "raft.workload.", only = "lock jobs watch" },
   { heading = "Options of workloads for services",
     class = "ServiceWorkloadOptions", is_options = true },
@@ -105,7 +105,7 @@ local nemesis = {
   summary = "`raft.nemesis` decides which faults occur, and when.",
   object("Nemesis", "Built-in nemeses", [[
 A nemesis is the value of the option 'nemesis' of raft.scenario. You can use one
-nemesis for many runs. For an introduction, see docs/nemeses.md.]]),
+nemesis for many runs. For an introduction, see docs/reference/nemeses.md.]]),
   { heading = "Options of every fault", class = "FaultOptions",
     is_options = true,
     text = 'A time is "2s", or { "100ms", "2s" } for a random time in between.',
@@ -118,12 +118,12 @@ nemesis for many runs. For an introduction, see docs/nemeses.md.]]),
 local sim = {
   name = "sim", title = "The simulator in Lua", common = COMMON,
   summary = "`raft.sim` runs simulated clusters, whole or step by step.",
-  text = "For an introduction, see docs/simulator.md.",
+  text = "For an introduction, see docs/reference/simulation.md.",
   { "sim", "sim.", as = "raft.sim.", only = "run new mix options" },
   { "sim", "sim.replay", as = "raft.sim.replay", given = "schedule" },
   { heading = "raft.sim.profiles", text = [[
-The [profiles](docs/reference/simulator.md#profiles), by name. The field 'names'
-lists their names.]] },
+The [profiles](docs/reference/simulator-options.md#profiles), by name. The field
+'names' lists their names.]] },
   object("Simulation", "Methods of a simulation", [[
 raft.sim.new returns a simulation. Times are microseconds. Members are numbers
 from 1. As the end of a link, 0 stands for all clients.]]),
@@ -149,7 +149,7 @@ local history = {
   summary = "`raft.history`, `raft.check` and `raft.check_report` record and"
     .. " check calls.",
   text = [[
-For an introduction, see docs/histories.md. raft.check needs its own
+For an introduction, see docs/reference/histories.md. raft.check needs its own
 `require "raft.check"`.]],
   { "history", "history.", as = "raft.history.", only = "new read" },
   object("History", "Methods of a history",
@@ -227,13 +227,13 @@ its messages, apply its committed entries, and call textbook_node:advance.]]),
 local program = {
   name = "program", title = "Checks for your own Raft",
   summary = "`raft.program` checks a Raft that you have written.",
-  text = "For an introduction, see docs/programs.md#checks.",
+  text = "For an introduction, see docs/reference/programs.md#checks.",
   { heading = "raft.program.raft", text = [[
 For the option 'invariants' of raft.scenario: a table with the five properties
 of Figure 3 of the Raft paper.]] },
   { "program", "program.converged", as = "raft.program.converged" },
   object("ProgramEvent", "Events of a program",
-    "A scenario's 'observer' receives [events](docs/programs.md#checks)."),
+    "An 'observer' receives [events](docs/reference/programs.md#checks)."),
 }
 
 local lab = {

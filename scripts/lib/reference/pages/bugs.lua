@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- bugs.lua - generates docs/bugs.md from the headers of spec/bugs.
+-- bugs.lua - generates docs/reference/bugs.md from the headers of spec/bugs.
 --
 -- scripts/mutants verifies that each check in a line "Caught:" really fails.
 
@@ -24,8 +24,9 @@ in `spec/bugs`:
     luaraft bugs                        # lists them
     luaraft bugs show commit_old_term   # prints one patch
 
-[A special build](contributing.md#a-build-with-known-bugs) has all of them, and
-`--bug NAME` switches one on ([an example](learning.md#break-it)).
+[A special build](../internals/contributing.md#a-build-with-known-bugs) has all
+of them, and `--bug NAME` switches one on
+([an example](../learning.md#break-it)).
 
 In the column "seen in", `#` precedes the number of a project's issue or pull
 request, and `@` precedes a commit. "Paper" is the Raft paper, and "Diss." is
@@ -33,10 +34,10 @@ Ongaro's dissertation.
 
 ## What catches them
 
-The column "caught by" names an [invariant](reference/simulator.md#invariants).
+The column "caught by" names an [invariant](simulator-options.md#invariants).
 `scripts/mutants` runs random simulations with each bug, and fails unless one of
 them violates that invariant. Other seeds may violate another invariant first.
-No [profile](reference/simulator.md#profiles) of these runs was written for a
+No [profile](simulator-options.md#profiles) of these runs was written for a
 particular bug.
 
 If the random runs do not reach a bug, the column names the spec that does.]]
@@ -79,7 +80,7 @@ function bugs.pages(list)
   end
   parts[#parts + 1] = IMPOSSIBLE
   parts[#parts + 1] = markdown.table({ "bug", "seen in", "why not here" }, rows)
-  return { ["docs/bugs.md"] = table.concat(parts, "\n\n") }
+  return { ["docs/reference/bugs.md"] = table.concat(parts, "\n\n") }
 end
 
 return bugs

@@ -35,7 +35,7 @@ function limits.pages()
     facts[bounds.public_name(limit)] = facts_of(limit)
   end
   local text = assert(input.read "scripts/lib/reference/texts/limits.md")
-  return { ["docs/reference/limits.md"] = sections.fill(text, facts) }
+  return { ["docs/reference/member-limits.md"] = sections.fill(text, facts) }
 end
 
 return limits

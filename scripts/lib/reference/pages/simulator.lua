@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- simulator.lua - generates docs/reference/simulator.md. It fills in each $name
--- of simulator.md.in, from the declarations of the simulator.
+-- simulator.lua - generates docs/reference/simulator-options.md. It fills in
+-- each $name of simulator.md.in, from the declarations of the simulator.
 
 local declared = require("raft.sim.options").DECLARED
 local core = require "raft.core"
@@ -182,7 +182,7 @@ function simulator.pages(read)
   read = read or function (path) return assert(input.read(path)) end
   local text = read "scripts/lib/reference/simulator.md.in"
     :gsub("%$(%l+)", function (name) return parts[name](read) end)
-  return { ["docs/reference/simulator.md"] = text }
+  return { ["docs/reference/simulator-options.md"] = text }
 end
 
 return simulator
