@@ -211,17 +211,11 @@
   X(keep_traces, 0, "records",                                                 \
     "number of trace records to keep; 0: only their hash")                     \
   /* features and versions */                                                  \
-  X(settings, 1, "1 or 2",                                                     \
-    "2: the features and defaults of a new real cluster; 1: earlier ones")     \
+  X(settings, 1, "1 to 3",                                                     \
+    "selects the features of members; 3: those of a new real cluster")         \
   X(format, 1, "1 or 2", "the newest stored format that members announce")     \
   X(keeps_history, 0, "yes or no",                                             \
     "members keep a third snapshot and its log, as real members do")           \
-  X(resumes, 0, "yes or no",                                                   \
-    "replays need no leader, and snapshot transfers outlast terms")            \
-  X(forgets_strangers, 0, "yes or no",                                         \
-    "members ignore a peer until it is added, as real members do")             \
-  X(answers_installing, 0, "yes or no",                                        \
-    "members answer heartbeats amid a snapshot install, as real members do")   \
   X(features, 0, "set of bits",                                                \
     "features that members announce in addition to their own")                 \
   X(older, 0, "set of bits",                                                   \
@@ -231,7 +225,9 @@ struct sim_schedule;
 
 /* Values of the option 'settings'. lua/raft/sim/settings.lua has the defaults
 ** that they give to other options. */
-enum sim_settings { SIM_SETTINGS_FIRST = 1, SIM_SETTINGS_REAL };
+enum sim_settings {
+  SIM_SETTINGS_FIRST = 1, SIM_SETTINGS_USUAL, SIM_SETTINGS_REAL
+};
 
 /* What the members run. */
 enum sim_code {

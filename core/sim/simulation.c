@@ -60,7 +60,7 @@ static bool options_are_sound (struct simulation *sim) {
                  (unsigned long long)options->heal);
   } else if (options->settings < SIM_SETTINGS_FIRST
              || options->settings > SIM_SETTINGS_REAL) {
-    sim_violate (sim, "options", "settings: expected 1 or 2, got %llu",
+    sim_violate (sim, "options", "settings: expected 1 to 3, got %llu",
                  (unsigned long long)options->settings);
   } else {
     return true;

@@ -59,7 +59,7 @@ local SCHEMA = {
   name = { "string" },
   bug = { "string" },
   settings = { "whole", min = settings.FIRST, max = settings.REAL,
-               default = settings.REAL },
+               default = settings.USUAL },
 }
 
 local TIMEOUT = "10000h" -- the steps bound a run

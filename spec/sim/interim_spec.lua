@@ -79,7 +79,7 @@ describe("sim: interim snapshots", function ()
   end)
 
   it("let a member get ahead that restarts again and again", function ()
-    start { apply_byte_us = 0, resumes = 1 }
+    start { apply_byte_us = 0, settings = 3 }
     work(55)
     local last = cluster:status(1).last
     cluster:set("apply_byte_us", 1000)

@@ -5,8 +5,8 @@
 local raft = require "raft"
 
 local function scenario(run, witnesses)
-  return raft.scenario { run = run, sim_options = { settings = 2,
-    witnesses = witnesses or { 3 }, keep_traces = 10000, resumes = 1,
+  return raft.scenario { run = run, sim_options = { settings = 3,
+    witnesses = witnesses or { 3 }, keep_traces = 10000,
     limits = { batch_bytes = 4096, retained_entries = 1,
       snapshot_rate = 65536 } } }
 end

@@ -9,12 +9,14 @@
 /* Returns the features of this build that members do not announce. Recorded
 ** runs rely on the features of their settings, since a feature can add log
 ** entries and messages. So a new feature needs a new value of 'settings'.
-** KEY_SERIES has none, because no simulated client sends such keys. STANDING
-** has none either: the option 'features' adds it. */
+** KEY_SERIES has none, because no simulated client sends such keys. */
 static uint64_t withheld (const struct sim_options *options) {
   uint64_t features = WIRE_FEATURE_RANDOM_SESSIONS | WIRE_FEATURE_MAJORITY
                       | WIRE_FEATURE_KEY_SERIES | WIRE_FEATURE_STANDING;
   if (options->settings == SIM_SETTINGS_REAL) {
+    return WIRE_FEATURE_KEY_SERIES;
+  }
+  if (options->settings == SIM_SETTINGS_USUAL) {
     return WIRE_FEATURE_KEY_SERIES | WIRE_FEATURE_STANDING;
   }
   return options->idle_after_us == 0 ? features | WIRE_FEATURE_IDLE : features;
@@ -41,12 +43,13 @@ bool sim_assumes_format_2 (const struct simulation *sim) {
 
 void sim_member_fill_version (const struct sim_member *member,
                               struct replica_options *options) {
+  bool is_real = member->sim->options.settings == SIM_SETTINGS_REAL;
   options->version = sim_member_build (member);
   options->assumes_format_2 = sim_assumes_format_2 (member->sim);
   options->keeps_history = member->sim->options.keeps_history != 0;
-  options->resumes = member->sim->options.resumes != 0;
-  options->logs_strangers = member->sim->options.forgets_strangers == 0;
-  options->installs_silently = member->sim->options.answers_installing == 0;
+  options->resumes = is_real;
+  options->logs_strangers = !is_real;
+  options->installs_silently = !is_real;
   if ((options->version.features & WIRE_FEATURE_IDLE) != 0) {
     options->idle_after_us = member->sim->options.idle_after_us;
   }

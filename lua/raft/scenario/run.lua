@@ -40,7 +40,7 @@ local function settings_of(read, given)
   if read.schedule then
     return own
   elseif read.workload and not read.program then
-    return given.settings or own or settings.REAL
+    return given.settings or own or settings.USUAL
   end
   return given.settings or own
 end

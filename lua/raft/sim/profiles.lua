@@ -373,17 +373,15 @@ profiles.replays = add({}, profiles.everything)
 profiles.replays.features = 2048 -- STANDING in core/wire/version.h
 profiles.replays.keeps_history = 1
 
---- Like the profile "replays", but restarted members replay without a leader.
---- They also have the options `answers_installing` and `forgets_strangers`.
-profiles.resumes = add({ resumes = 1, answers_installing = 1,
-  forgets_strangers = 1 }, profiles.replays)
+--- Every fault, with `settings = 3`: restarted members replay without a leader.
+profiles.resumes = add({ settings = settings.REAL }, profiles.replays)
 
---- Two servers and a witness, under every fault and with upgrades.
+--- Two servers and a witness, with every fault, upgrades and `settings = 3`.
 profiles.witnesses = add(add({}, profiles.resumes),
   { members = 3, witnesses = 8, older = 0, editions = 1, upgrade = 4 })
 
 for _, profile in pairs(profiles) do
-  profile.settings = settings.REAL
+  profile.settings = profile.settings or settings.USUAL
 end
 
 --- The order in which profiles are listed and run.

@@ -12,9 +12,11 @@ local settings = {}
 
 --- Stored format 1, and no pauses between the heartbeats of an idle leader.
 settings.FIRST = 1
---- What a new real cluster has: the machine's code in the log, random session
---- numbers, and fewer heartbeats when idle unless you set a timing.
-settings.REAL = 2
+--- The machine's code in the log, random session numbers, and fewer heartbeats
+--- when idle unless you set a timing.
+settings.USUAL = 2
+--- Like 2, but members also replay, join and handle snapshots as real ones do.
+settings.REAL = 3
 
 local IDLE_AFTER_US = quantity.duration "5s"
 
@@ -39,6 +41,9 @@ end
 function settings.fill(flat)
   local filled = {}
   if flat.settings == settings.REAL then
+    filled.keeps_history = 1
+  end
+  if flat.settings == settings.USUAL or flat.settings == settings.REAL then
     filled.format = 2
     if not has_timings(flat) then
       filled.idle_after_us = IDLE_AFTER_US

@@ -33,7 +33,7 @@ local MEMBER_KIB = 4096 -- about twice the memory of a new member
 local CLIENTS_MAX = 64 -- of a simulation
 
 -- Nobody would receive a heartbeat, and each would cost time in advance().
-local OPTIONS = { members = 1, settings = settings.REAL, instant = 1,
+local OPTIONS = { members = 1, settings = settings.USUAL, instant = 1,
   delay_min_us = 0, delay_max_us = 0, retry_us = 1, events_max = NEVER,
   memory_bytes = NEVER, heartbeat_us = DAY_US, election_us = 2 * DAY_US,
   check_quorum_us = 2 * DAY_US, keep_traces = 10000,
