@@ -62,6 +62,23 @@ describe("the connection of a driver", function()
     return own:line()
   end
 
+  for _, method in ipairs { "read", "line", "read_all" } do
+    it("copies a large answer only a few times in " .. method, function()
+      local piece, count = ("x"):rep(10000), 0
+      conn.is_foreign = true
+      conn.wire = { close = function() end, receive = function()
+        count = count + 1
+        return count <= 100 and piece or count == 101 and "\n" or nil
+      end }
+      finally(function() collectgarbage "restart" end)
+      collectgarbage "stop"
+      local before_kib = collectgarbage "count"
+      local _, got = run(function(own) return own[method](own, 1000000) end)
+      assert.equal(method == "read_all" and 1000001 or 1000000, #got)
+      assert.is_true(collectgarbage "count" - before_kib < 15000)
+    end)
+  end
+
   it("reads what arrives in any pieces", function()
     local pieces = {}
     for char in ("one\r\ntwo\n\0\255rest"):gmatch "." do

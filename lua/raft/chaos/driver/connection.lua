@@ -93,15 +93,14 @@ function connection.open(self)
   end
 end
 
-local function keep(self, bytes)
-  self.input, self.at = self.input:sub(self.at) .. bytes, 1
-  if #self.input > UNREAD_MAX then
+local function check_size(unread)
+  if unread > UNREAD_MAX then
     stop("failed", "expected an answer of at most 64 MiB")
   end
 end
 
--- Waits for more bytes. Returns false at the end of the connection.
-local function fill(self)
+-- Waits for more bytes. Returns nil at the end of the connection.
+local function receive(self)
   connection.open(self)
   while true do
     wait(self, self.wire.fd)
@@ -110,19 +109,34 @@ local function fill(self)
     end
     local bytes = self.wire:receive()
     if bytes ~= "" then
-      keep(self, bytes or "")
-      return bytes ~= nil
+      return bytes
     end
   end
+end
+
+-- Receives until is_enough(size, bytes) accepts the size of the unread input
+-- and its newest bytes. Without that function, receives to the connection's
+-- end. The parts are joined once, so that the time is linear.
+local function fill(self, is_enough)
+  local parts = { self.input:sub(self.at) }
+  local size = #parts[1]
+  repeat
+    local bytes = receive(self)
+    if not bytes and is_enough then
+      stop("ended", "the connection ended")
+    end
+    parts[#parts + 1] = bytes
+    size = size + #(bytes or "")
+    check_size(size)
+  until not bytes or is_enough and is_enough(size, bytes)
+  self.input, self.at = table.concat(parts), 1
 end
 
 --- In a task: waits for more bytes, and returns all that are unread.
 ---@param self DriverConnection
 ---@return string
 function connection.more(self)
-  if not fill(self) then
-    stop("ended", "the connection ended")
-  end
+  fill(self, function() return true end)
   return self.input
 end
 
@@ -165,8 +179,8 @@ function Connection:read(count)
   if type(count) ~= "number" or count < 0 or count % 1 ~= 0 then
     misuse("read", "a number of bytes", count)
   end
-  while #self.input - self.at + 1 < count do
-    connection.more(self)
+  if #self.input - self.at + 1 < count then
+    fill(self, function(size) return size >= count end)
   end
   self.at = self.at + count
   return self.input:sub(self.at - count, self.at - 1)
@@ -175,8 +189,8 @@ end
 --- Returns the next line, without its "\n" or "\r\n".
 ---@return string
 function Connection:line()
-  while not self.input:find("\n", self.at, true) do
-    connection.more(self)
+  if not self.input:find("\n", self.at, true) then
+    fill(self, function(_, bytes) return bytes:find("\n", 1, true) end)
   end
   local line = self:read(self.input:find("\n", self.at, true) - self.at + 1)
   return line:sub(1, line:sub(-2) == "\r\n" and -3 or -2)
@@ -185,7 +199,7 @@ end
 --- Returns all bytes up to the end of the connection.
 ---@return string
 function Connection:read_all()
-  repeat until not fill(self)
+  fill(self)
   return self:read(#self.input - self.at + 1)
 end
 
@@ -294,7 +308,8 @@ local function check_idle(self)
     bytes = self.wire:receive()
   end
   if bytes and not self.is_spent then
-    keep(self, bytes)
+    self.input, self.at = self.input:sub(self.at) .. bytes, 1
+    check_size(#self.input)
   else
     disconnect(self)
   end
