@@ -11,12 +11,18 @@
 #include "bindings/machine/metatables.h"
 
 #include "bindings/machine/call/call.h"
+#include "bindings/machine/common/since.h"
 #include "bindings/machine/common/slots.h"
 
-/* Limits the cost of searching for forbidden fields. If a machine has this many
-** metatables or more, the search is skipped after some commands, so that on
-** average at most this many metatables are searched per command. */
+/* With many metatables, the search of all is skipped after some commands, so
+** that on average at most this many are searched per command. */
 #define METATABLES_PER_COMMAND 1024
+/* From revision 8 on, far more searches are skipped. Instead, the first
+** TOUCHED_MAX metatables that the command has set or got are searched. */
+#define MANY_METATABLES 64
+#define UNTOUCHED_PER_COMMAND 8
+#define TOUCHED_MAX 1024
+#define TOUCHED "raft.touched" /* their list, in the registry */
 
 void machine_push_refused (lua_State *L) {
   lua_pushliteral (L, "__close");
@@ -24,25 +30,67 @@ void machine_push_refused (lua_State *L) {
   lua_pushliteral (L, "__mode");
 }
 
-void machine_check_metatables (lua_State *L, struct lua_machine *self,
-                               int names) {
+void machine_touch_metatable (lua_State *L, struct lua_machine *self, int at) {
+  if (self->checks_to_skip > 0 && self->touched_count < TOUCHED_MAX
+      && self->semantics >= SINCE_TOUCHED_METATABLES) {
+    (void)luaL_newmetatable (L, TOUCHED);
+    lua_pushvalue (L, at);
+    lua_rawseti (L, -2, self->touched_count + 1);
+    self->touched_count++;
+    lua_pop (L, 1);
+  }
+}
+
+/* Also pops all values above 'metatable'. */
+static bool has_refused (lua_State *L, int metatable, int names) {
+  bool is_found = false;
+  for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
+    lua_pushvalue (L, names + i);
+    is_found |= binding_raw_get (L, metatable);
+  }
+  lua_settop (L, metatable);
+  return is_found;
+}
+
+static bool search_touched (lua_State *L, struct lua_machine *self, int names) {
+  bool is_found = false;
+  for (; self->touched_count > 0; self->touched_count--) {
+    luaL_getmetatable (L, TOUCHED);
+    lua_rawgeti (L, -1, self->touched_count);
+    is_found |= has_refused (L, lua_gettop (L), names);
+    lua_pushnil (L);
+    lua_rawseti (L, -3, self->touched_count);
+    lua_pop (L, 2);
+  }
+  return is_found;
+}
+
+static bool search_all (lua_State *L, struct lua_machine *self, int names) {
   int metatable = lua_gettop (L) + 1;
   bool is_found = false;
   size_t count = 0;
-  if (self->checks_to_skip > 0) {
-    self->checks_to_skip--;
-    return;
-  }
   lua_pushnil (L);
   while (lua_next (L, MACHINE_SLOT_METATABLES) != 0) {
-    for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
-      lua_pushvalue (L, names + i);
-      is_found |= binding_raw_get (L, metatable);
-    }
-    lua_settop (L, metatable);
+    is_found |= has_refused (L, metatable, names);
     count++;
   }
-  self->checks_to_skip = count / METATABLES_PER_COMMAND;
+  if (self->semantics < SINCE_TOUCHED_METATABLES) {
+    self->checks_to_skip = count / METATABLES_PER_COMMAND;
+  } else if (count >= MANY_METATABLES) {
+    self->checks_to_skip = count / UNTOUCHED_PER_COMMAND;
+  }
+  return is_found;
+}
+
+void machine_check_metatables (lua_State *L, struct lua_machine *self,
+                               int names) {
+  bool is_found;
+  if (self->checks_to_skip > 0) {
+    self->checks_to_skip--;
+    is_found = search_touched (L, self, names);
+  } else {
+    is_found = search_all (L, self, names);
+  }
   if (is_found) {
     machine_begin_call (self);
     lua_pushvalue (L, MACHINE_SLOT_CHECK);

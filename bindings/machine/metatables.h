@@ -15,6 +15,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields. */
 void machine_push_refused (lua_State *L);
+/* Notes that the machine's code has the metatable at the stack index 'at'. */
+void machine_touch_metatable (lua_State *L, struct lua_machine *self, int at);
 /* Raises an error if a metatable has a field that the sandbox forbids (__gc,
 ** __mode or __close), and removes the field. If the machine has very many
 ** metatables, some calls skip the search to save time. 'names' is the stack

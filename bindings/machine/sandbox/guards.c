@@ -142,6 +142,7 @@ static void admit_metatable (lua_State *L) {
     lua_pushboolean (L, true);
     lua_rawset (L, IN_USE);
   }
+  machine_touch_metatable (L, lua_touserdata (L, SETTING_MACHINE), 2);
 }
 
 /* getmetatable shows the marker of raft.map as its name, which a deep copy
@@ -184,6 +185,18 @@ static int guard_setmetatable (lua_State *L) {
   lua_settop (L, 2);
   machine_journal_note_metatable (L, lua_touserdata (L, SETTING_MACHINE), 1);
   lua_setmetatable (L, 1);
+  return 1;
+}
+
+/* Upvalue 1 is the machine. */
+static int guard_getmetatable (lua_State *L) {
+  luaL_checkany (L, 1);
+  lua_settop (L, 1);
+  if (!lua_getmetatable (L, 1)) {
+    lua_pushnil (L);
+  } else if (!luaL_getmetafield (L, 1, "__metatable")) {
+    machine_touch_metatable (L, lua_touserdata (L, lua_upvalueindex (1)), 2);
+  }
   return 1;
 }
 
@@ -287,6 +300,9 @@ void machine_sandbox_add_guards (lua_State *L, struct lua_machine *self) {
   machine_push_refused (L);
   lua_pushcclosure (L, guard_setmetatable, 4 + MACHINE_REFUSED_COUNT);
   lua_setfield (L, SANDBOX_MADE, "setmetatable");
+  lua_pushlightuserdata (L, self);
+  lua_pushcclosure (L, guard_getmetatable, 1);
+  lua_setfield (L, SANDBOX_MADE, "getmetatable");
   lua_pushvalue (L, SANDBOX_LIBRARIES);
   lua_pushlightuserdata (L, self);
   lua_pushcclosure (L, unmarks ? unmarking_rawset : guard_rawset, 2);

@@ -220,6 +220,36 @@ describe("sandbox: no way out", function()
     machine:close()
   end)
 
+  -- Returns the commands that fail if command 3 adds a field to one of 800
+  -- metatables.
+  local function failing(semantics, change)
+    local machine = assert(workshop.open(workshop.around([[
+      for i = 1, command == 1 and 800 or 0 do
+        self.meta = {}
+        self[i] = setmetatable({}, self.meta)
+      end
+      if command == 3 then ]] .. change .. " end"), { semantics = semantics }))
+    local failed = {}
+    for index = 1, 110 do
+      local result = machine:apply({ { index = index, command = index } })[1]
+      failed[#failed + 1] = result.status ~= "ok" and index or nil
+    end
+    machine:close()
+    return failed
+  end
+
+  it("searches at once the metatables that a command touches", function()
+    assert.same({ 3 }, failing(8, "getmetatable(self[7]).__mode = 'k'"))
+    assert.same({ 3 }, failing(8, [[local t = {}
+      self.t = setmetatable(t, t)
+      t.__gc = true]]))
+  end)
+
+  it("searches the others rarely, from revision 8 on", function()
+    assert.same({ 3 }, failing(7, "self.meta.__mode = 'k'"))
+    assert.same({ 102 }, failing(8, "self.meta.__mode = 'k'"))
+  end)
+
   it("finds a late __mode among many metatables", function()
     local machine = assert(workshop.open(workshop.around [[
       if command == 1 then
