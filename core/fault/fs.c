@@ -438,6 +438,7 @@ static void submit (struct port_fs *port, struct fs_request *request) {
     held_close (&fault->held, request->file);
   } else if (request->operation == FS_LIST) {
     call->start = request->bytes->size;
+    call->request.magic = NULL; /* translate_names needs the plain names */
   }
   send (call);
 }

@@ -27,7 +27,8 @@ enum fs_operation {
   /* Create the directory and its parents durably. Succeeds if it exists. */
   FS_MAKE,
   /* Append the names of all files in the directory to 'bytes', sorted by
-  ** memcmp, each followed by a zero byte. */
+  ** memcmp, each followed by a zero byte. If 'magic' is set, a real disk adds
+  ** '/' to the names of files that begin with that string and a zero byte. */
   FS_LIST,
   FS_OPEN,   /* open 'name' to read and write; sets file, size */
   FS_CREATE, /* create 'name', which must not exist; sets file */
@@ -51,6 +52,7 @@ struct fs_request {
   int64_t file;       /* file handle, returned by OPEN and CREATE */
   const char *name;   /* a file in the directory, without '/' */
   const char *target; /* FS_RENAME: the new name */
+  const char *magic;  /* FS_LIST: NULL, or at most 15 bytes */
   uint64_t offset;    /* in bytes */
   uint64_t size;      /* in bytes; FS_OPEN: returns the file size */
   /* FS_WRITE: the data to write. The submitter keeps the array and the data

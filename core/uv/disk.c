@@ -28,6 +28,7 @@
 #endif
 
 #include "base/error.h"
+#include "uv/magic.h"
 #include "uv/remote_lock.h"
 
 _Static_assert (sizeof (off_t) == 8, "compile with -D_FILE_OFFSET_BITS=64");
@@ -244,7 +245,15 @@ static int do_list (struct real_disk *disk, struct fs_request *request) {
   for (size_t i = 0; i < list.count; i++) {
     if (status == RAFT_OK) {
       status = raft_buffer_append (request->bytes, list.names[i],
-                                   strlen (list.names[i]) + 1);
+                                   strlen (list.names[i]));
+    }
+    if (status == RAFT_OK) {
+      const char *end = "";
+      if (request->magic != NULL
+          && real_has_magic (disk->directory, list.names[i], request->magic)) {
+        end = "/";
+      }
+      status = raft_buffer_append (request->bytes, end, strlen (end) + 1);
     }
     free (list.names[i]);
   }

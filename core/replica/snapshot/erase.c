@@ -219,7 +219,7 @@ static void submit_for_erase (struct replica *replica,
   struct replica_erase *self = &replica->snapshots->erase;
   self->request = (struct fs_request){
     .operation = operation, .bytes = &self->names, .done = on_erase_request,
-    .owner = replica
+    .owner = replica, .magic = WAL_SNAPSHOT_MAGIC
   };
   self->state = state;
   self->is_busy = true;
@@ -227,11 +227,12 @@ static void submit_for_erase (struct replica *replica,
 }
 
 /* Recognises the files of uv/aside.c and of lua/raft/upgrade/keep.lua too. */
-static bool may_hold_history (const char *name, raft_index from) {
+static bool may_hold_history (const char *name, bool has_magic,
+                              raft_index from) {
   if (strstr (name, "snapshot-") == name) {
     return wal_snapshot_index (name) < from;
   }
-  return strstr (name, "replay-") == name
+  return has_magic || strstr (name, "replay-") == name
          || strstr (name, "before-version") == name
          || strstr (name, "backup") != NULL;
 }
@@ -241,10 +242,13 @@ static void note_files_left (struct replica_erase *self) {
   struct raft_detail names = { "" };
   unsigned more = 0;
   for (size_t at = 0; at < self->names.size;) {
-    const char *name = (const char *)self->names.data + at;
+    char *name = (char *)self->names.data + at, *mark = strchr (name, '/');
     struct raft_detail before;
     at += strlen (name) + 1;
-    if (!may_hold_history (name, self->from)) {
+    if (mark != NULL) {
+      *mark = '\0';
+    }
+    if (!may_hold_history (name, mark != NULL, self->from)) {
       continue;
     }
     if (strlen (names.text) + strlen (name) + MORE_BYTES >= sizeof names.text) {

@@ -120,7 +120,12 @@ describe("real: luaraft erase-history", function ()
     local _, message, _, detail = raft.admin(cluster:dir_of(1)):erase_history()
     assert.equal("member 2 still has before-version-2.backup", message)
     assert.same({ 1, 3 }, detail.erased)
-    os.remove(backup)
+    local renamed = cluster:dir_of(2) .. "/monday.bak"
+    assert(os.rename(backup, renamed))
+    Cluster.sh(("cd %s; mkfifo pipe; echo luasnap > notes"):format(
+      cluster:dir_of(2)))
+    assert.matches("member 2 still has monday.bak %(", select(3, erase(1)))
+    os.remove(renamed)
     Cluster.sh(("cd %s; mkdir $(seq -f replay-%%g 10 49)"):format(
       cluster:dir_of(3)))
     assert.matches("member 3 still has replay%-%d+, .* and 20 more %(",
@@ -139,6 +144,23 @@ describe("real: luaraft erase-history", function ()
     assert.same({ 0, true }, { code, has_secret(1) })
     assert.matches('"results_until_us":', out)
     assert.matches("stored results of earlier commands, until 2%d+%-", err)
+  end)
+
+  it("keeps the locks of a database in the data directory", function ()
+    new { count = 1 }
+    local dir = cluster.dir .. "/embedded"
+    local node = assert(raft.node { id = 1, dir = dir, create = true,
+      listen = cluster.addresses[1], machine = "raft.kv" })
+    local db = require("luasql.sqlite3").sqlite3():connect(dir .. "/app.db")
+    finally(function ()
+      db:close()
+      node:close()
+    end)
+    assert(db:execute "begin exclusive")
+    assert(node:client():propose { "set", "a", 1 })
+    assert(raft.admin(dir):erase_history())
+    assert.equal(0, (Cluster.sh(
+      ('grep -q "POSIX.*:$(stat -c %%i %s/app.db) " /proc/locks'):format(dir))))
   end)
 
   it("works in a cluster that was restored from a backup", function ()
