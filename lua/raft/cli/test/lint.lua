@@ -25,7 +25,8 @@ local command = {
       default = "500" },
     { "--seed N", "Seed of the random commands.", read = parsers.number(),
       default = "1" },
-    { "--limit-time TIME", "CPU time limit for all tests. With --replay: for"
+    { "--limit-time TIME", "CPU time for generating calls. Their checks always"
+      .. " finish, and run `init` about 20 times. With --replay: the limit for"
       .. " tasks and index rebuilds.",
       read = parsers.duration, alias = "--time", default = "10s" },
     { "--search TIME", "After the tests, search this long for calls that fail,"
