@@ -43,6 +43,10 @@ local FIRST = {
   ["lost quorum"] = "backup.html",
   ["disk full"] = "troubles.html",
   ["firewall ports"] = "production.html",
+  ["start over"] = "faq.html",
+  ["uninstall"] = "install.html",
+  ["run one test"] = "debugging.html",
+  ["run a task every night"] = "tasks.html",
   ["visualization"] = "learning.html",
 }
 

@@ -13,7 +13,7 @@ describe("the manual", function()
   for block in assert(input.read "docs/tasks.md"):gmatch "```lua\n(.-)```" do
     blocks[#blocks + 1] = block
   end
-  local PURGE, TEST, CONVERT, IMPORT = 2, 3, 4, 5
+  local PURGE, NIGHTLY, TEST, CONVERT, IMPORT = 2, 3, 4, 5, 6
 
   before_each(function() folder = sim_command.open() end)
   after_each(function() folder:close() end)
@@ -31,6 +31,15 @@ describe("the manual", function()
     local file = tracker_with("tracker.lua", "")
     local test = blocks[TEST]:gsub("tracker%.lua", function() return file end)
     assert(load("local raft = ... " .. test))(raft)
+  end)
+
+  it("runs a task every night", function()
+    local tracker = raft.unit(tracker_with("one.lua", blocks[NIGHTLY]))
+    for id = 1, 2 do
+      assert(tracker:propose { "add", { assignee = "guest" } })
+      tracker:advance "24h"
+      assert.equal("nobody", ask(tracker, "issue", id).assignee)
+    end
   end)
 
   it("imports, converts and purges, without a warning", function()
