@@ -1,12 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Follows "A first service" of README.md, with the project's file and with the
--- README's own. Then runs the README's scenario and its shrunk failure.
+-- README's own. Then runs the README's other examples.
 
+local Cluster = require "spec.real.cluster"
 local helper = require "spec.support.helper"
 local input = require "raft.support.input"
 local raft = require "raft"
 local sim_command = require "spec.support.sim_command"
+
+local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
 describe("the README's first service #once", function()
   local page = assert(input.read "README.md")
@@ -57,6 +60,23 @@ describe("the README's first service #once", function()
     assert.equal("invalid", (select(3, seats:propose { "book", "A3" })))
     assert.equal("late", (select(3, seats:propose { "book", "A3", "ann" })))
     assert.same({}, seats:state().owners)
+  end)
+
+  it("runs in two copies of the program that embeds a member", function()
+    local section = page:match "## Embed a member.*"
+    folder:write("seats.lua", page:match "```lua\n(.-)```")
+    folder:write("app.lua", 'io.stdout:setvbuf "line"\n'
+      .. section:match "```lua\n(.-)```":gsub("127%.0%.0%.1", Cluster.host()))
+    local _, out, err = folder:shell(([[
+      lua=%s
+      await() {
+        for i in $(seq 600); do [ -s $1 ] && break; sleep 0.1; done
+      }
+      $lua %s > 1.log 2>&1 & first=$!; await 1.log
+      $lua %s > 2.log 2>&1 & await 2.log
+      kill $first $!; wait; cat 1.log 2.log
+    ]]):format(LUA, section:match "`lua (.-)`.-`lua (.-)`"))
+    assert.matches("^true\ttrue.*\nnil\t.*A3 is taken", out .. err)
   end)
 
   local function check_session(section, expected_code)
