@@ -23,6 +23,10 @@ for page in lfs.dir(DIR) do
         local anchor = heading:lower():gsub("[^%w_ -]", ""):gsub(" ", "-")
         section = { page = page, rows = {} }
         by_heading[heading], by_link[page .. "#" .. anchor] = section, section
+      elseif line:find "^Parameter: .*%]%(" then
+        section.rows.options = { "`options`", line }
+      elseif line:find "^These add to " then
+        section.common = by_link[page .. line:match "%((#.-)%)"].rows
       elseif name and not section.rows[name] then
         section.rows[name] = {}
         for cell in line:gmatch " (.-) |" do
@@ -64,6 +68,9 @@ function reference.rows(heading)
   if options and not heading:find " " then
     local page, anchor = options[2]:match "%]%((.-)(#.-)%)"
     section = by_link[(page == "" and section.page or page) .. anchor]
+  end
+  for name, cells in pairs(section.common or {}) do
+    section.rows[name] = section.rows[name] or cells
   end
   return section.rows
 end

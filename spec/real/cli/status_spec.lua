@@ -218,11 +218,11 @@ describe("the status of members #once", function ()
     assert.truthy(read.raft_up and read.raft_commands_total)
     for name, family in pairs(read) do
       local help, kind, labels = manual:match("\n### `" .. name
-        .. "`\n\n([^\n]+)\nType: (%a+)%. Labels: ([^\n]+)")
+        .. "`\n\n([^\n]+)\nType: (%a+)%.([^\n]*)")
       assert.equal(family.type, kind, name)
       assert.equal(family.help, (help:gsub("`", "")))
       for label in pairs(family.samples[1].labels) do
-        assert.matches("`" .. label .. "`", labels)
+        assert.matches("`" .. label .. "`", "`cluster` `member`" .. labels)
       end
     end
   end)

@@ -122,8 +122,12 @@ local function add_section(plan, page, item, level)
     plan.classes[item.class] = link
     section.fields = selected(fields_of(plan.index, item.class, {}, {}), item,
       "")
-    section.text = item.text
-      or table.concat(plan.index.classes[item.class].lines, "\n")
+    local class = plan.index.classes[item.class]
+    section.text = item.text or table.concat(class.lines, "\n")
+    if class.parents[1] == "FaultOptions" then
+      section.fields = class.fields
+      section.text = "These add to [the common ones](#options-of-every-fault)."
+    end
   end
   if not item.is_index then
     add_classes(plan, page, section.fields, item.is_options)

@@ -151,7 +151,7 @@ function Writer:results(results)
       may_be_nil and " or `nil`" or ""))
   else
     if rows[1] and rows[1].name == "ok" and rows[1].text == "" then
-      rows[1].text = "true on success"
+      table.remove(rows, 1) -- The index of the pages explains it.
     end
     self:table("result", rows)
   end
@@ -183,7 +183,13 @@ function Writer:fn(section)
   self:add(("```text\n%s%s%s(%s)\n```"):format(names_of(results),
     results[1] and " = " or "", name, names_of(section.params)))
   self:add(prose.paragraphs(text, self.link_of))
-  self:table("parameter", section.params, true)
+  local first, names = section.params[1], names_of(section.params)
+  if (names == "options" or names == "id") and first.text == "" then
+    self:add(("Parameter: %s, %s."):format(self:type(first),
+      first.is_optional and "optional" or "required"))
+  else
+    self:table("parameter", section.params, true)
+  end
   self:results(results)
   local example = self.page.usage and self.page.usage.examples[name]
   if example then

@@ -83,7 +83,6 @@ local CALLS = {
   command = 'the command, such as { "set", "x", 1 }',
   question = 'the query, such as { "get", "x" }',
   result = "the machine's answer",
-  ok = "true on success",
 }
 
 local client = {

@@ -119,9 +119,8 @@ end
 local function exit_codes(own)
   local rows = {}
   for code = 0, 255 do
-    local text = own[code] or code <= 2 and commands.EXIT_CODES[code]
-    if text then
-      rows[#rows + 1] = { tostring(code), marked(text) }
+    if own[code] then
+      rows[#rows + 1] = { tostring(code), marked(own[code]) }
     end
   end
   return markdown.table({ "exit code", "meaning" }, rows)
@@ -147,10 +146,11 @@ function generator.page(command, about)
       usage(name, verb))
     add_tables(parts, verb)
   end
-  parts[#parts + 1] = "## Exit codes of " .. command.name
-  parts[#parts + 1] = exit_codes(own)
-  parts[#parts + 1] = "See also [the codes that all commands"
-    .. " share](README.md#exit-codes)."
+  if next(own) then
+    parts[#parts + 1] = "## Exit codes of " .. command.name
+    parts[#parts + 1] = exit_codes(own)
+  end
+  parts[#parts + 1] = "See [the common exit codes](README.md#exit-codes)."
   return table.concat(parts, "\n\n")
 end
 

@@ -29,7 +29,7 @@ local CONVENTIONS = [[
 
 ## Results and errors
 
-Most functions return `true, result`, or
+Most functions return `ok, result`, where `ok` is `true`. A failure returns
 [`nil, message, code, detail`](../errors.md). Some return an object in place of
 `true`, such as `raft.node` and `client:lock`. Wrong arguments raise an error.
 

@@ -128,8 +128,9 @@ end
 
 local function section(metric)
   local help = metric.help:gsub("%w+_[%w_]+", "`%0`"):gsub("%-%-%a+", "`%0`")
-  return ("### `%s`\n\n%s\nType: %s. Labels: `%s`."):format(metric.name, help,
-    metric.kind, table.concat(metric.labels, "`, `"))
+  local labels = " Labels: `" .. table.concat(metric.labels, "`, `") .. "`."
+  return ("### `%s`\n\n%s\nType: %s.%s"):format(metric.name, help, metric.kind,
+    labels == " Labels: `cluster`, `member`." and "" or labels)
 end
 
 ---@return table<string, string>
