@@ -171,7 +171,7 @@ describe("links #once", function ()
     for page in pages "docs/internals/*.md" do
       local link = "(" .. page:match "[^/]*$" .. ")"
       assert(link == "(architecture.md)" or link == "(contributing.md)"
-        or read "docs/internals/architecture.md":find(link, 1, true), page)
+        or read "docs/architecture.md":find(link, 1, true), page)
     end
   end)
 

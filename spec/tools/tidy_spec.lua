@@ -97,7 +97,7 @@ describe("tidy: sizes", function ()
       refuses(text.file_size, case[1], ("x\n"):rep(case[2] + 1),
         ("%d lines, the limit is %d"):format(case[2] + 1, case[2]))
     end
-    accepts(text.file_size, "docs/internals/architecture.md", ("x\n"):rep(9999))
+    accepts(text.file_size, "docs/architecture.md", ("x\n"):rep(9999))
   end)
 
   it("bounds lines at 80 columns, not bytes", function ()

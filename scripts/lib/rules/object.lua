@@ -4,7 +4,7 @@
 --
 -- The engine may not do I/O, no directory may have global or static variables,
 -- and a Lua C module may export only its luaopen_ function. Symbols come from
--- nm. The layers are described in docs/internals/architecture.md.
+-- nm. The layers are described in docs/architecture.md.
 
 local object = {}
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The line numbers or hashes of some Lua files are replicated data. If a spec
--- here fails, undo the edit: docs/internals/architecture.md says what to do
+-- here fails, undo the edit: docs/architecture.md says what to do
 -- instead.
 
 local core = require "raft.core"
@@ -29,7 +29,7 @@ describe("the frozen files", function ()
   end)
 
   it("are those that the architecture lists #once", function ()
-    local page = assert(input.read "docs/internals/architecture.md")
+    local page = assert(input.read "docs/architecture.md")
     local listed = {}
     for row in page:match "\n## Frozen files(.-)\n## ":gmatch "\n|([^|]+)" do
       for name in row:gmatch "`(%S+)%.lua`" do

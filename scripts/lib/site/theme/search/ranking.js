@@ -27,7 +27,8 @@ const PAGE_WEIGHT = 2; // of the whole page, beside that of its best section
 const LENGTH_WEIGHT = 0.5; // from 0 to 1: how much a long text counts less
 
 // Few readers look for these pages, which use the same words as the others.
-const REMOTE = /^(internals|lua\/|index|reference\/(bugs|changelog|glossary))/;
+const REMOTE =
+  /^(internals|architecture|lua\/|index|reference\/(bugs|changelog|glossary))/;
 const REMOTE_WEIGHT = 0.6;
 // A reader who types no name is better served by a guide.
 const REFERENCE_WEIGHT = 0.7;
