@@ -11,11 +11,16 @@
 #include <string.h>
 
 #include "replica/inside.h"
+#include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/machine/versions.h"
 #include "replica/members/members.h"
 #include "replica/replies/replies.h"
 #include "replica/snapshot/inside.h"
+
+/* Upgrades cancel at most this many snapshots in a row, or they could keep the
+** log from ever being compacted. */
+#define CANCELLED_MAX 3
 
 static int check_request (const struct replica *replica,
                           struct raft_detail *why) {
@@ -128,6 +133,23 @@ int replica_snapshot (struct replica *replica) {
   take->is_asked = true;
   replica_leave (replica);
   return RAFT_OK;
+}
+
+/* With a full disk, the verdict may need the space that the snapshot frees. */
+bool replica_snapshot_give_way (struct replica *replica) {
+  struct replica_take *take = &replica->snapshots->take;
+  bool needs_machine = take->state == TAKE_MACHINE
+                       || take->state == TAKE_WRITING
+                       || take->state == TAKE_PAUSING;
+  if (!needs_machine || take->is_interim || take->failed != RAFT_OK
+      || take->cancelled == CANCELLED_MAX || replica_is_full (replica)
+      || !replica->options.resumes) {
+    return false;
+  }
+  take->failed = RAFT_ECANCELLED;
+  take->cancelled++;
+  take->is_asked = true;
+  return true;
 }
 
 bool replica_snapshot_is_asked (const struct replica *replica) {

@@ -38,6 +38,7 @@ struct replica_take {
   bool is_by_product;       /* as of a backup: not meant to shorten the log */
   int status;               /* result of the last request */
   int failed;               /* why the snapshot failed */
+  unsigned cancelled;       /* by upgrades, since the last regular snapshot */
   raft_index index;
   struct replica_caller caller; /* the operator that waits; connection 0:
                                    none */

@@ -254,7 +254,9 @@ bool replica_process_convert (struct replica *replica) {
     return replica_may (replica, ACTIVITY_DISCARD) && process_no (replica);
   }
   if (!replica_may (replica, ACTIVITY_CONVERT)) {
-    return false;
+    /* All commands of the cluster wait for this member's trial. */
+    return convert->phase == CONVERT_IDLE && is_trial (replica)
+           && replica_snapshot_give_way (replica);
   }
   if (convert->outcome == OUTCOME_YES) {
     return process_yes (replica);

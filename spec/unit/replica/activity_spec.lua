@@ -179,3 +179,105 @@ describe("replica: a conversion", function ()
     assert.matches("^switch", release(leader))
   end)
 end)
+
+describe("replica: a follower's snapshot", function ()
+  local operator
+
+  local function begin(method)
+    harness.fill(made, leader, 1)
+    made:run(200 * MS)
+    made:hold_machine(follower, true)
+    made:performed(follower)
+    operator:administer(method, {})
+    made:run(200 * MS)
+  end
+
+  local function answer()
+    for _, found in ipairs(harness.answers(made)) do
+      if found.connection == operator.connection then
+        return found.result
+      end
+    end
+  end
+
+  before_each(function ()
+    open { "one", "one", "one" }
+    operator = harness.client(made, follower, 3)
+  end)
+
+  for _, method in ipairs { "snapshot", "backup" } do
+    it("gives way to an upgrade, and then answers " .. method, function ()
+      local version = made:status(leader).last + 2
+      begin(method)
+      upgrade()
+      made:run(200 * MS)
+      assert.matches("^snapshot drop prepare switch snapshot pull",
+        release(follower))
+      assert.equal(version + 1, answer().index)
+    end)
+  end
+
+  it("that can undo the upgrade is written to its end", function ()
+    begin "snapshot"
+    upgrade { close_first = true }
+    made:run(200 * MS)
+    assert.matches("^snapshot drop snapshot pull prepare switch",
+      release(follower))
+  end)
+
+  it("goes on if the log needs the space that it frees", function ()
+    begin "snapshot"
+    made:set_capacity(follower, 1)
+    upgrade() -- the entry takes the last spare segment
+    made:run(200 * MS)
+    assert.is_true(status(follower).disk_full)
+    assert.is_not_nil(status(follower).upgrade)
+    made:set_capacity(follower, 1e9)
+    assert.matches("^snapshot pull prepare", release(follower))
+  end)
+
+  it("gives way to three failing upgrades in a row", function ()
+    -- Returns whether the snapshot has given way.
+    local function fail_upgrade()
+      local performed = ""
+      made:hold_machine(leader, true)
+      upgrade { timeout_us = SECOND }
+      for _, last in ipairs { "prepare", "discard" } do
+        for _ = 1, 20 do
+          made:run(100 * MS)
+          if not performed:find(last) then
+            made:step_machine(follower)
+            performed = performed .. made:performed(follower)
+          end
+        end
+      end
+      release(leader)
+      return performed:find "drop" ~= nil
+    end
+    for _ = 1, 2 do
+      made:hold_machine(follower, false)
+      begin "snapshot"
+      assert.same({ true, true, true, false },
+        { fail_upgrade(), fail_upgrade(), fail_upgrade(), fail_upgrade() })
+      assert.is_number(answer().index)
+    end
+  end)
+
+  it("for an erasure gives way, and the erasure ends", function ()
+    local function erase()
+      harness.client(made, leader, 4):order("erase_history", { 7 })
+      made:run(200 * MS)
+    end
+    made:hold_machine(follower, true)
+    erase()
+    erase()
+    upgrade()
+    made:run(200 * MS)
+    assert.matches("^snapshot drop prepare", release(follower))
+    for _ = 1, 3 do
+      erase()
+    end
+    local done = operator:order("erasure", {}).result
+    assert.same({ 7, "" }, { done.id, done.left })
+  end)
+end)
