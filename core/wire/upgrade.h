@@ -12,7 +12,7 @@
 
 #include "wire/value.h"
 
-/* Maximum size of 'text' in bytes. A forwarded request and its result are
+/* Maximum size of 'text' in bytes. Code, a forwarded request and its result are
 ** limited only by the maximum message size. */
 #define WIRE_UPGRADE_TEXT_MAX 511
 
@@ -36,7 +36,9 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_REQUEST,
   /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result if 'error' is 0,
   ** and otherwise the error message. The active version begins at 'index'. */
-  WIRE_UPGRADE_ANSWER
+  WIRE_UPGRADE_ANSWER,
+  /* 'text' is code that the leader may propose soon. There is no answer. */
+  WIRE_UPGRADE_CODE
 };
 
 /* Separate hashes of a machine's name, options and session limits, so that the

@@ -31,7 +31,8 @@
   X(RANDOM_SESSIONS, 8, "session numbers that the leader draws at random") \
   X(MAJORITY, 9, "a leader lets the code of a majority become version 1") \
   X(KEY_SERIES, 10, "series of idempotency keys, and entries of kind FORGET") \
-  X(STANDING, 11, "probes say whether a member's state can be trusted")
+  X(STANDING, 11, "probes say whether a member's state can be trusted") \
+  X(EARLY_CODE, 12, "a leader sends the code of an upgrade ahead of its entry")
 
 enum wire_feature {
 #define X(symbol, bit, meaning) WIRE_FEATURE_##symbol = 1 << (bit),
@@ -45,7 +46,7 @@ enum wire_feature {
 #define WIRE_FEATURES_PAIRWISE \
   (WIRE_FEATURE_AGREE | WIRE_FEATURE_READ | WIRE_FEATURE_SNAPSHOT_REQUEST \
    | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE       \
-   | WIRE_FEATURE_MAJORITY | WIRE_FEATURE_STANDING)
+   | WIRE_FEATURE_MAJORITY | WIRE_FEATURE_STANDING | WIRE_FEATURE_EARLY_CODE)
 
 struct wire_version {
   uint32_t protocol; /* highest supported version; 0: unknown */

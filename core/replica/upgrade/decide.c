@@ -210,10 +210,13 @@ static void propose (struct replica *replica) {
     return;
   }
   decide->deadline = replica->now + request->timeout_us;
-  if (decide->is_preflight_due) {
+  if (decide->is_preflight_due || decide->is_compile_due) {
+    bool only_compiles = !decide->is_preflight_due;
     decide->is_preflight_due = false;
+    decide->is_compile_due
+      = !only_compiles && replica_preflight_send (replica, next.code);
     set_stage (replica, DECIDE_TRYING);
-    replica_preflight_start (replica, request);
+    replica_preflight_start (replica, request, only_compiles);
     return;
   }
   set_stage (replica, DECIDE_POLLING);
@@ -247,7 +250,7 @@ static bool process_trying (struct replica *replica) {
                     message, (unsigned long long)replica->identity.member);
     finish_refused (replica, replica_last (replica));
   } else if (status != RAFT_EBUSY) {
-    decide->has_passed_preflight = status == RAFT_OK;
+    decide->has_passed_preflight |= status == RAFT_OK;
     set_stage (replica, DECIDE_ACCEPTED);
   } else if (replica->now >= decide->deadline) {
     note_timeout (decide, replica->identity.member);

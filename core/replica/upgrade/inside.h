@@ -115,6 +115,7 @@ struct upgrade_decide {
   ** disk. */
   bool is_disk_full;
   bool is_preflight_due;
+  bool is_compile_due; /* after the preflight */
   /* The background trial of the new code (preflight.c) has succeeded. The trial
   ** checks that the new code can restore its own snapshots, so the leader skips
   ** that check when converting the leader's own state. */

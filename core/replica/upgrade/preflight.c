@@ -2,7 +2,8 @@
 **
 ** preflight.c - asks the leader's machine to try an upgrade in the background
 ** (MACHINE_PREFLIGHT). This happens before the leader appends the VERSION
-** entry, because commands must wait from that entry on.
+** entry, because commands must wait from that entry on. For the same reason,
+** followers compile the code meanwhile, and the leader does so afterwards.
 **
 ** Rule: this trial, the preflight, can reject an upgrade but not accept one.
 **       The trial converts a state from before the VERSION entry, so all
@@ -14,6 +15,7 @@
 #include "replica/common/activity.h"
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
+#include "replica/members/members.h"
 #include "replica/upgrade/inside.h"
 
 /* How often the leader asks its machine whether the preflight has ended. */
@@ -47,7 +49,8 @@ static void on_machine (struct machine_request *request) {
 }
 
 void replica_preflight_start (struct replica *replica,
-                              const struct upgrade_request *upgrade) {
+                              const struct upgrade_request *upgrade,
+                              bool only_compiles) {
   struct upgrade_preflight *preflight = &replica->upgrade->preflight;
   struct port_clock *clock = replica->options.clock;
   raft_time wall = clock->wall (clock), time = replica_applied_time (replica);
@@ -63,7 +66,37 @@ void replica_preflight_start (struct replica *replica,
     preflight->code.data, preflight->code.size
   };
   preflight->request.is_cancelled = false;
+  preflight->request.only_compiles = only_compiles;
   submit (replica);
+}
+
+bool replica_preflight_send (struct replica *replica, struct wire_view code) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  struct wire_upgrade_report report
+    = { .subject = WIRE_UPGRADE_CODE, .text = code };
+  if (wire_map_find (code, "atomic").size == 0) {
+    return false;
+  }
+  for (uint32_t i = 0; i < all->member_count; i++) {
+    raft_id id = all->members[i].id;
+    if (replica_peer_has_feature (replica, id, WIRE_FEATURE_EARLY_CODE)
+        && !replica_is_witness (replica, id)) {
+      replica_upgrade_send (replica, id, &report);
+    }
+  }
+  return true;
+}
+
+void replica_preflight_on_code (struct replica *replica, raft_id from,
+                                struct wire_view code) {
+  struct upgrade_request upgrade = { 0 };
+  if (from == replica->leader && replica->options.machine->has_preflight
+      && !is_busy (replica) && !replica_is_active (replica, ACTIVITY_UPGRADE)
+      && raft_slice_copy (replica->memory, code.data, code.size, &upgrade.code)
+           == RAFT_OK) {
+    replica_preflight_start (replica, &upgrade, true);
+    raft_slice_release (&upgrade.code);
+  }
 }
 
 raft_time replica_preflight_deadline (const struct replica *replica) {

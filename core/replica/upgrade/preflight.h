@@ -8,6 +8,7 @@
 #define RAFT_REPLICA_UPGRADE_PREFLIGHT_H
 
 #include "port/machine.h"
+#include "wire/value.h"
 
 struct replica;
 struct upgrade_request;
@@ -22,7 +23,12 @@ struct upgrade_preflight {
 RAFT_HIDDEN_BEGIN
 
 void replica_preflight_start (struct replica *replica,
-                              const struct upgrade_request *upgrade);
+                              const struct upgrade_request *upgrade,
+                              bool only_compiles);
+/* Sends code to the followers if it is slow to load. Returns whether it is. */
+bool replica_preflight_send (struct replica *replica, struct wire_view code);
+void replica_preflight_on_code (struct replica *replica, raft_id from,
+                                struct wire_view code);
 /* Returns the result of the trial, or RAFT_EBUSY while it is still running.
 ** *message explains any other error. */
 int replica_preflight_poll (struct replica *replica, const char **message);

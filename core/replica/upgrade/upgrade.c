@@ -80,6 +80,8 @@ void replica_on_upgrade_report (struct replica *replica, raft_id from,
     replica_forward_on_answer (replica, report);
   } else if (report->subject == WIRE_UPGRADE_REQUEST) {
     replica_forward_on_request (replica, from, report);
+  } else if (report->subject == WIRE_UPGRADE_CODE) {
+    replica_preflight_on_code (replica, from, report->text);
   } else if (replica_is_member (replica, from)) {
     replica_decide_on_report (replica, from, report);
   }

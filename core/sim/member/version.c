@@ -25,7 +25,8 @@ static uint64_t withheld (const struct sim_options *options) {
 struct wire_version sim_member_build (const struct sim_member *member) {
   const struct sim_options *sim = &member->sim->options;
   struct wire_version version = wire_version_of_format (sim->format);
-  version.features &= ~withheld (sim);
+  /* No simulated machine compiles in the background. */
+  version.features &= ~(withheld (sim) | WIRE_FEATURE_EARLY_CODE);
   version.features |= sim->witnesses != 0 ? WIRE_FEATURE_STANDING : 0;
   if (member->process <= 1 && ((sim->older >> member->id) & 1) != 0) {
     version.features = 0;
