@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- upgrade.lua [RECORDS...] - the longest wait of a client during an upgrade.
+-- upgrade.lua [RECORDS...] [CHECKOUT] - waits during a backup or an upgrade.
 --
 -- Three members hold a collection with a schema and three indexes. One command
 -- and one query are always in flight while luaraft upgrade runs, with or
--- without its backup. The members share this host's CPUs.
+-- without its backup. The members share this host's CPUs. CHECKOUT is the path
+-- of another checkout with the same kind of build, which is measured too.
 
 local Cluster = require("cluster")
 local arguments = require("lib.arguments")
@@ -12,6 +13,7 @@ local input = require("raft.support.input")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
 
+local CHECKOUT = #arg > 1 and arg[#arg]:find "/" and table.remove(arg)
 local SIZES = {}
 for at = 2, #arg do
   SIZES[at - 1] = arguments.count(arg[at], "records")
@@ -43,16 +45,27 @@ function S.command:fill(first, last)
 end
 function S.command:sell(id) self.orders:update(id, { state = "sold" }) end
 function S.question:get(id) return self.orders:get(id) end
+%s
 return S]]
+local FIVE_LINES = [[
+function S.command:change_N(id, amount)
+  local order = self.orders:get(id)
+  order.price = order.price + amount
+end
+
+]]
 local UPGRADES = {
+  { "amid a snapshot", "-- a first comment", "--no-backup", snapshot = true },
   { "only code, no backup", "-- another comment", "--no-backup" },
   { "only code", "-- a comment" },
+  { "3,000 lines of code", "", lines = 3000 },
   { "a new optional field", "note = args.optional(args.string())" },
 }
 
-local function write_version(line)
+local function write_version(line, lines)
+  local commands = FIVE_LINES:rep((lines or 0) // 5):gsub("()N", "%1")
   local file = assert(io.open(PATH, "w"))
-  assert(file:write(SOURCE:format(line)))
+  assert(file:write(SOURCE:format(line, commands)))
   assert(file:close())
 end
 
@@ -75,13 +88,13 @@ local function longest_waits(client, size, is_done)
   return longest.propose, longest.query
 end
 
--- Starts an upgrade, and returns a function that tells whether it has ended.
-local function start_upgrade(cluster, flags)
+-- Starts luaraft, and returns a function that tells whether it has ended.
+local function start(cluster, words)
   local ended = cluster.dir .. "/ended"
   os.remove(ended)
-  assert(shell.run("(%s upgrade %s --dir %s/%d --timeout 10min %s > %s.log"
-    .. " 2>&1; echo $? > %s) &", cluster.command, PATH, cluster.dir,
-    cluster:wait_leader(), flags, ended, ended))
+  assert(shell.run("(%s %s --dir %s/%d --timeout 10min > %s.log"
+    .. " 2>&1; echo $? > %s) &", cluster.command, words, cluster.dir,
+    cluster:wait_leader(), ended, ended))
   return function()
     local code = tonumber(input.read(ended) or "")
     if code and code ~= 0 then
@@ -91,9 +104,10 @@ local function start_upgrade(cluster, flags)
   end
 end
 
-local function measure(size)
+local function measure(size, other)
   write_version("")
-  local cluster = load.cluster { dir = arg[1] .. "/" .. size, machine = PATH,
+  local cluster = load.cluster { machine = PATH, command = other,
+    dir = arg[1] .. (other and "/other-" or "/") .. size,
     flags = { "--memory", "4GiB", "--machine-options",
       '{"service.bytes":"2GiB"}' } }
   local client, fills = cluster:client("10min"), {}
@@ -110,9 +124,16 @@ local function measure(size)
   end
   local ends = Cluster.now() + 3
   row("none", function() return Cluster.now() > ends end)
+  for _, title in ipairs { "none: a backup", "none: replacing it" } do
+    row(title, start(cluster, { "backup", cluster.dir .. "/backup" }))
+  end
   for _, upgrade in ipairs(UPGRADES) do
-    write_version(upgrade[2])
-    row(upgrade[1], start_upgrade(cluster, { upgrade[3] }))
+    write_version(upgrade[2], upgrade.lines)
+    if upgrade.snapshot then -- of a follower
+      assert(shell.run("%s snapshot --dir %s/%d > /dev/null 2>&1 &",
+        cluster.command, cluster.dir, cluster:wait_leader() % 3 + 1))
+    end
+    row(upgrade[1], start(cluster, { "upgrade", PATH, upgrade[3] }))
   end
   client:close()
   cluster:stop()
@@ -122,4 +143,10 @@ print("the longest wait during an upgrade, 3 members")
 print("   records  upgrade              command ms query ms takes s")
 for _, size in ipairs(SIZES) do
   measure(size)
+  if CHECKOUT then
+    local build = assert(os.getenv "RAFT_BUILD"):match "([^/]+)/*$"
+    print("  the same with " .. CHECKOUT)
+    measure(size, { "env", "RAFT_BUILD=" .. CHECKOUT .. "/build/" .. build,
+      "lua5.4", CHECKOUT .. "/scripts/luaraft" })
+  end
 end
