@@ -169,8 +169,8 @@ describe("links #once", function ()
 
   it("lead from the architecture to every page on internals", function ()
     for page in pages "docs/internals/*.md" do
-      local link = "(" .. page:match "[^/]*$" .. ")"
-      assert(link == "(architecture.md)" or link == "(contributing.md)"
+      local link = "(internals/" .. page:match "[^/]*$" .. ")"
+      assert(link == "(internals/contributing.md)"
         or read "docs/architecture.md":find(link, 1, true), page)
     end
   end)
