@@ -85,6 +85,18 @@ function matches.position_of(self, options, row)
   return first, #note
 end
 
+--- Counts the records of one value, which have one position each. Returns nil
+--- for any other selection.
+---@param self raft.records.Selection
+---@param options raft.records.Options
+---@return integer?
+function matches.count(self, options)
+  if self.prefixes[2] or self.next_field <= self.index.computed_at then
+    return nil
+  end
+  return postings.count(self.map, self:_ends(options))
+end
+
 --- Iterates over the positions, and the lengths of their rows. It is a leapfrog
 --- join: the prefixes take turns to skip ahead, until all have the same rest.
 ---@param self raft.records.Selection

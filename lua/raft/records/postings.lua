@@ -44,6 +44,16 @@ local function search(block, width, tail)
   return HEADER_BYTES + low * width
 end
 
+-- Like search, for any position after the block's key. Also returns the width.
+local function offset_of(key, block, position)
+  local width = number_at(block, 3)
+  local stem_bytes = #key - width
+  if sub(position, 1, stem_bytes) ~= sub(key, 1, stem_bytes) then
+    return #block, width
+  end
+  return search(block, width, sub(position, stem_bytes + 1)), width
+end
+
 local function bytes_of(key, block)
   return store.PAIR_BYTES + #key + #block
 end
@@ -125,22 +135,40 @@ function postings.seek(map, from, is_reverse)
   local key, block = ordered.previous(map, from)
   local found
   if key then
-    local width, at = number_at(block, 3), #block
-    local stem = sub(key, 1, -width - 1)
-    if sub(from, 1, #stem) == stem then
-      at = search(block, width, sub(from, #stem + 1))
-    end
+    local at, width = offset_of(key, block, from)
     if is_reverse then
       at = at - width
     end
     if at < #block then
-      found = stem .. sub(block, at + 1, at + width)
+      found = sub(key, 1, -width - 1) .. sub(block, at + 1, at + width)
     end
   end
   if not found and not is_reverse then
     found, block = ordered.next(map, key)
   end
   return found, found and sub(found, number_at(block, 1) + 1)
+end
+
+--- Counts the positions with low <= position < high, block by block.
+---@param map table
+---@param low string
+---@param high string
+---@return integer
+function postings.count(map, low, high)
+  local key, block = ordered.previous(map, high)
+  if not key or low >= high then
+    return 0
+  end
+  local count, last, width = 0, offset_of(key, block, high)
+  while key >= low do
+    count = count + (last - HEADER_BYTES) / width
+    key, block = ordered.previous(map, key)
+    if not key then
+      return floor(count)
+    end
+    last, width = #block, number_at(block, 3)
+  end
+  return floor(count + (last - offset_of(key, block, low)) / width)
 end
 
 return postings
