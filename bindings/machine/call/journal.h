@@ -12,6 +12,9 @@
 **   number       number  a table whose elements have moved by one place, from
 **                        the first position towards the second
 **
+** From revision 8 on, the list itself may stand for an old value of nil. Lua
+** counts a list with many holes again and again while it grows.
+**
 ** While no unit (atomic/unit.h) has opened the journal, nothing is noted. Each
 ** record costs steps, so the functions that note may raise an error. Call them
 ** before the write. Stack indexes must be positive. */
@@ -49,6 +52,8 @@ int machine_journal_enter (struct lua_machine *self);
 /* Ends a unit, given that floor. The outermost one empties the journal. */
 void machine_journal_leave (lua_State *L, struct machine_journal *journal,
                             int floor);
+/* Pushes the record that follows the first 'size' values of the list. */
+void machine_journal_push (lua_State *L, int list, int size);
 /* Removes the last record, and pushes it. One that begins with nil is void. */
 void machine_journal_pop (lua_State *L, struct machine_journal *journal);
 

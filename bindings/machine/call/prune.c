@@ -30,9 +30,7 @@ static int number_of (int size) {
 
 static void push_record (lua_State *L, int list, int weak, int size) {
   int first = lua_gettop (L) + 1, table;
-  for (int at = 1; at <= JOURNAL_RECORD_VALUES; at++) {
-    lua_rawgeti (L, list, size + at);
-  }
+  machine_journal_push (L, list, size);
   table = lua_type (L, first) == LUA_TNUMBER ? first + 2 : first;
   if (!lua_toboolean (L, table)) {
     lua_rawgeti (L, weak, number_of (size));

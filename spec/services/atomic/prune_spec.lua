@@ -50,6 +50,22 @@ describe("a command of raft.atomic needs little memory for", function()
   end
 end)
 
+-- Each count of writes is just above a size at which the journal could double.
+if _VERSION == "Lua 5.4" then
+  describe("the journal of new fields", function()
+    for _, case in ipairs { { semantics = 7, writes = 11000, bytes = 0.8e6 },
+      { semantics = 8, writes = 175000, bytes = 10e6 } } do
+      it("stays small under semantics " .. case.semantics, function()
+        local rig = open("for _ = 1, command[1] do t.new = nil end",
+          { semantics = case.semantics })
+        local before = rig.machine:status().bytes
+        assert.same({}, { rig:run(case.writes) })
+        assert.is_true(rig.machine:status().bytes - before < case.bytes)
+      end)
+    end
+  end)
+end
+
 describe("a pruned journal", function()
   local WRITES = {
     "up = V", "pcall(function() up = V end)", "t.text = V", "t.text = nil",
