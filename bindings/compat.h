@@ -30,6 +30,10 @@
                                                : lua_gettop (L) + (index) + 1)
 #endif
 
+#ifndef lua_copy /* 'to' must be positive */
+#define lua_copy(L, from, to) (lua_pushvalue (L, from), lua_replace (L, to))
+#endif
+
 /* Newer versions of LuaJIT already have luaL_setfuncs, luaL_newlibtable and
 ** luaL_newlib. If the macro luaL_newlib is missing, all three are defined
 ** here. */

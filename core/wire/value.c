@@ -84,6 +84,7 @@ static inline int value_bytes (struct raft_buffer *out, const void *data,
   return raft_buffer_append (out, data, size);
 }
 
+__attribute__ ((flatten))
 int wire_value_string (struct raft_buffer *out, const void *data,
                        size_t size) {
   return value_bytes (out, data, size, wire_is_utf8 (data, size));

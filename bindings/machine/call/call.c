@@ -24,12 +24,6 @@
 /* The chunk names of luaraft's own Lua files begin with this prefix. */
 static const char ours[] = "@raft/";
 
-struct lua_machine *machine_of (lua_State *L) {
-  void *self;
-  (void)lua_getallocf (L, &self);
-  return self;
-}
-
 int machine_count_file (lua_State *L) {
   struct lua_machine *self = machine_of (L);
   if (self->given->lines != NULL

@@ -12,7 +12,11 @@ RAFT_HIDDEN_BEGIN
 /* Prepares a new Lua state for the functions below. May raise an error. */
 void machine_call_open (lua_State *L, struct lua_machine *self);
 /* Returns the machine to which a Lua state or coroutine belongs. */
-struct lua_machine *machine_of (lua_State *L);
+static inline struct lua_machine *machine_of (lua_State *L) {
+  void *self;
+  (void)lua_getallocf (L, &self);
+  return self;
+}
 
 /* Runs 'body' in a protected call. Returns RAFT_OK, RAFT_EAPPLY_FAILED when the
 ** machine has raised an error (left at stack index MACHINE_SLOT_ERROR), or the

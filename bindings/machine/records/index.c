@@ -24,15 +24,12 @@ bool records_text_at (lua_State *L, int at, struct wire_view *text) {
 
 bool records_index_read (lua_State *L, int table, struct records_index *index) {
   int names = lua_gettop (L) + 1, descending = names + 1, where = names + 2;
-  if (!lua_istable (L, table)) {
-    return false;
-  }
-  records_push (L, table, RECORDS_READ);
-  records_push (L, table, RECORDS_DESCENDING);
-  records_push (L, table, RECORDS_WHERE);
-  records_push (L, table, RECORDS_TAG);
-  if (!lua_istable (L, names) || !lua_istable (L, descending)
-      || !lua_istable (L, where) || !records_text_at (L, -1, &index->tag)) {
+  if (!lua_istable (L, table)
+      || records_push (L, table, RECORDS_READ) != LUA_TTABLE
+      || records_push (L, table, RECORDS_DESCENDING) != LUA_TTABLE
+      || records_push (L, table, RECORDS_WHERE) != LUA_TTABLE
+      || records_push (L, table, RECORDS_TAG) != LUA_TSTRING
+      || !records_text_at (L, -1, &index->tag)) {
     return false;
   }
   for (index->count = 0; index->count < INDEX_COLUMNS; index->count++) {

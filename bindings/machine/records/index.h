@@ -43,10 +43,16 @@ static inline struct wire_view records_view (const struct records_place *of) {
   return (struct wire_view){ of->bytes, of->size };
 }
 
-static inline void records_push (lua_State *L, int table,
-                                 enum records_upvalue name) {
+/* Pushes a field of a table, and returns its type. */
+static inline int records_push (lua_State *L, int table,
+                                enum records_upvalue name) {
   lua_pushvalue (L, lua_upvalueindex ((int)name));
+#if LUA_VERSION_NUM >= 503
+  return lua_rawget (L, table);
+#else
   lua_rawget (L, table);
+  return lua_type (L, -1);
+#endif
 }
 
 static inline void records_push_integer (lua_State *L, int64_t integer) {

@@ -21,7 +21,7 @@ void records_counters_push_notes (lua_State *L) {
 /* Returns whether the innermost unit has noted a field at this position of the
 ** journal. The field's key is on top. */
 static bool is_noted (lua_State *L, int table, int position) {
-  const struct machine_journal *journal = &records_self (L)->journal;
+  const struct machine_journal *journal = &machine_of (L)->journal;
   bool is_found;
   if (position < journal->floor || position >= journal->size
       || journal->is_pruned) {
@@ -39,7 +39,7 @@ static bool is_noted (lua_State *L, int table, int position) {
 ** serves all writes of a batch, but each takes the same steps. */
 static void set_field (lua_State *L, int table, int name,
                        enum counter counter) {
-  struct lua_machine *self = records_self (L);
+  struct lua_machine *self = machine_of (L);
   int *positions = lua_touserdata (L, lua_upvalueindex (UP_NOTES));
   lua_pushvalue (L, lua_upvalueindex (name));
   if (is_noted (L, table, positions[counter])) {

@@ -19,39 +19,48 @@ void records_given_begin (struct records_given *given,
                                      .capacity = sizeof given->space };
 }
 
+static bool take_room (struct records_given *given, size_t bytes) {
+  given->room -= PLAN_HEAD_BYTES + (int64_t)bytes;
+  return given->room >= 0;
+}
+
+static bool encode_text (struct records_given *given, struct wire_view text) {
+  return take_room (given, text.size)
+         && wire_value_string (&given->out, text.data, text.size) == RAFT_OK;
+}
+
 /* Appends the value at 'at'. The buffer never has to grow. */
 static bool encode (struct records_given *given, int at) {
+  lua_State *L = given->L;
   struct wire_view bytes;
-  if (!records_plan_fits (given->L, at, PLAN_DEPTH - 1, &given->room)) {
-    return false;
-  }
-  switch (lua_type (given->L, at)) {
-    case LUA_TNIL: return wire_value_nil (&given->out) == RAFT_OK;
+  switch (lua_type (L, at)) {
+    case LUA_TNIL:
+      return take_room (given, 0) && wire_value_nil (&given->out) == RAFT_OK;
     case LUA_TSTRING:
-      bytes.data = (const uint8_t *)lua_tolstring (given->L, at, &bytes.size);
-      return wire_value_string (&given->out, bytes.data, bytes.size) == RAFT_OK;
+      bytes.data = (const uint8_t *)lua_tolstring (L, at, &bytes.size);
+      return encode_text (given, bytes);
 #if LUA_VERSION_NUM >= 503
     case LUA_TNUMBER:
-      if (lua_isinteger (given->L, at)) {
-        return wire_value_integer (&given->out, lua_tointeger (given->L, at))
+      if (lua_isinteger (L, at) && take_room (given, 0)) {
+        return wire_value_integer (&given->out, lua_tointeger (L, at))
                == RAFT_OK;
       }
       break;
 #endif
     default: break;
   }
-  bytes = machine_compact_to_bytes (given->L, &given->self->compact, at);
+  if (!records_plan_fits (L, at, PLAN_DEPTH - 1, &given->room)) {
+    return false;
+  }
+  bytes = machine_compact_to_bytes (L, &given->self->compact, at);
   return bytes.size > 0
          && raft_buffer_append (&given->out, bytes.data, bytes.size) == RAFT_OK;
 }
 
-static bool check (struct records_given *given, int key) {
+static bool check (struct records_given *given, struct wire_view name) {
   lua_State *L = given->L;
-  const struct records_shape *field;
-  struct wire_view name;
-  name.data = (const uint8_t *)lua_tolstring (L, key, &name.size);
-  field = records_shape_field (given->schema, name);
-  lua_pushvalue (L, key + 1);
+  const struct records_shape *field = records_shape_field (given->schema, name);
+  lua_pushvalue (L, -1);
   if (field == NULL || !records_shape_check (&given->checker, field)) {
     return false;
   }
@@ -66,9 +75,12 @@ bool records_given_add (struct records_given *given) {
   struct wire_cursor cursor = { given->space, 0, given->out.size };
   uint32_t at = given->fields->count;
   int key = lua_gettop (L) - 1;
-  if (at == FIELDS_MAX || lua_type (L, key) != LUA_TSTRING
-      || (given->schema != NULL && !check (given, key))
-      || !encode (given, key) || !encode (given, lua_gettop (L))) {
+  if (at == FIELDS_MAX || lua_type (L, key) != LUA_TSTRING) {
+    return false;
+  }
+  made.name.data = (const uint8_t *)lua_tolstring (L, key, &made.name.size);
+  if ((given->schema != NULL && !check (given, made.name))
+      || !encode_text (given, made.name) || !encode (given, lua_gettop (L))) {
     return false;
   }
   cursor.size = given->out.size;
