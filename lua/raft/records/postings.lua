@@ -90,7 +90,8 @@ function postings.add(map, place, head, tail)
     local width = #key - #stem
     local at = search(block, width, tail)
     if width == #tail and #block < BLOCK_BYTES then
-      map[key] = sub(block, 1, at) .. tail .. sub(block, at + 1)
+      map[key] = at == #block and block .. tail
+        or sub(block, 1, at) .. tail .. sub(block, at + 1)
       return width
     elseif at < #block then -- the tail goes between the two parts
       map[key] = sub(block, 1, at)
