@@ -180,5 +180,8 @@ compare_calls("an insert with a list and nulls, us", "put_offers", OFFERS,
   math.floor(OFFERS / ROUNDS / calls.BATCH))
 compare_calls("a point read with a list and nulls, us", "offer", OFFERS, READS)
 theirs.kill()
+local seconds = seconds_of(ours, ours.run, "put_adverts", 1, batches, ORDERS)
+print(("%-48s%10.1f"):format("an insert with 3 tags and 5 words, us",
+  seconds / batches / calls.BATCH * 1e6))
 client:close()
 cluster:stop()

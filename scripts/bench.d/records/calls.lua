@@ -23,6 +23,12 @@ local function offer_of(id, size, null)
   return offer
 end
 
+local function advert_of(id, size, null)
+  local advert = offer_of(id, size, null)
+  advert.note = "Red bicycle, model " .. id % 5003 .. ", used"
+  return advert
+end
+
 local function tuple_of(id, size)
   local order = order_of(id, size)
   return { id, order.account, order.item, order.price, order.quantity,
@@ -59,6 +65,8 @@ calls.TASKS = {
     argument = batches(order_of) },
   put_offers = { method = "propose", in_flight = 4,
     argument = batches(offer_of) },
+  put_adverts = { method = "propose", in_flight = 4,
+    argument = batches(advert_of) },
   put_tuples = { in_flight = 4, argument = batches(tuple_of) },
   sell = { method = "propose", in_flight = 1, argument = any_id },
   order = { method = "query", in_flight = 64, argument = any_id },

@@ -63,6 +63,7 @@ describe("scripts/bench records #once #full", function ()
     assert.equal(0, code, out)
     assert.equal(9, select(2, out:gsub(" to %S+%)\n", "")), out)
     assert.matches("a restart, ms +[1-9][%d.]+ +[1-9]", out)
+    assert.matches("and 5 words, us +[1-9]", out)
   end)
 end)
 
