@@ -205,9 +205,12 @@ foreach (version IN LISTS RAFT_LUA)
     $<TARGET_OBJECTS:bindings_${version}>)
   # scripts/bugs builds a copy of the sources that has no scripts/ directory.
   if (EXISTS ${PROJECT_SOURCE_DIR}/scripts/lib/outdated)
+    find_program (LUA_${version}_PROGRAM NAMES lua${version} lua)
     add_custom_command (TARGET core_${version} POST_BUILD VERBATIM
       COMMAND ${PROJECT_SOURCE_DIR}/scripts/lib/outdated ${CMAKE_BINARY_DIR}
-        ${version} --record)
+        ${version} --record
+      COMMAND ${PROJECT_SOURCE_DIR}/scripts/lib/stock ${LUA_${version}_PROGRAM}
+        ${CMAKE_BINARY_DIR}/lua-${version})
   endif ()
   raft_module (${version} probe ${probe_sources}
     $<TARGET_OBJECTS:bindings_${version}>)

@@ -140,6 +140,7 @@ describe("scripts/build --lto #once", function ()
       cd %s && mkdir -p core bindings out/lua-5.4/raft &&
       touch core/a.c scripts/lib/train.lua out/lua-5.4/raft/core.so &&
       printf %%s %s > scripts/lib/compile && chmod +x scripts/lib/compile &&
+      ln -s /bin/true scripts/lib/stock &&
       ln -s /bin/true scripts/setup]], dir, dir, dir, COMPILE:match "#.*"))
     local function compiles(during, option)
       local _, text = Cluster.sh(("cd %s; DURING='%s' RAFT_BUILD=out"
