@@ -210,6 +210,7 @@
 ---@field partition fun(self, one: Side, other: Side)
 ---@field join fun(self, one: Side, other: Side)
 ---@field heal fun(self)
+---@field leap fun(self, us: integer)
 ---@field drop_message fun(self, number: integer)
 ---@field delay_message fun(self, number: integer, us: integer)
 ---@field deliver_message fun(self, number: integer)

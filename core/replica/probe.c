@@ -14,6 +14,7 @@
 #include "replica/probe.h"
 
 #include "replica/common/status_map.h"
+#include "replica/leap.h"
 #include "replica/log/log.h"
 #include "replica/machine/standing.h"
 #include "replica/members/members.h"
@@ -79,6 +80,20 @@ static void measure_own (struct replica *replica) {
   event.as.measured.report.backlog_us = measure_backlog (replica);
   event.as.measured.report.wall = clock->wall (clock);
   step_measured (replica, &event);
+}
+
+void replica_leap_wall (struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  struct raft_timing_status timing;
+  replica_enter (replica);
+  measure_own (replica);
+  raft_get_timing (replica->raft, &timing);
+  for (uint32_t i = 0; i < voters->count; i++) {
+    struct raft_event event = { .as.measured = {
+      .member = voters->ids[i], .has_report = true, .report = timing.own } };
+    step_measured (replica, &event);
+  }
+  replica_leave (replica);
 }
 
 /* ---- messages ----------------------------------------------------------- */

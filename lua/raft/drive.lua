@@ -44,6 +44,8 @@ drive.REAL_US = 30 * 1000 * 1000
 --- settings](docs/reference/simulation.md#settings); default: 2
 ---@field same_faults boolean? whether the faults of 'steps' last as long as in
 --- the random run of that seed; default: false
+---@field leaps boolean? whether random sleeps skip the time between timers, as
+--- in luaraft sim; default: false
 
 local SCHEMA = {
   machine = { "string", required = true },
@@ -55,6 +57,7 @@ local SCHEMA = {
   seed = { "whole" },
   steps = { "table" },
   same_faults = { "boolean" },
+  leaps = { "boolean" },
   expect = { "table" },
   name = { "string" },
   bug = { "string" },
@@ -91,7 +94,7 @@ function drive.scenario(given)
       if cluster.handle.kind == "processes" and not read.steps then
         run:play_for(cluster.handle.duration_us or drive.REAL_US)
       else
-        run:play(read.steps or steps.draw(cluster, has_upgrade))
+        run:play(read.steps or steps.draw(cluster, has_upgrade, read.leaps))
       end
     end,
   }

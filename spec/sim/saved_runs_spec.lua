@@ -37,6 +37,7 @@ end)
 -- can make them pass, so a member's new behaviour needs a simulator option.
 describe("a run of 1.3.0 #once", function()
   for _, row in ipairs {
+    { "alarm-saved", "189, the timer ring: it returned false (at 307.444 s)" },
     { "deposed-saved", "the term has changed (at 6.860 s)" },
     { "deposed-1-small", "the term has changed (at 6.717 s)" },
     { "heir-1-small", "the heir leads (at 3.032 s)" },
