@@ -143,16 +143,17 @@ end
 --- user's line
 ---@param code string? what the members run, see bindings/sim/sim.c
 ---@return raft.core.Sim handle
+---@return boolean? asks the machine has raised the format to 2
 function sim.open(flat, machine, place, code)
-  local ok, handle = pcall(bug.set, flat.bug)
+  local ok, handle, asks = pcall(bug.set, flat.bug)
   if ok then
-    ok, handle = pcall(core.sim_new, settings.fill(flat), machine, code)
+    ok, handle, asks = pcall(core.sim_new, settings.fill(flat), machine, code)
     bug.set(nil)
   end
   if not ok then
     error((place or user_line.place() or "") .. handle, 0)
   end
-  return sim_backend.of(handle --[[@as raft.core.Sim]])
+  return sim_backend.of(handle --[[@as raft.core.Sim]]), asks
 end
 
 --- Raises an error if a simulation with these options fails before its first

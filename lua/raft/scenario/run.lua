@@ -74,6 +74,7 @@ function run.flat_of(self, read, given)
 end
 
 local built = setmetatable({}, { __mode = "k" }) -- commands, by scenario
+local formats = setmetatable({}, { __mode = "k" }) -- that machines asked for
 
 local function is_go(program)
   return type(program) == "string" and program:find "%.go$" ~= nil
@@ -114,7 +115,10 @@ end
 local function open_simulation(source, read, runtime, is_watched, real_time)
   local flat = bounds.add(runtime.flat, read)
   if not read.program then
-    return sim.open(flat, runtime.machine, source.place)
+    flat.format = formats[read] or flat.format -- saves a load of the machine
+    local handle, asks = sim.open(flat, runtime.machine, source.place)
+    formats[read] = asks and 2 or formats[read]
+    return handle
   end
   local start = run.program_of(source, read, flat, is_watched, real_time)
   local handle = sim.open(flat, nil, source.place,
