@@ -18,7 +18,8 @@ local parsers = {}
 -- removed again after parsing.
 local MARK = "\1"
 
--- A request has at most 8 MiB, but JSON may spell one byte with six.
+-- A request has at most 8 MiB, but JSON may spell one byte with six. White
+-- space does not count, since indentation may take far more.
 local STDIN_MIB = 64
 
 local function plain(value)
@@ -174,35 +175,46 @@ function parsers.key(text)
   return text
 end
 
----@return any text nil: it is too long
-local function read_stdin()
-  local parts = {}
-  for i = 1, STDIN_MIB + 1 do
-    parts[i] = io.read(1024 * 1024)
-    if not parts[i] then
-      return table.concat(parts)
-    end
+local function decode(text, advice)
+  local ok, value = json.decode(text)
+  if not ok then
+    return nil, value .. advice
   end
+  return { value = value }
 end
 
 --- Parses a JSON text, or reads it from stdin if the argument is "-". Returns a
 --- table with the result in its field 'value', because JSON null becomes nil,
 --- and a bare nil would signal an error.
 function parsers.json(text)
-  local is_typed = text ~= "-"
-  if not is_typed then
-    text = read_stdin()
-    if not text then
-      return nil, ("expected at most %d MiB of JSON on stdin, got more; split"
-        .. " it into requests within the limit entry_bytes"):format(STDIN_MIB)
+  if text == "-" then
+    return decode(io.read("*a"), "")
+  end
+  return decode(text, "; in a shell, put JSON between single quotes:"
+    .. " '[\"apples\", 3]'")
+end
+
+--- Parses a command or query like parsers.json. If stdin has far too much, the
+--- result has the message 'too_large' instead. That is no usage error.
+---@param text string
+---@return { value: any, too_large: string? }?
+---@return string? message
+function parsers.request(text)
+  if text ~= "-" then
+    return parsers.json(text)
+  end
+  local parts, bytes = {}, 0
+  while bytes <= STDIN_MIB * 1024 * 1024 do
+    local part = io.read(1024 * 1024)
+    if not part then
+      return decode(table.concat(parts), "")
     end
+    table.insert(parts, part)
+    bytes = bytes + #part:gsub("(%S*)%s*", "%1")
   end
-  local ok, value = json.decode(text)
-  if not ok then
-    return nil, value .. (is_typed and "; in a shell, put JSON between single"
-      .. " quotes: '[\"apples\", 3]'" or "")
-  end
-  return { value = value }
+  return { too_large = ("expected at most %d MiB of JSON on stdin, got more;"
+    .. " split it into requests within the limit entry_bytes")
+    :format(STDIN_MIB) }
 end
 
 --- Parses the limits of a member as JSON: {"snapshot_bytes":"1GiB"}.

@@ -2,24 +2,38 @@
 --
 -- stdin_spec.lua - tests the limit of JSON on standard input.
 
+local command_line = require "spec.support.command_line"
 local constants = require "spec.support.constants"
 local parsers = require "raft.cli.parsers"
 
+local MIB = 1024 * 1024
+
 describe("JSON on stdin", function ()
-  it("is read up to a limit, and no further", function ()
-    local MIB, file = 1024 * 1024, assert(io.tmpfile())
-    local restore = constants.lower("raft.cli.parsers", "STDIN_MIB", 64, 2)
+  local function feed(text)
+    local file = assert(io.tmpfile())
+    local restore = constants.lower("raft.cli.parsers", "STDIN_MIB", 64, 1)
     finally(function ()
       restore()
       io.input(io.stdin)
       file:close()
     end)
-    file:write((" "):rep(4 * MIB - 1), "7")
-    io.input(file)
-    file:seek("set", 2 * MIB)
-    assert.same({ value = 7 }, parsers.json "-")
+    file:write(text)
     file:seek "set"
-    assert.matches("at most 2 MiB.*entry_bytes", select(2, parsers.json "-"))
-    assert.equal(3 * MIB, file:seek())
+    return io.input(file)
+  end
+
+  it("may have any amount of white space", function ()
+    feed((" "):rep(3 * MIB) .. "7")
+    assert.same({ value = 7 }, parsers.request "-")
   end)
+
+  for _, name in ipairs { "propose", "query" } do
+    it("is too_large for " .. name .. ", which reads no further", function ()
+      local file = feed(("7"):rep(3 * MIB))
+      local code, _, said = command_line.run { name, "--dir", "missing", "-" }
+      assert.equal(1, code)
+      assert.matches("at most 1 MiB.*entry_bytes %(too_large%)", said)
+      assert.equal(2 * MIB, file:seek())
+    end)
+  end
 end)

@@ -16,7 +16,7 @@ local command = {
   name = "propose", group = "client",
   summary = "Send one command, and print the machine's result.",
   flags = {
-    { "json", "The command. `-` reads it from stdin.", read = parsers.json },
+    { "json", "The command. `-` reads it from stdin.", read = parsers.request },
     flags.CLIENT,
     { "--wait TIME", "How long the command of a service may wait until it is"
       .. " ready. The timeout counts on top.", read = parsers.duration,
@@ -82,6 +82,9 @@ end
 
 ---@type raft.cli.Run
 function command.run(console, given, context)
+  if given.json.too_large then
+    return context:fail(given.json.too_large, "too_large")
+  end
   local options = { timeout = given.timeout, wait = given.wait,
     key = given.key, index = given.index }
   local signal

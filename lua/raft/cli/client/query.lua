@@ -11,7 +11,7 @@ local command = {
   name = "query", group = "client",
   summary = "Send one query, and print the machine's answer.",
   flags = {
-    { "json", "The query. `-` reads it from stdin.", read = parsers.json },
+    { "json", "The query. `-` reads it from stdin.", read = parsers.request },
     flags.CLIENT,
     { "--read HOW", "Consistency: `linear`, `lease`, `follower` or `stale`.",
       read = parsers.one_of { "linear", "lease", "follower", "stale" },
@@ -41,7 +41,9 @@ end
 
 ---@type raft.cli.Run
 function command.run(_, given, context)
-  if given.follow then
+  if given.json.too_large then
+    return context:fail(given.json.too_large, "too_large")
+  elseif given.follow then
     return context:print_each("query", function(client, on_contact, on_answer)
       return client:follow(given.json.value,
         { timeout = given.timeout, on_contact = on_contact }, on_answer)
