@@ -77,7 +77,7 @@ function warnings.of(notes)
     if not NO_WARNINGS[note.kind] and not note.is_guess then
       local warning = printable_copy(note)
       warning.count = math.max(note.count, 1) -- 0: it is about a state
-      warning.refusing_timer = nil
+      warning.timer = nil
       list[#list + 1] = warning
     end
   end

@@ -17,6 +17,10 @@ local LEAST_RECORDS = 10 -- a task needs some ticks even without records
 local PAUSE_US = 10 * 1000 -- between two batches (service/firing.lua)
 local TASKS_PER_TICK = 100 -- a longer list is not read after each tick
 
+--- Why a job was not run to its end, by its outcome.
+background.UNFINISHED = { visits = "after ten visits for each record",
+  time = "after the time limit", failed = "after its failure" }
+
 ---@class raft.upgrade.Job
 ---@field kind string the kind of its tasks
 ---@field collection string? where it has begun
@@ -27,6 +31,7 @@ local TASKS_PER_TICK = 100 -- a longer list is not read after each tick
 ---@field batch_steps integer the most steps of one batch, under raft.atomic
 ---@field error string? the first failure of one of its tasks
 ---@field record string? the record that has caused that failure
+---@field fails_anyway boolean? the old code fails at the same records
 ---@field indexes string[]? the indexes that refuse until this rebuild has ended
 
 ---@class raft.upgrade.Background
@@ -39,6 +44,8 @@ local TASKS_PER_TICK = 100 -- a longer list is not read after each tick
 ---@field tasks table<string, raft.state.Task> as last seen, by kind and key
 ---@field has_run table<string, true> by kind and key
 ---@field had_failed table<string, true> kinds, before the upgrade
+---@field failures table<string, raft.upgrade.Job> by task and record; none of
+--- a rebuild
 ---@field problem string? why the tasks could not be read
 ---@field seconds number the CPU time so far
 ---@field bytes integer how much the service has grown meanwhile
@@ -86,7 +93,7 @@ end
 function background.new(machine, given)
   local self = setmetatable({ machine = machine, given = given, jobs = {},
     by_name = {}, visits = {}, tasks = {}, has_run = {}, seconds = 0,
-    had_failed = {}, bytes = 0 }, Background)
+    had_failed = {}, failures = {}, bytes = 0 }, Background)
   for _, task in ipairs(read(self).tasks) do
     self.tasks[id_of(task)] = task
     if task.error then
@@ -163,6 +170,9 @@ local function survey(self)
         job.outcome = nil
       end
       self.has_run[id] = true
+      if task.error and task.kind ~= background.REBUILD then
+        self.failures[id .. (task.record or "")] = job
+      end
       if task.error and not job.error then
         job.error, job.record = task.error, task.record
       elseif not task.error and not job.outcome then
@@ -224,6 +234,24 @@ function Background:finish(tick)
     self.bytes = self.bytes + (self.machine:usage() or 0) - (bytes or 0)
   end
   return has_run
+end
+
+--- The upgrade is not to blame if a task refuses as it did before. Any other
+--- refusal of that task is the error of its job.
+---@param timer { kind: string, has_refused: boolean }? that has failed
+---@return boolean?
+function Background:refuses_again(timer)
+  return timer and timer.has_refused and self.had_failed[timer.kind]
+end
+
+--- Marks the jobs for whose failures the upgrade is not to blame.
+---@param old raft.upgrade.Background has run with the old code
+---@param is_expected table gets that mark by the job's kind
+function Background:compare(old, is_expected)
+  for place, job in pairs(self.failures) do
+    job.fails_anyway = job.fails_anyway ~= false and old.failures[place] ~= nil
+    is_expected[job.kind] = job.fails_anyway
+  end
 end
 
 return background

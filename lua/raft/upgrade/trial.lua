@@ -25,10 +25,6 @@ local RESTORED_BYTES = 32 * 1024 * 1024 -- in all, besides the first restore
 local TICKS = 30
 trial.COSTLY_US = 10 * 1000 * 1000 -- for all forced checks of costly invariants
 
--- Why a job was not run to its end, by its outcome.
-local UNFINISHED = { visits = "after ten visits for each record",
-  time = "after the time limit", failed = "after its failure" }
-
 ---@class raft.upgrade.Untried
 ---@field kind "task"|"timers"|"commands"|"halted"|"checks" what was left out
 ---@field text string says what, and why
@@ -144,11 +140,9 @@ end
 -- Returns which invariants to check after a command or a timer.
 ---@param self raft.upgrade.Trial
 ---@param wants_all boolean costly invariants too, if there is time for them
----@return "all"|"paced"|"none"
+---@return "all"|"paced"
 local function invariants_of(self, wants_all)
-  if self.is_old then
-    return "none"
-  elseif not wants_all then
+  if not wants_all then
     return "paced"
   end
   local cpu_us = 0
@@ -171,7 +165,7 @@ end
 ---@return table[] errors
 ---@return integer? next_tick
 local function apply(self, entry, invariants)
-  self.machine:check_invariants(invariants)
+  self.machine:check_invariants(self.is_old and "none" or invariants)
   self.index, self.time = self.index + 1, self.time + 1 + (entry.elapsed or 0)
   entry.index, entry.time = self.index, self.time
   local results, message = self.machine:apply { entry }
@@ -241,9 +235,7 @@ local function try_timers(self, work, on_error)
       local errors
       errors, next_tick = apply(self, { elapsed = elapsed }, invariants)
       for _, note in ipairs(errors) do
-        -- The upgrade is not to blame if a task refuses as it did before. Any
-        -- other refusal of that task is the error of its job.
-        if not work.had_failed[note.refusing_timer] then
+        if not work:refuses_again(note.timer) then
           on_error(note)
         end
       end
@@ -281,22 +273,39 @@ local function note_jobs(self, work, report)
     report.tasks, report.task_bytes = work.jobs, work.bytes
   end
   for _, job in ipairs(work.jobs) do
-    if UNFINISHED[job.outcome] then
+    if background.UNFINISHED[job.outcome] then
       leave_out(self, "task", "the rest of %s, %s", background.name_of(job),
-        UNFINISHED[job.outcome])
+        background.UNFINISHED[job.outcome])
     end
   end
 end
 
+-- Returns which commands and tasks fail with the old code, for warnings_of.
+local function try_old(self, groups, new_work)
+  local is_expected = {}
+  self.is_old = true
+  try_commands(self, groups, function(_, command)
+    is_expected[command.index] = true
+  end)
+  if next(new_work.failures) and not self.is_halted then
+    reset(self, "none")
+    local work = background.new(self.machine, new_work.given)
+    try_timers(self, work, function() end)
+    new_work:compare(work, is_expected)
+  end
+  return is_expected
+end
+
 -- Makes one warning of the errors at one line.
 ---@param errors { note: table, command: raft.upgrade.Command? }[]
----@param is_expected table<integer, true> by the index of a command
+---@param is_expected table<any, boolean> by a command's index or a task's kind
 ---@return raft.upgrade.Warning[]
 local function warnings_of(errors, is_expected)
   local list, by_key = {}, {}
   for _, one in ipairs(errors) do
     local note, command = one.note, one.command
-    if not (command and is_expected[command.index]) then
+    local cause = command and command.index or note.timer and note.timer.kind
+    if not is_expected[cause] then
       if not by_key[note.key] then
         by_key[note.key] = { text = printable.line(note.text), count = 0,
           file = note.file and printable.line(note.file), line = note.line,
@@ -312,8 +321,8 @@ local function warnings_of(errors, is_expected)
 end
 
 --- Reports the Lua errors of the new code, the mistakes of its migrate, and its
---- first broken invariant. The error of a command is left out if the old code
---- has one there too: not every command can be repeated.
+--- first broken invariant. The error of a command or task is left out if the
+--- old code has one there too: not every command can be repeated.
 ---@param new raft.upgrade.Player has the converted state, and is used up
 ---@param pieces string[]? a snapshot of that state
 ---@param commands raft.upgrade.Command[] the recent ones, oldest first
@@ -375,14 +384,11 @@ function trial.run(new, pieces, commands, open_old, given, report)
   end
   local costly = costly_invariants(new.machine)
   new.machine:close()
-  if has_failed then
+  if has_failed or next(work.failures) then
     given.on_step "trying the commands with the old code"
     local old, old_pieces = open_old()
-    local again = begin(old, old_pieces, commands, given.on_progress)
-    again.is_old = true
-    try_commands(again, groups, function(_, command)
-      is_expected[command.index] = true
-    end)
+    is_expected = try_old(begin(old, old_pieces, commands, given.on_progress),
+      groups, work)
     old.machine:close()
   end
   report.warnings = warnings_of(errors, is_expected)

@@ -136,6 +136,30 @@ describe("a dry run with background work #once #long", function()
     check(1, "warning: the task stuck stops", shop(OLD, 'S.code = "other"'))
   end)
 
+  it("blames no upgrade for a task that the old code fails too", function()
+    local shared = cluster
+    cluster = Cluster.new { count = 1, steady = true }
+    finally(function()
+      cluster:close()
+      cluster = shared
+    end)
+    local function nightly(condition)
+      return task { each = "assert(" .. condition .. ")", migrate = "" }
+        .. 'function S.command:plan(key) self:after("9h", "later", key) end'
+    end
+    local old = "key == 2 or ad.n ~= 43"
+    cluster:start(1, nil, { machine = file("old.lua", nightly(old)) })
+    cluster:ready()
+    local client = cluster:client()
+    for _, command in ipairs { { "fill" }, { "plan", 1 }, { "plan", 2 } } do
+      assert(client:propose(command))
+    end
+    client:close()
+    check(0, "remark: the task t stops[^\n]*ads%.43", "\n" .. nightly(old))
+    check(1, "warning: the task t stops", nightly "key == 2 or ad.n ~= 42")
+    check(1, "warning: the task t stops", nightly "ad.n ~= 42 + key")
+  end)
+
   it("gives up on tasks that never end, and says so last", function()
     for _, given in ipairs { { each = "self.ads:put {} self.ads:put {}" },
       { finish = 'records.start(self, "t", (key or 0) + 1, self.notes)' } } do

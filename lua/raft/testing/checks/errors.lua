@@ -51,7 +51,7 @@ local function is_refusal(text, origin)
   return split(text, origin) == nil
 end
 
-local function warn(watcher, where, text, origin, handler, refusing_timer)
+local function warn(watcher, where, text, origin, handler, timer)
   local file, line = origin.file, origin.line
   local named, number, rest = split(text, origin)
   if named and not begins(named, "raft/") then
@@ -61,7 +61,7 @@ local function warn(watcher, where, text, origin, handler, refusing_timer)
   end
   watcher:warn { kind = "error", file = file, line = line,
     text = format("Lua error in %s: %s", where, text),
-    traceback = origin.traceback, refusing_timer = refusing_timer }
+    traceback = origin.traceback, timer = timer }
 end
 
 local function name_of(call)
@@ -109,7 +109,7 @@ local function check_caught(watcher, caught)
   if caught.noun == "timer" then
     warn(watcher, "the timer " .. caught.name, text, origin,
       watcher.class.timer[caught.name],
-      find(text, REFUSAL) and caught.name)
+      { kind = caught.name, has_refused = find(text, REFUSAL) ~= nil })
   elseif caught.noun == "access" then
     warn(watcher, "the rule for " .. caught.name, text, origin)
   elseif caught.noun == "rule" then

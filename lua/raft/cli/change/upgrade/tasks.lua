@@ -9,12 +9,12 @@ local tasks = {}
 
 local BATCH_STEPS = 1000 * 1000 -- more make commands wait noticeably
 
---- Adds a warning for each job that has failed.
+--- Adds a warning for each job that fails only with the new code.
 ---@param texts string[]
 ---@param report raft.upgrade.Report
 function tasks.add_warnings(texts, report)
   for _, job in ipairs(report.tasks or {}) do
-    if job.error then
+    if job.error and not job.fails_anyway then
       texts[#texts + 1] = printable.line(("%s stops: %s"):format(
         background.name_of(job), job.error))
     end
@@ -33,6 +33,8 @@ function tasks.text(report)
     local name = background.name_of(job)
     if job.outcome == "finished" then
       add("after the upgrade, %s runs %s", name, background.duration_text(job))
+    elseif job.fails_anyway then
+      add("remark: %s stops, as with the old code: %s", name, job.error)
     end
     for _, index in ipairs(job.indexes or {}) do
       add("remark: the index %s of %s refuses %s", index, job.collection,
