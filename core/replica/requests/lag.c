@@ -89,10 +89,12 @@ const char *replica_why_lagging (const struct replica *replica) {
 
 static void refuse (struct replica *replica, const struct replica_read *read,
                     const char *why) {
+  /* Clients give up after too_stale, but the replay after a restart ends. */
+  bool awaits_replay = read->state == READ_APPLYING && read->max_age_us == 0;
   int status = RAFT_ENOT_LEADER;
   if (read->is_digest) {
     status = RAFT_EOVERLOADED; /* no other member can answer that */
-  } else if (read->kind == RAFT_READ_STALE) {
+  } else if (read->kind == RAFT_READ_STALE && !awaits_replay) {
     status = RAFT_ETOO_STALE;
   }
   replica_answer_error (replica, &read->caller, status, why);

@@ -94,6 +94,16 @@ describe("replica: a member that restarts alone", function ()
     assert.equal(last, results[backup].index)
   end)
 
+  it("lets clients repeat a stale read during a long replay", function ()
+    kill_all()
+    harness.start_held(made, id)
+    made:run(20e6)
+    local client = harness.client(made, id)
+    assert.equal("not_leader", client:query("x", "stale").code)
+    assert.equal("too_stale",
+      client:ask("query", { "x", "stale", { index = last + 1 } }).code)
+  end)
+
   it("applies nothing if its log ends before the record", function ()
     local set_back = copy(id)
     harness.fill(made, id, 1)
