@@ -24,7 +24,7 @@ describe("a function of the sandbox that is called wrongly #slow", function()
     { semantics = 5, release = "1.1.0", wrap_line = 87 },
     { semantics = 6, release = "1.2.0", wrap_line = 107 },
     { semantics = 7, release = "1.3.0" },
-    { semantics = 8, release = "1.3.0", recording = 7 },
+    { semantics = 8, release = "1.4.0", recording = 7 }, -- they are equal
   } do
     local tag = case.recording and " #full" or ""
     describe("under semantics " .. case.semantics .. tag, function()
