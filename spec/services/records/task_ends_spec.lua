@@ -83,11 +83,14 @@ describe("the option batch", function()
 end)
 
 describe("a driven run #slow", function()
-  it("ends early if a task feeds itself for ever", function()
+  it("goes on while a task feeds itself for long", function()
     local path = workshop.write(Rig.file_of [[
       local records = require "raft.records"
       records.define(S, "items")
-      records.task(S, "t", function(self) self.items:put {} end)
+      records.task(S, "t", function(self, item)
+        assert(item.id < 1500, "the last record")
+        self.items:put {}
+      end)
       function S.command:go()
         if self.items:put({}).id == 1 then
           records.start(self, "t", nil, self.items)
@@ -101,8 +104,9 @@ describe("a driven run #slow", function()
     end
     local result = drive.scenario { machine = path, members = 1,
       steps = steps }:run()
-    assert.is_true(result.ok and #result.driven.steps < #steps)
-    assert.matches("task t still feeds itself",
+    assert.equal(#steps, #result.driven.steps)
+    assert.matches("the last record", warnings.of(result.watched)[1].text)
+    assert.matches("task t feeds itself",
       table.remove(warnings.remarks(result.watched)).text)
   end)
 end)

@@ -6,12 +6,9 @@
 local tasks = {}
 
 local BATCH_STEPS = 1000000
-local FED_RECORDS = 1000
 local TEXTS = {
   feeds = "the task %s feeds itself: its handler adds records ahead in its"
     .. " own selection, so it may never end; limit the selection with max",
-  endless_task = "the task %s still feeds itself after %d records; luaraft sim"
-    .. " on a machine ends such a run early, without its final checks",
   batch = "a batch of the task %s took %.0f steps, and commands wait"
     .. " meanwhile; give records.task the option { batch = %.0f }",
 }
@@ -35,9 +32,7 @@ function tasks.new(watcher)
   function check.after()
     for kind, seen in watcher.host.next, running.batches do
       local steps = running.task_steps[kind] or 0
-      if seen.fed_at and seen.fed_at > FED_RECORDS then
-        remark(watcher, kind, seen, "endless_task", FED_RECORDS)
-      elseif seen.fed_at then
+      if seen.fed_at then
         remark(watcher, kind, seen, "feeds")
       end
       if steps > BATCH_STEPS and seen.count > 1 then
