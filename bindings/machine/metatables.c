@@ -74,9 +74,8 @@ static bool search_all (lua_State *L, struct lua_machine *self, int names) {
     is_found |= has_refused (L, metatable, names);
     count++;
   }
-  if (self->semantics < SINCE_TOUCHED_METATABLES) {
-    self->checks_to_skip = count / METATABLES_PER_COMMAND;
-  } else if (count >= MANY_METATABLES) {
+  self->checks_to_skip = count / METATABLES_PER_COMMAND;
+  if (self->semantics >= SINCE_TOUCHED_METATABLES && count >= MANY_METATABLES) {
     self->checks_to_skip = count / UNTOUCHED_PER_COMMAND;
   }
   return is_found;
@@ -84,10 +83,12 @@ static bool search_all (lua_State *L, struct lua_machine *self, int names) {
 
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names) {
-  bool is_found;
-  if (self->checks_to_skip > 0) {
-    self->checks_to_skip--;
-    is_found = search_touched (L, self, names);
+  /* A full list may lack some, so the command counts as before revision 8. */
+  size_t skips = self->touched_count == TOUCHED_MAX
+                   ? METATABLES_PER_COMMAND / UNTOUCHED_PER_COMMAND : 1;
+  bool is_found = search_touched (L, self, names);
+  if (self->checks_to_skip >= skips) {
+    self->checks_to_skip -= skips;
   } else {
     is_found = search_all (L, self, names);
   }

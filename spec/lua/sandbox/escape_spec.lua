@@ -245,6 +245,11 @@ describe("sandbox: no way out", function()
       t.__gc = true]]))
   end)
 
+  it("searches all if a command touches too many to note", function()
+    assert.same({ 3 }, failing(8, [[for _ = 1, 1024 do getmetatable(self[1]) end
+      getmetatable(self[7]).__mode = 'k']]))
+  end)
+
   it("searches the others rarely, from revision 8 on", function()
     assert.same({ 3 }, failing(7, "self.meta.__mode = 'k'"))
     assert.same({ 102 }, failing(8, "self.meta.__mode = 'k'"))
