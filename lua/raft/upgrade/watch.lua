@@ -178,7 +178,8 @@ end
 ---@param status table
 ---@return boolean is_done
 local function propose(self, ask, status)
-  local given, copy = self.given, keep.new { dir = self.given.dir }
+  local given = self.given
+  local copy = keep.new { dir = given.dir, frees_at_once = true }
   copy:save(ask, self.replaces, self.code)
   local ok, result, code = version.propose(ask, self.code,
     self.replaces.number, { forward = true })

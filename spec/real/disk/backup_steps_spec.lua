@@ -92,4 +92,35 @@ describe("a backup of several MiB", function ()
       assert.same({ before, steps }, { saved.machine_version, truncations })
     end
   end)
+
+  it("is freed at once if a member upgrades itself #long #all", function ()
+    local own = Cluster.new { count = 1 }
+    finally(function () own:close() end)
+    local path = own.dir .. "/own.lua"
+    local function backup(number)
+      return ("%s/before-version-%d.backup"):format(own:dir_of(1), number)
+    end
+    whole_file.write(path, 'return require "raft.kv"')
+    own:start(1, nil, { machine = path })
+    own:ready()
+    own:kill(1)
+    own:wait_end(1)
+    for number = 0, 2 do -- the first is removed, and the last is replaced
+      whole_file.write(backup(number), whole_file.read(file))
+    end
+    whole_file.write(path, 'return require "raft.kv" -- changed')
+    local slowly = { spy.on(core, "backup_remove"),
+      spy.on(core, "backup_publish") }
+    local node = assert(raft.node { dir = own:dir_of(1), machine = path,
+      upgrade = true, on_log = function () end })
+    own:wait("the removal", function ()
+      return not core.file_look(backup(0))
+    end, node)
+    node:close()
+    for _, one in ipairs(slowly) do
+      one:revert()
+    end
+    assert.same({ 0, 0 }, { #slowly[1].calls, #slowly[2].calls })
+    assert.is_true(select(2, raft.backup.verify(backup(2))).bytes < MIB)
+  end)
 end)
