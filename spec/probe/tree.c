@@ -48,10 +48,12 @@ static int set (lua_State *L) {
     ** has to duplicate the shared nodes. */
     struct tree before = lua_toboolean (L, 4) ? tree_copy (&run->tree)
                                               : (struct tree){ 0 };
+    struct tree_place place;
     int status;
+    (void)tree_locate (&run->tree, key, &place);
     run->arena.fail_at = run->arena.calls + nth;
     run->arena.fail_count = 1;
-    status = value.data != NULL ? tree_put (&run->tree, key, value, &old)
+    status = value.data != NULL ? tree_put (&run->tree, place, key, value, &old)
                                 : tree_remove (&run->tree, key, &old);
     tree_clear (&before);
     if (status == RAFT_OK) {

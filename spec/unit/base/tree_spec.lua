@@ -39,7 +39,9 @@ local function round(tree, twin, steps, choose)
       expect(twin[key], (tree:set(key, value, step % 7 == 0)))
       size = size + (value and 1 or 0) - (twin[key] and 1 or 0)
       twin[key] = value
-      expect(size, tree:count("", AFTER_ALL))
+      if step % 16 < 8 then -- after a count, a put has to search again
+        expect(size, tree:count("", AFTER_ALL))
+      end
     end
     local value, key = tree:read()
     expect(keys[step], key)
