@@ -11,7 +11,7 @@
 
 #include "base/types.h"
 #include "bindings/compat.h"
-#include "port/machine.h"
+#include "wire/value.h"
 
 RAFT_HIDDEN_BEGIN
 
@@ -26,12 +26,9 @@ int machine_compiled (lua_State *L);
 ** source for an atomic machine. It returns nothing if the caller must rewrite
 ** the source. */
 int machine_rewritten (lua_State *L);
-/* Performs MACHINE_PREFLIGHT with 'only_compiles': a thread puts the version's
-** rewritten files into the cache. */
-void machine_ahead_perform (struct machine_request *request,
-                            const char *package_path);
-/* Waits for that thread, which is quicker than beginning its file again. */
-void machine_ahead_wait (const struct machine_request *request);
+/* Makes a later call of that function quick. Any thread may call this. */
+void machine_cache_rewritten (struct wire_view text, const char *package_path,
+                              uint64_t revision);
 
 RAFT_HIDDEN_END
 
