@@ -13,6 +13,8 @@ local NEWEST = require("raft.machine.semantics").NEWEST
 local STOCK = "lua/raft/machine/atomic/stock.lua"
 local SOURCE = input.read "lua/raft/service/room.lua"
 local LUA = rawget(_G, "jit") and "luajit" or arg[-1]
+local OTHER_REWRITER = [[package.loaded["raft.machine.atomic.rewrite"] =
+  { source = string.upper }]]
 
 describe("a stored text of the library #slow", function()
   local dir, file, whole
@@ -35,7 +37,8 @@ describe("a stored text of the library #slow", function()
   lazy_setup(function()
     dir = os.tmpname()
     assert(shell.run("rm %s && mkdir -p %s/raft && cp %s %s/raft &&"
-      .. " scripts/lib/stock %s %s", dir, dir, modules.core(), dir, LUA, dir))
+      .. " LUA_INIT=%s scripts/lib/stock %s %s", dir, dir, modules.core(), dir,
+      OTHER_REWRITER, LUA, dir))
     file = dir .. "/raft/rewritten/" .. core.machine_hash(SOURCE) .. ".txt"
     whole = assert(input.read(file))
   end)
