@@ -121,6 +121,26 @@ describe("a sleep with leaps #slow", function()
     assert.matches('"20min", "leap"', command:read "m-1-small.lua")
   end)
 
+  it("checks invariants each minute, long before a timer", function()
+    assert.error_matches(function()
+      run(LATE:gsub("15min", "20h"):gsub("55e6",
+        "0 or self:time() > self.due + 61e6"),
+        { steps = { { "call", 1 }, { "sleep", "1h", "leap" } } })
+    end, '"in time" is broken')
+  end)
+
+  it("repeats a seed exactly after the first run of a scenario", function()
+    local path = workshop.write(ALARM)
+    finally(function() os.remove(path) end)
+    local made = drive.scenario { machine = path, settings = 1,
+      steps = { { "call", 1 }, { "sleep", "2min", "leap" } } }
+    local first = made:run { record = true, lines = true }
+    local again = made:run { record = true, lines = true }
+    for _, name in ipairs { "trace_hash", "schedule", "line_hits" } do
+      assert.same(assert(first[name]), again[name])
+    end
+  end)
+
   it("serves a client again after a day without timers", function()
     local result = run(STOPWATCH, { clients = 1,
       steps = { { "call", 1 }, { "sleep", "25h", "leap" }, { "call", 1 } } })
