@@ -76,7 +76,7 @@ describe("luaraft sim --record #slow", function()
 
   it("replaces the file that has only a machine's seed", function()
     record(CASES["a machine's generator"][2], "--members 1")
-    assert.matches("raft.drive", command:read "again.lua")
+    assert.matches("raft.drive.*leaps = true", command:read "again.lua")
     assert.equal(0, (record(scenario "run = function() end")))
   end)
 
