@@ -49,7 +49,6 @@ local user_line = require "raft.support.user_line"
 ---@field is_on table<string, boolean> the switches, by fault and member
 ---@field skews table<integer, integer> offsets of wall clocks, by member
 ---@field is_stopping boolean
----@field is_given_up boolean the run ends at once, without settling
 ---@field recovery Recovery|false false: the scenario has settle = false
 ---@field keep_traces integer
 ---@field ties Ties|false
@@ -376,7 +375,7 @@ function scenario_cluster.new(given)
     notes = {}, has_rare_fault = {}, is_on = {}, skews = {}, errors = {},
     may_fail = { disk = {}, machine = {} },
     counted = given.counts_calls and {} or false, was_left_out = {},
-    is_stopping = false, is_settled = false, is_given_up = false,
+    is_stopping = false, is_settled = false,
     recovery = given.settle and { sender = false } or false,
     keep_traces = given.keep_traces, ties = given.ties or false,
     versions = given.versions,

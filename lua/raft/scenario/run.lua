@@ -254,7 +254,7 @@ local function run_processes(cluster, read)
   end
   cluster.processes:spawn(cluster.place, main, cluster)
   local function is_over()
-    return cluster.is_given_up or is_cut_short(handle)
+    return is_cut_short(handle)
   end
   if cluster.processes:run(is_over) and read.settle
      and not (cluster.is_settled or is_over()) then
