@@ -19,6 +19,7 @@ static bool may_be_open (const struct stat *file) {
   if (all == NULL) {
     return true;
   }
+  /* cppcheck-suppress readdirCalled ; no other thread has this stream */
   while (!is_open && (entry = readdir (all)) != NULL) {
     struct stat about;
     is_open = fstatat (dirfd (all), entry->d_name, &about, 0) == 0
@@ -29,7 +30,7 @@ static bool may_be_open (const struct stat *file) {
 }
 
 bool real_has_magic (int directory, const char *name, const char *magic) {
-  char head[16];
+  char head[16] = "";
   struct stat about;
   ssize_t got = 0;
   if (fstatat (directory, name, &about, 0) == 0 && S_ISREG (about.st_mode)
