@@ -46,7 +46,7 @@ end
 function Subject.new(cluster, read)
   local self = setmetatable({ cluster = cluster, read = read, failures = 0,
     earlier = read.upgrade_from and {},
-    report = { steps = {}, texts = {}, handlers = core.map {},
+    report = { steps = {}, texts = {}, handlers = core.map {}, leapt_us = 0,
       counts = { commands = 0, succeeded = 0, declined = 0, questions = 0,
         answered = 0 } } }, Subject)
   load(self, read.upgrade_from or read.machine)

@@ -60,6 +60,7 @@ function totals.add(self, result, start)
   self.seeds, self.trace_hash = self.seeds + 1, result.trace_hash
   self.events = self.events + result.events
   self.simulated = self.simulated + result.now - start
+    - (result.driven and result.driven.leapt_us or 0)
   add_commands(self, result)
   add_driven(self, result.driven)
   upgrades.add(self, result.upgrades)
