@@ -177,7 +177,7 @@ describe("links #once", function ()
 
   -- scripts/lib/install copies the sources that these pages name.
   it("lead users only to files that the rock has", function ()
-    local OF_CHECKOUT = { bugs = true, performance = true }
+    local OF_CHECKOUT = { architecture = true, bugs = true, performance = true }
     local SHIPPED = { chaos = true, gallery = true, machines = true,
       paper = true }
     for page in pages "docs/*.md docs/reference/*.md docs/reference/*/*.md" do

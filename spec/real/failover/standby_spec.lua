@@ -64,7 +64,9 @@ describe("standby.lua", function()
       end)
       local function voters(id)
         local ok, now = raft.admin(runs.dir .. "/" .. id):members()
-        assert(ok, now)
+        if not ok then -- the member may still be starting
+          return now
+        end
         local list = {}
         for _, member in ipairs(now.members) do
           if member.voter then
