@@ -55,11 +55,13 @@ end
 
 ]]
 local UPGRADES = {
-  { "amid a snapshot", "-- a first comment", "--no-backup", snapshot = true },
   { "only code, no backup", "-- another comment", "--no-backup" },
   { "only code", "-- a comment" },
   { "3,000 lines of code", "", lines = 3000 },
   { "a new optional field", "note = args.optional(args.string())" },
+  -- The last, because its snapshot may outlast it.
+  { "amid a snapshot", "note = args.optional(args.string()) -- again",
+    "--no-backup", snapshot = true },
 }
 
 local function write_version(line, lines)
