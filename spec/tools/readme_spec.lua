@@ -200,6 +200,7 @@ describe("links #once", function ()
       .. "sh scripts/lib/install"):gsub("@", dir))
     assert.equal("0", status, output)
     assert(io.open(dir .. "/lua/raft/lab/stages/01/README.md")):close()
+    assert(io.open(dir .. "/docs/examples/registry/.busted")):close()
     local formats = read "docs/reference/formats.md"
     for source in formats:gmatch "`([%w_/]+%.%a+)` |" do
       assert(io.open(dir .. "/" .. source)):close()
