@@ -52,7 +52,9 @@ describe("the rock #once", function ()
         "core/wal/record.h", "scripts/chaos/bridge.lua", "spec/tla/Model.cfg",
         "scripts/machines/plain.lua", "scripts/paper/terms.lua",
         "scripts/gallery/install", "spec/tla/Raft.tla", "docs/clients",
-        "bindings/python", "bindings/javascript", "lua/raft/lab/stages/01" }
+        "bindings/python", "bindings/javascript", "lua/raft/lab/stages/01",
+        "lua/raft/cli/begin/template", "docs/examples/exchange",
+        "docs/examples/registry" }
       run("mkdir %s/checkout; tar -cf - %s | tar -xf - -C %s/checkout", dir,
         table.concat(files, " "), dir)
       write(dir .. "/checkout/lua/raft/page.md", "not a module")
@@ -95,7 +97,7 @@ describe("the rock #once", function ()
         .. " grep -q old_module.*raft.sim.world sim/world.lua", dir)
       run("cd %s/tree/lib/luarocks/rocks-5.4/luaraft/scm-1/doc; test -e LICENSE"
         .. " -a -e scripts/paper/terms.lua -a -e core/wal/record.h"
-        .. " -a ! -e core/base", dir)
+        .. " -a -s docs/examples/registry/.busted -a ! -e core/base", dir)
     end)
 
     it("passes a directory's name to the compiler as it is", function ()
