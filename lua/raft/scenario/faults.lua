@@ -275,7 +275,8 @@ end
 
 --- Asks the leader to change the membership. To add members that are not in the
 --- initial configuration, the scenario must declare how many there are:
---- `sim_options = { spares = 2 }`.
+--- `sim_options = { spares = 2 }`. A leader that is new, or busy with another
+--- change, refuses. The result does not show that.
 ---@param voters integer|integer[] all voters after the change
 ---@param learners integer|integer[]|nil members that do not vote
 ---@return true? is_sent nil: there is no leader

@@ -80,8 +80,12 @@ describe("standby.lua", function()
           assert(cluster:wait_until(function() return voters(id) == wanted end,
             "60s"), "the voters never are " .. wanted)
         end
-        cluster:await_leader()
-        cluster:set_members({ 1, 2, 3 }, { 4, 5 })
+        -- A new leader refuses changes until it has committed an entry.
+        assert(cluster:wait_until(function()
+          local leader = cluster:leader()
+          return leader and raft.admin(runs.dir .. "/" .. leader):set {
+            voters = { 1, 2, 3 }, learners = { 4, 5 } }
+        end, "60s"), "no leader accepts the learners")
         for id = 1, 5 do
           await(id, "123")
         end
