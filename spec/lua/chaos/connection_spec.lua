@@ -79,6 +79,15 @@ describe("the connection of a driver", function()
     end)
   end
 
+  it("gives a decoder all bytes that wait, also before the end", function()
+    local pieces = { "a", "b", "", "c", "d" }
+    assert.same({ "ok", "ab abcd" }, { run(function(own)
+      own.wire = { out = "", close = function() end,
+        receive = function() return table.remove(pieces, 1) end }
+      return connection.more(own) .. " " .. connection.more(own)
+    end) })
+  end)
+
   it("reads what arrives in any pieces", function()
     local pieces = {}
     for char in ("one\r\ntwo\n\0\255rest"):gmatch "." do

@@ -137,6 +137,14 @@ end
 ---@return string
 function connection.more(self)
   fill(self, function() return true end)
+  -- The caller parses all bytes again, so it gets all that the kernel has.
+  local parts, size = { self.input }, #self.input
+  while not self.is_foreign and parts[#parts] ~= "" do
+    table.insert(parts, self.wire:receive() or "")
+    size = size + #parts[#parts]
+    check_size(size)
+  end
+  self.input = table.concat(parts)
   return self.input
 end
 
