@@ -35,10 +35,10 @@ end }
     assert.is_false(shown[#shown])
   end)
 
-  it("says for how long luaraft lint may run", function()
+  it("says for how long luaraft lint generates calls", function()
     local code, shown = run("lint", "raft.kv", "--time", "1s", "--commands",
       "9")
     assert.equal(0, code)
-    assert.same({ "raft.kv: testing for up to 1s", false }, shown)
+    assert.same({ "raft.kv: generating calls for up to 1s", false }, shown)
   end)
 end)

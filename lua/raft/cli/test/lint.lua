@@ -216,7 +216,7 @@ function command.run(console, given, context)
     return 2
   end
   local progress = console.progress or function() end
-  progress(("%s: testing for up to %s"):format(given.machine,
+  progress(("%s: generating calls for up to %s"):format(given.machine,
     given.limit_time))
   local report, message = require("raft.lint").run {
     machine = given.machine, commands = given.commands, seed = given.seed,
