@@ -112,6 +112,35 @@ describe("equal times", function ()
     assert.equal(0, (run({ register "", "--limit-memory=1MiB" }, rows)))
   end)
 
+  it("are named if the search reaches a limit", function ()
+    local code, text = run({ register "", "--limit-states=1" },
+      (correct_rows(random.new(1))))
+    assert.equal(3, code, text)
+    assert.matches("use a finer clock", text)
+  end)
+
+  it("keep the initial value and the ages of reads", function ()
+    assert.equal(0, (run({ register "", "--initial=7" },
+      { { 1, true, 1, 2, 3 }, { 2, false, 7, 3, 4 }, { 3, false, 7, 0, 1 } })))
+    whole_file.write(path, whole_file.read(path) .. [[
+      {"process":4,"type":"invoke","f":"read","time":8,"age":8}
+      {"process":4,"type":"ok","f":"read","value":7,"time":9}]])
+    assert.equal(0, (command_line.run { "check", path, "--initial=7" }))
+  end)
+
+  it("keep the order of transactions in all processes at once", function ()
+    local function own_key(is_write, key)
+      local steps = { is_write and { "append", key, 1 } or { "r", key, {} } }
+      return "txn", steps, steps
+    end
+    -- Each process appends, and then misses the other's append.
+    local code, text = run({ own_key, "--isolation=" .. STRICT }, {
+      { 1, true, 1, 1, 2 }, { 1, false, 2, 2, 3 },
+      { 2, true, 2, 1, 2 }, { 2, false, 1, 2, 3 } })
+    assert.equal(1, code, text)
+    assert.matches("G%-nonadjacent%-realtime", text)
+  end)
+
   it("are concurrent only if the file must be sorted", function ()
     local rows = { { 1, true, 1, 2, 3 }, { 2, false, 0, 3, 4 },
       { 1, false, 1, 5, 6 } }

@@ -118,13 +118,17 @@ end
 
 -- Time is a chain of extra nodes, the moments.
 local function link_real_time(self, txns)
-  local at, last = {}, 0
+  local at, last, previous = {}, 0, {}
   for _, txn in ipairs(txns) do
     if txn.is_committed then
       at[txn.call], last = txn, math.max(last, txn.call)
+      local own = previous[txn.process]
+      if own and own.finish > txn.call then -- ties.lua has made them overlap
+        link(self, own.id, txn.id, "realtime")
+      end
     end
     if txn.outcome == "ok" then
-      at[txn.finish] = txn
+      at[txn.finish], previous[txn.process] = txn, txn
     end
   end
   local moment, has_begun = extra_node(self), false

@@ -181,6 +181,9 @@ local function weigh(io, path, h, checked)
     end
   elseif result.verdict == "not" and h.ignored and h.ignored[1] then
     warning = "these fields were ignored: " .. table.concat(h.ignored, ", ")
+  elseif result.verdict == "unknown" and h.was_sorted and ties.exist(h) then
+    warning = "operations with equal times count as concurrent, which makes"
+      .. " the search larger; use a finer clock"
   end
   if why then
     result.verdict, result.linearizable = "unknown", nil
