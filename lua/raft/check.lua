@@ -54,6 +54,7 @@ local SCHEMA = {
 ---@field key any the key whose operations caused the verdict "not" or "unknown"
 ---@field counterexample table? the operations that no order explains.
 --- raft.check_report.text shows them.
+---@field is_coarse true? equal times may have hidden a violation
 
 -- ---- models ---------------------------------------------------------------
 

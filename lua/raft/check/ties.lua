@@ -110,6 +110,9 @@ function ties.decide(h, check, bytes)
       undecided = result
     end
   end
+  if result.verdict == "linearizable" and rounds > 1 then
+    result.is_coarse = true
+  end
   return undecided or result
 end
 

@@ -8,6 +8,7 @@ local helper = require "spec.support.helper"
 local history = require "raft.history"
 local json = require "raft.support.json"
 local random = require "raft.support.random"
+local ties = require "raft.check.ties"
 local whole_file = require "spec.support.whole_file"
 
 local STRICT = "strict-serializable"
@@ -117,6 +118,24 @@ describe("equal times", function ()
       (correct_rows(random.new(1))))
     assert.equal(3, code, text)
     assert.matches("use a finer clock", text)
+  end)
+
+  -- Each process writes, and then reads the other's value.
+  local CROSSED = { { 1, true, 1, 1, 2 }, { 1, false, 2, 2, 3 },
+    { 2, true, 2, 1, 2 }, { 2, false, 1, 2, 3 } }
+
+  it("are named if they may have hidden a violation", function ()
+    local _, text = run({ register "" }, CROSSED)
+    assert.matches("can hide a violation", text)
+  end)
+
+  it("give no verdict if an early round has none", function ()
+    run({ register "" }, CROSSED)
+    local verdicts = { "not", "unknown", "linearizable" }
+    local result = ties.decide(assert(history.read(path)), function ()
+      return { verdict = table.remove(verdicts, 1) }
+    end)
+    assert.same({ "unknown", 0 }, { result.verdict, #verdicts })
   end)
 
   it("keep the initial value and the ages of reads", function ()

@@ -179,6 +179,10 @@ local function weigh(io, path, h, checked)
     if is_built_in and not warning then
       warning = check_evidence.unanswered(h, true)
     end
+    if result.is_coarse and not warning then
+      warning = "several processes complete and call at equal times, which"
+        .. " can hide a violation; use a finer clock"
+    end
   elseif result.verdict == "not" and h.ignored and h.ignored[1] then
     warning = "these fields were ignored: " .. table.concat(h.ignored, ", ")
   elseif result.verdict == "unknown" and h.was_sorted and ties.exist(h) then
