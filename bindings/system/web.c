@@ -216,8 +216,9 @@ static const char *web_start (struct web_server *server, const char *host,
   if (file < 0) {
     return strerror (status);
   }
+  /* With MHD_USE_AUTO, version 1.0 refuses descriptors above 1023. */
   server->daemon = MHD_start_daemon (
-    MHD_USE_AUTO, 0, NULL, NULL, on_web_request, server,
+    MHD_USE_EPOLL, 0, NULL, NULL, on_web_request, server,
     MHD_OPTION_LISTEN_SOCKET, file,
     MHD_OPTION_CONNECTION_LIMIT, WEB_CONNECTIONS_MAX,
     MHD_OPTION_CONNECTION_TIMEOUT, WEB_IDLE_SECONDS,

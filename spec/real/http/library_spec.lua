@@ -49,3 +49,16 @@ describe("HTTP connections that arrive together", function ()
     stop(cluster)
   end)
 end)
+
+-- A joiner tries its address with this server.
+describe("the small web server", function ()
+  it("starts in a program with more than 1,024 open files", function ()
+    local lua = Cluster.COMMAND:match "%S+"
+    assert.same({ 0, "" }, { Cluster.sh("ulimit -n 2048; " .. lua .. [[ -e '
+      local files = {}
+      for i = 1, 1100 do
+        files[i] = assert(io.open "/dev/null")
+      end
+      assert(require("raft.core").web_listen("127.0.0.1", "0")):close()']]) })
+  end)
+end)
