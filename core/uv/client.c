@@ -522,18 +522,6 @@ int real_client_init (struct real_client *caller,
   return client_new (&caller->client, inner);
 }
 
-void real_client_close (struct real_client *caller) {
-  struct event event = { .kind = EVENT_FREE };
-  if (real_fork_is_inherited (caller->generation)) {
-    leave_parent (caller);
-  }
-  free_addresses (caller);
-  (void)guarded (caller, &event);
-  unblock_pipe_signal (caller);
-  caller->client = NULL;
-  real_dialer_close (&caller->dialer);
-}
-
 /* real_client_close has already closed the connections. */
 static void end_loop (struct real_client *caller) {
   if (caller->has_loop) {
@@ -546,6 +534,21 @@ static void end_loop (struct real_client *caller) {
     (void)uv_run (&caller->loop, UV_RUN_DEFAULT);
     (void)uv_loop_close (&caller->loop);
     caller->has_loop = false;
+  }
+}
+
+void real_client_close (struct real_client *caller) {
+  struct event event = { .kind = EVENT_FREE };
+  if (real_fork_is_inherited (caller->generation)) {
+    leave_parent (caller);
+  }
+  free_addresses (caller);
+  (void)guarded (caller, &event);
+  unblock_pipe_signal (caller);
+  caller->client = NULL;
+  real_dialer_close (&caller->dialer);
+  if (!caller->is_watched) {
+    end_loop (caller);
   }
 }
 

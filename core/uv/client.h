@@ -135,7 +135,8 @@ int real_client_descriptor (struct real_client *caller);
 raft_time real_client_timeout (struct real_client *caller);
 
 /* Ends all pending calls with an error (see client_free) and closes the
-** connections. */
+** connections. The event loop stays open only if the application has asked for
+** its descriptor, and so may still poll it. */
 void real_client_close (struct real_client *caller);
 /* Closes the client and frees everything except the struct itself. */
 void real_client_free (struct real_client *caller);

@@ -301,6 +301,25 @@ describe("a client inside a machine", function()
   end)
 end)
 
+describe("a closed client", function()
+  -- A joiner makes a client for each attempt.
+  it("holds no descriptors", function()
+    assert.same({ 0, "" }, { Cluster.sh("ulimit -n 64; " .. LUA .. [[ -e '
+      collectgarbage "stop"
+      for _ = 1, 64 do
+        assert(require("raft").client { "127.0.0.1:1" }):close()
+      end']]) })
+  end)
+
+  it("keeps a descriptor that the program may still poll", function()
+    local client = assert(require("raft").client { "127.0.0.1:1" })
+    local fd = client:fd()
+    client:close()
+    assert(io.open(("/proc/self/fdinfo/%d"):format(fd))):close()
+    client:close() -- the collector must not free it earlier
+  end)
+end)
+
 describe("a client beyond the descriptor limit", function()
   it("gets an error about descriptors, not about the disk", function()
     local code, text = Cluster.sh("ulimit -n 64; " .. LUA .. [[ -e '
