@@ -431,6 +431,7 @@ static int client_make (lua_State *L) {
   options.address_count = (unsigned)count;
   status = real_client_init (&box->caller, &options, &detail);
   if (status != RAFT_OK) {
+    real_client_close (&box->caller);
     return binding_push_failure (L, status, &detail);
   }
   box->is_open = true;

@@ -549,6 +549,7 @@ void real_client_close (struct real_client *caller) {
   real_dialer_close (&caller->dialer);
   if (!caller->is_watched) {
     end_loop (caller);
+    real_dialer_free (&caller->dialer);
   }
 }
 

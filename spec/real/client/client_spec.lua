@@ -5,6 +5,7 @@
 -- killed, status, and error codes.
 
 local Cluster = require("spec.real.cluster")
+local probe = require("raft.probe")
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match("%d.%d")
 
@@ -309,6 +310,33 @@ describe("a closed client", function()
       for _ = 1, 64 do
         assert(require("raft").client { "127.0.0.1:1" }):close()
       end']]) })
+  end)
+
+  it("holds no descriptors if its certificates were refused", function()
+    assert.same({ 0, "" }, { Cluster.sh("ulimit -n 64; " .. LUA .. [[ -e '
+      collectgarbage "stop"
+      for _ = 1, 64 do
+        local _, message, code = require("raft").client { "127.0.0.1:1",
+          tls = "/dev/null/tls" }
+        assert(code == "denied", message)
+      end']]) })
+  end)
+
+  it("holds no buffers", function()
+    local code, grown_kib = Cluster.sh(LUA .. [[ -e '
+      local function data_kib()
+        return io.open "/proc/self/status":read "*a":match "VmData:%s*(%d+)"
+      end
+      collectgarbage "stop"
+      local before = data_kib()
+      for _ = 1, 1000 do
+        assert(require("raft").client { "127.0.0.1:1" }):close()
+      end
+      print(data_kib() - before)']])
+    assert.equal(0, code, grown_kib)
+    if not probe.is_sanitized() then -- a sanitizer keeps freed memory
+      assert.is_true(tonumber(grown_kib) < 32 * 1000, grown_kib)
+    end
   end)
 
   it("keeps a descriptor that the program may still poll", function()
