@@ -37,8 +37,8 @@ local function read_more(log)
   return bytes
 end
 
-local function find_line(log, accepts)
-  for part, ending in read_more(log):gmatch "([^\r\n]*)([\r\n]*)" do
+local function find_line(log, bytes, accepts)
+  for part, ending in bytes:gmatch "([^\r\n]*)([\r\n]*)" do
     log.rest = (log.rest .. part):sub(1, LINE_BYTES)
     if ending ~= "" then
       local line = log.rest:gsub("\27%[[%d;]*[mK]", "") -- colours
@@ -51,6 +51,19 @@ local function find_line(log, accepts)
   end
 end
 
+-- Reads up to the present end of a log, which also ends its last line.
+local function find_in_rest(log, accepts)
+  for _ = log.offset, size_of(log.path), READ_BYTES do
+    local line = find_line(log, read_more(log), accepts)
+    if line then
+      return line
+    end
+  end
+  if log.rest ~= "" then
+    return find_line(log, "\n", accepts)
+  end
+end
+
 ---@class ProcessLog
 ---@field id integer of the process
 ---@field path string
@@ -59,17 +72,21 @@ end
 --- Begins to follow logs at their current ends.
 ---@param sources ProcessLog[]
 ---@param accepts fun(line: string, id: integer): any
----@return fun(): string?, integer? poll returns the first accepted line and its
---- process, once there is one
+---@return fun(is_last: boolean?): string?, integer? poll returns the first
+--- accepted line and its process, once there is one. The last call reads all
+--- that is left
 function tail.follow(sources, accepts)
   local logs = {}
   for i, source in ipairs(sources) do
     logs[i] = { id = source.id, path = source.path, skips = source.skips,
       offset = size_of(source.path), rest = "" }
   end
-  return function()
+  return function(is_last)
     for _, log in ipairs(logs) do
-      local line = find_line(log, accepts)
+      local line = find_line(log, read_more(log), accepts)
+      if is_last and not line then
+        line = find_in_rest(log, accepts)
+      end
       if line then
         return line, log.id
       end

@@ -221,7 +221,8 @@ describe("a changed driver", function ()
       table.insert(said, text)
     end })
     local own = { add_member = "ADD %d", remove_member = {}, may_exit = { 7 },
-                  serves_clients = true, keeps_files = { "log" } }
+                  serves_clients = true, keeps_files = { "log" },
+                  never_prints = { "[" } }
     for name, value in pairs(own) do
       assert.is_nil(driver.load { start = print, call = print,
         [name] = value }[name])
@@ -282,6 +283,39 @@ describe("a client of a service", function ()
     assert.equal("not_leader", calls:take(client).code)
     assert.equal(1, calls.heard[2].refusals)
   end)
+
+  for _, failure in ipairs { "conn:fail", "a timeout", "a reset" } do
+    it("moves to the next member after " .. failure, function ()
+      local now, asked = 0, {}
+      local made = driver.load { start = print, encode = tostring,
+        decode = redis.decode, connect = function ()
+          return { fd = -1, send = function () return true end,
+            close = function () end, receive = function () return "" end }
+        end }
+      local calls = service_calls.new { nodes = 2,
+        driver = { call = function (conn, command)
+          table.insert(asked, conn.place.id)
+          if failure == "conn:fail" then
+            conn:fail "no"
+          end
+          made.call(conn, command)
+        end },
+        now = function () return now end,
+        connection_to = function (id) return connection.new { id = id } end,
+        target = function (id) return id end, is_cut = function () end }
+      local client = calls:client(nil, 1)
+      for _ = 1, 2 do
+        calls:invoke(client, "write", select(2, core.encode { "set" }), 1000)
+        calls:run_once()
+        if failure == "a reset" then
+          calls:reset(1)
+        end
+        now = now + 1000
+        calls:run_once()
+      end
+      assert.same({ 1, 2 }, asked)
+    end)
+  end
 
   it("returns home after half a second, unless a leader is appointed",
       function ()

@@ -51,6 +51,27 @@ describe("a driver #once", function()
     assert.equal("old\nnew\nold\nnew\n", runs:read "1.seen")
   end)
 
+  it("can forbid a line, which ends the run at that time", function()
+    local made, has_gone_on = { never_prints = { "x", "^panic" } }, false
+    assert.is_true(run("echo no panic", made).ok)
+    local result = run('[ "$1" = first ] || echo panic: nil', made,
+      function(cluster)
+        cluster:kill(2)
+        cluster:restart(2)
+        cluster:sleep "30s"
+        has_gone_on = true
+      end)
+    assert.equal("member 2 has printed: panic: nil", result.violation.text)
+    assert.is_false(has_gone_on)
+    assert.matches("panic: nil", runs:read "all.log")
+  end)
+
+  it("finds a forbidden line without an end, after a flood", function()
+    local result = run("seq -f %0999g 4000; printf panic",
+      { never_prints = { "^panic$" } })
+    assert.matches("has printed: panic", result.violation.text)
+  end)
+
   it("can let a member exit by design, which then starts again", function()
     local function may_exit(_, code)
       return code == 7
