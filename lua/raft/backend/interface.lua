@@ -100,6 +100,7 @@ local random = require "raft.support.random"
 ---@field transfer fun(self, id: integer, to: integer?)
 ---@field set_members fun(self, id: integer, voters: table, learners: table?)
 ---@field snapshot fun(self, id: integer)
+---@field begin_action fun(self, id: integer, name: string): ActionAttempt?
 ---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
 
 ---@class BackendRecords
@@ -166,6 +167,7 @@ local DEFAULTS = {
   request = nothing,
   isolation = constant("strict-serializable"),
   count_blind_waits = constant(nil),
+  begin_action = constant(nil),
   undo_set_back = constant(false),
   logs = constant(nil),
   process_logs = constant {},
@@ -208,7 +210,9 @@ function interface.lacks(backend, fault)
     return nil
   end
   local need = "members of luaraft"
-  if not (on.simulator and on.processes) then
+  if not (on.simulator or on.processes) then
+    need = MEMBERS.service
+  elseif not (on.simulator and on.processes) then
     need = on.simulator and MEMBERS.simulator or MEMBERS.processes
   end
   return { need = need, text = fault.refusal

@@ -7,6 +7,7 @@
 -- their ids. That happens only while no other such fault is active, so that
 -- faults which overlap keep their relation.
 
+local action = require "raft.nemesis.action"
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
 local fault_rows = require "raft.backend.faults"
@@ -168,7 +169,18 @@ local function check_members(cluster, verb, value, takes_sides)
   end
 end
 
-local function perform(cluster, call, ids)
+-- Later calls do not wait for an action, but its time span lasts until it ends.
+local function perform_action(cluster, band, id, name)
+  local attempt = action.begin(cluster, id, name)
+  if attempt then
+    cluster:spawn(function()
+      action.await(cluster, attempt)
+      band.to = band.to and cluster:now()
+    end)
+  end
+end
+
+local function perform(cluster, call, ids, band)
   if is_upgrade(call) then -- it takes time, and later faults must not wait
     cluster:spawn(function() cluster:upgrade(call[2], call[3]) end)
     return
@@ -179,7 +191,11 @@ local function perform(cluster, call, ids)
     arguments[i] = renamed(arguments[i], ids)
     check_members(cluster, call[1], arguments[i], count > 1)
   end
-  cluster[call[1]](cluster, unpack(arguments))
+  if call[1] == "action" then
+    perform_action(cluster, band, unpack(arguments))
+  else
+    cluster[call[1]](cluster, unpack(arguments))
+  end
 end
 
 local ENDS_PROCESS = { crash = true, kill = true, lose_names = true }
@@ -203,12 +219,12 @@ local function victims(cluster, steps, first, ids)
   return list
 end
 
-local function perform_step(cluster, steps, at, ids)
+local function perform_step(cluster, steps, at, ids, band)
   local together = victims(cluster, steps, at, ids)
   if together[2] then
     cluster.handle:freeze(together)
   end
-  perform(cluster, steps[at].call, ids)
+  perform(cluster, steps[at].call, ids, band)
 end
 
 -- Sleeps until a time, and returns whether the workload still runs.
@@ -237,7 +253,7 @@ local function play(cluster, steps)
     end
     local fault = begun[about]
     cluster.handle.journal:enter(fault.record) -- a replay is recorded too
-    perform_step(cluster, steps, at, names)
+    perform_step(cluster, steps, at, names, fault.band)
     fault.left = fault.left - 1
     if fault.left == 0 and not about.open then
       active_count = active_count - (about.leader and 1 or 0)
@@ -294,7 +310,7 @@ local function play_strike(cluster, steps)
     if not runs_at(cluster, began + step.us - steps[1].us) then
       return
     end
-    perform_step(cluster, steps, at, ids)
+    perform_step(cluster, steps, at, ids, fault.band)
   end
   if not about.open then
     active:release(what, id)
@@ -335,7 +351,8 @@ local function lack(cluster, steps)
     local call, row = step.call, fault_rows.row(step.call[1])
     local fault = fault_rows.row(row.like or row.name)
     if fault.nemesis and call[2] ~= "clients" and call[3] ~= "clients" then
-      local why = cluster.handle:lacks(fault, {})
+      local why = cluster.handle:lacks(fault,
+        fault.name == "action" and { name = call[3] } or {})
       if why then
         return why.text
       end

@@ -100,6 +100,14 @@ Bands["sim.resume"] = function(self, record)
   self:finish_member("pause", record)
 end
 
+Bands["sim.action"] = function(self, record)
+  self:begin_member(record.fields.name, record)
+end
+
+Bands["sim.action_end"] = function(self, record)
+  self:finish_member(record.fields.name, record)
+end
+
 Bands["sim.clock"] = function(self, record)
   local sign = record.fields.back and "-" or "+"
   self:begin("clock", { record.member }, record.time,

@@ -48,7 +48,7 @@ local function each_nemesis(fn)
         fn(faults.row(row.name, kind), { kind = kind })
       end
     elseif row.nemesis then
-      fn(row, {})
+      fn(row, row.name == "action" and { name = "compact" } or {})
     end
   end
 end

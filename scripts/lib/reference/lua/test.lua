@@ -45,6 +45,7 @@ numbers from 1. Durations are strings such as "150ms", and so are sizes, as in
   { "scenario/faults", "Cluster:", as = "cluster:" },
   { "scenario/devices", "Cluster:", as = "cluster:" },
   { "scenario/healing", "Cluster:", as = "cluster:" },
+  { "scenario/actions", "Cluster:", as = "cluster:" },
   object("Process", "Methods of a process", "cluster:spawn returns a process."),
   { "scenario/processes", "Process:", as = "process:" },
   object("Client", "Methods of a client", [[
