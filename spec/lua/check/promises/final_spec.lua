@@ -3,9 +3,11 @@
 -- The final reads of a workload: who makes them, when they end, and that a run
 -- without them does not pass.
 
+local facts = require "raft.chaos.evidence.facts"
 local final = require "raft.workload.final"
 local history = require "raft.history"
 local limits = require "raft.support.limits"
+local members = require "raft.chaos.service.members"
 local raft = require "raft"
 local shrink = require "raft.scenario.result.shrink"
 local user_line = require "raft.support.user_line"
@@ -242,5 +244,73 @@ describe("the final reads", function ()
       for _ = 1, 2 * limits.LIMITS.run.instructions do end
     end }:run()
     assert.matches("a loop without end", result.violation.text)
+  end)
+end)
+
+describe("a final read that fails", function ()
+  local function nothing() end
+
+  -- Reads three keys of a service. 'process' gets the error 'code' for its
+  -- first 'count' reads. Returns the keys that it has asked for.
+  local function asked(given)
+    local keys, now = "", 0
+    local cluster = { nodes = 2, sleep = nothing,
+      now = function () return now end, client = function () return {} end,
+      handle = { kind = given.kind or "service", pin = nothing,
+        servers = function () return { 1, 2 } end } }
+    final.run(cluster, { name = "set", converge = 0, drains = given.drains,
+      operations = { { f = "read", key = 1 }, { key = 2 }, { key = 3 } },
+      perform = function (_, process, operation)
+        if process == (given.process or "final") then
+          keys, now = keys .. operation.key, now + (given.takes_us or 0)
+          if #keys <= given.count then
+            return given.ok, given.code or "unknown", "it is restarting"
+          end
+        end
+        return true
+      end })
+    return keys
+  end
+
+  it("is repeated, and then fails with the service's error", function ()
+    assert.equal("11123", asked { count = 2 })
+    assert.error_matches(function ()
+      asked { count = 3 }
+    end, "read at the end, got unknown: it is restarting")
+  end)
+
+  it("is not repeated if it may have taken an element", function ()
+    assert.equal("1123", asked { count = 1, drains = true, ok = false })
+    assert.error_matches(function ()
+      asked { count = 1, drains = true }
+    end, "got unknown")
+  end)
+
+  it("is repeated after a timeout only for another service", function ()
+    assert.equal("1123", asked { count = 1, takes_us = 1e7 })
+    assert.error_matches(function ()
+      asked { count = 1, takes_us = 1e7, kind = "program" }
+    end, "got unknown")
+  end)
+
+  it("ends the reads at its member, unless it was refused", function ()
+    assert.equal("111", asked { process = "final-2", count = 4 })
+    assert.equal("11123",
+      asked { process = "final-2", count = 4, code = "not_leader" })
+  end)
+
+  it("remains a member's error until that key is read", function ()
+    local serves = stub(members, "serves")
+    finally(function ()
+      serves:revert()
+    end)
+    local h, parts = history.new(), { calls = { heard = { {} } },
+      devices = { has_followed = nothing }, links = { count_stopped = nothing },
+      ledger = { records = { notes = {} } } }
+    h:fail(h:invoke("final-1", "read", 1), nil, "not_leader")
+    h:ok(h:invoke("final-1", "read", 2))
+    assert.equal("not_leader", facts.collect(parts, h).members[1].final_error)
+    h:ok(h:invoke("final-1", "read", 1))
+    assert.is_nil(facts.collect(parts, h).members[1].final_error)
   end)
 end)
