@@ -237,11 +237,13 @@ local function moments(rows, operations)
   return list
 end
 
-local function observed(operation, workload)
-  local op, result = operation.op, nil
+local function result_of(operation)
   if #operation.result_bytes > 0 then
-    result = select(2, core.decode(operation.result_bytes))
+    return (select(2, core.decode(operation.result_bytes)))
   end
+end
+
+local function observed(op, result, workload)
   if workload.observe then
     return workload:observe(op.f, result, op.value)
   elseif op.saw then
@@ -253,8 +255,16 @@ end
 local function finish(record, moment, workload)
   local operation = moment.operation
   local number, code = operation.recorded, operation.code
+  local op, result = operation.op, result_of(operation)
+  local _, refused = refusal.of_service(result, code)
   if code == "ok" then
-    record:ok(number, observed(operation, workload), moment.time)
+    record:ok(number, observed(op, result, workload), moment.time)
+  elseif refused and workload.is_custom then
+    if workload:is_answer(op.f, refused) then
+      record:ok(number, observed(op, nil, workload), moment.time)
+    else
+      record:fail(number, moment.time, refused)
+    end
   elseif operation.kind ~= "write" or refusal.is_certain(code) then
     record:fail(number, moment.time, code)
   else
@@ -271,8 +281,7 @@ local GENERATION = 100
 ---@param rows table[] rows of the schedule, with 'op' in them
 ---@param operations table[] the simulator's client operations, see
 --- simulation:operations
----@param workload Workload only its fields 'model', 'initial' and 'observe' are
---- used
+---@param workload Workload its clients do not run
 ---@return History
 function recorder.of(rows, operations, workload)
   local record = history.new { model = workload.model,

@@ -8,9 +8,10 @@
 local promises = require "raft.check.promises"
 
 ---@class CombinedWorkload: Workload
----@field parts { name: string, sub_machine: string,
+---@field parts { name: string, sub_machine: string?, initial: any,
 --- workload: BuiltInWorkload }[]
-local All = {}
+---@field is_custom boolean? one of the parts is
+local All = { names_machine = true } -- see scenario/options.lua
 All.__index = All
 
 --- Runs one client. Clients are distributed evenly over the workloads.
@@ -29,16 +30,32 @@ function All:finish(cluster)
   end
 end
 
---- Extracts the value to record in the history from an operation's result.
----@param f string the operation, "bank.read"
----@param result any
-function All:observe(f, result)
+-- Returns the workload of an operation such as "bank.read", and "read".
+local function owner_of(self, f)
   local name, word = f:match("^(.-)%.(.*)$")
   for _, part in ipairs(self.parts) do
     if part.name == name then
-      return (part.workload:observe(word, result))
+      return part.workload, word
     end
   end
+end
+
+--- Extracts the value to record in the history from an operation's result.
+---@param f string the operation, "bank.read"
+---@param result any
+---@param input any the value of the operation
+function All:observe(f, result, input)
+  local owner, word = owner_of(self, f)
+  return owner and owner:observe(word, result, input)
+end
+
+--- Returns whether a service's refusal stands for the result nil.
+---@param f string the operation
+---@param code string the code that the service chose
+---@return boolean?
+function All:is_answer(f, code)
+  local owner, word = owner_of(self, f)
+  return owner and owner:is_answer(word, code)
 end
 
 --- Lets each workload check its part of the history. Returns the first

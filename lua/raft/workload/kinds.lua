@@ -7,15 +7,16 @@
 -- function that generates the reads at the end of the run ('final').
 -- workload/clients.lua performs the operations.
 --
--- Under each operation's name, the table has a function(draw, run, options)
+-- Under each operation's name, 'operations' has a function(draw, run, options)
 -- that generates such an operation. draw(n) gives a random number from 1 to n,
--- and 'run' is a WorkloadRun (clients.lua). The function returns the fields for
+-- and 'run' is a WorkloadRun (run.lua). The function returns the fields for
 -- the history, such as { f = "write", key = 1, value = 7 }, plus a 'command' or
 -- a query ('question') for the machine. For an operation whose field 'f' is
 -- "read", say, the table's function seen.read converts the machine's result to
 -- the value recorded in the history. Without such a function, no value is
 -- recorded. A workload with 'has_transactions' has no model; its isolation is
 -- checked. For 'independent', see the class Workload in scenario.lua.
+-- custom.lua makes such a table from a user's options.
 
 local kinds = {}
 
@@ -31,28 +32,8 @@ local function read(key, question)
   return { f = "read", key = key, question = question }
 end
 
--- Returns a value that no other operation of the run uses.
-local function unique(run)
-  run.last = run.last + 1
-  return run.last
-end
-
 local function any_key(draw, run, o)
   local key = draw(o.keys)
-  run:note_key(key)
-  return key
-end
-
--- Chooses a key. Each key is replaced by a fresh key after o.per_key writes.
--- This keeps the lists of the append workload short, and limits the operations
--- with an unknown outcome that the checker must consider per key.
-local function fresh_key(draw, run, o, is_write)
-  local slot = draw(o.keys)
-  local writes = run.writes[slot] or 0
-  if is_write then
-    run.writes[slot] = writes + 1
-  end
-  local key = slot + math.floor(writes / o.per_key) * o.keys
   run:note_key(key)
   return key
 end
@@ -76,16 +57,18 @@ end
 
 kinds.register = {
   independent = true,
-  machine = "raft.kv", sub_machine = "kv", model = "register",
+  machine = "raft.kv", model = "register",
   words = { "read", "write" }, mix = { read = 1, write = 1 },
   seen = { read = result_itself },
-  read = function (draw, run, o)
-    return kv_read(run, any_key(draw, run, o))
-  end,
-  write = function (draw, run, o)
-    local key, value = any_key(draw, run, o), unique(run)
-    return write("write", key, value, { "set", run:name(key), value })
-  end,
+  operations = {
+    read = function (draw, run, o)
+      return kv_read(run, any_key(draw, run, o))
+    end,
+    write = function (draw, run, o)
+      local key, value = any_key(draw, run, o), run:unique()
+      return write("write", key, value, { "set", run:name(key), value })
+    end,
+  },
   final = final_reads(kv_read),
 }
 
@@ -93,19 +76,21 @@ local VALUES = 5 -- few values, so that compare-and-set often succeeds
 
 kinds.cas_register = {
   independent = true,
-  machine = "raft.kv", sub_machine = "kv", model = "cas-register",
+  machine = "raft.kv", model = "cas-register",
   words = { "cas", "read", "write" }, mix = { cas = 2, read = 2, write = 1 },
   seen = { cas = result_itself, read = result_itself },
-  read = kinds.register.read,
-  write = function (draw, run, o)
-    local key, value = any_key(draw, run, o), draw(VALUES)
-    return write("write", key, value, { "set", run:name(key), value })
-  end,
-  cas = function (draw, run, o)
-    local key, old, new = any_key(draw, run, o), draw(VALUES), draw(VALUES)
-    return write("cas", key, { old, new },
-      { "cas", run:name(key), old, new })
-  end,
+  operations = {
+    read = kinds.register.operations.read,
+    write = function (draw, run, o)
+      local key, value = any_key(draw, run, o), draw(VALUES)
+      return write("write", key, value, { "set", run:name(key), value })
+    end,
+    cas = function (draw, run, o)
+      local key, old, new = any_key(draw, run, o), draw(VALUES), draw(VALUES)
+      return write("cas", key, { old, new },
+        { "cas", run:name(key), old, new })
+    end,
+  },
   final = final_reads(kv_read),
 }
 
@@ -116,18 +101,20 @@ local function counter_read(run, key)
 end
 
 kinds.counter = {
-  machine = "raft.kv", sub_machine = "kv", model = "counter", per_key = 16,
+  machine = "raft.kv", model = "counter", per_key = 16,
   words = { "add", "read" }, mix = { add = 2, read = 1 },
   seen = { read = function (result)
     return result or 0
   end },
-  read = function (draw, run, o)
-    return counter_read(run, fresh_key(draw, run, o))
-  end,
-  add = function (draw, run, o)
-    local key, number = fresh_key(draw, run, o, true), draw(9)
-    return write("add", key, number, { "add", run:name(key), number })
-  end,
+  operations = {
+    read = function (draw, run, o)
+      return counter_read(run, run:fresh_key(draw, o))
+    end,
+    add = function (draw, run, o)
+      local key, number = run:fresh_key(draw, o, true), draw(9)
+      return write("add", key, number, { "add", run:name(key), number })
+    end,
+  },
   final = final_reads(counter_read),
 }
 
@@ -146,17 +133,19 @@ local function append_read(run, key)
 end
 
 kinds.append = {
-  machine = "raft.kv", sub_machine = "kv", model = "append", per_key = 32,
+  machine = "raft.kv", model = "append", per_key = 32,
   words = { "append", "read" }, mix = { append = 1, read = 1 },
   seen = { read = list_of },
-  read = function (draw, run, o)
-    return append_read(run, fresh_key(draw, run, o))
-  end,
-  append = function (draw, run, o)
-    local key, value = fresh_key(draw, run, o, true), unique(run)
-    return write("append", key, value,
-      { "append", run:name(key), ("%.0f,"):format(value) })
-  end,
+  operations = {
+    read = function (draw, run, o)
+      return append_read(run, run:fresh_key(draw, o))
+    end,
+    append = function (draw, run, o)
+      local key, value = run:fresh_key(draw, o, true), run:unique()
+      return write("append", key, value,
+        { "append", run:name(key), ("%.0f,"):format(value) })
+    end,
+  },
   final = final_reads(append_read),
 }
 
@@ -205,14 +194,16 @@ end
 kinds.list_append = {
   machine = "raft.machines.lists", per_key = 32,
   words = { "txn" }, mix = { txn = 1 }, seen = { txn = with_reads },
-  txn = function (draw, run, o)
-    local steps = {}
-    for i = 1, draw(STEPS_MAX) do
-      steps[i] = draw(2) == 1 and { "r", fresh_key(draw, run, o) }
-        or { "append", fresh_key(draw, run, o, true), unique(run) }
-    end
-    return transaction(run, steps)
-  end,
+  operations = {
+    txn = function (draw, run, o)
+      local steps = {}
+      for i = 1, draw(STEPS_MAX) do
+        steps[i] = draw(2) == 1 and { "r", run:fresh_key(draw, o) }
+          or { "append", run:fresh_key(draw, o, true), run:unique() }
+      end
+      return transaction(run, steps)
+    end,
+  },
   final = final_reads(function (run, key)
     return transaction(run, { { "r", key } })
   end),
@@ -226,17 +217,19 @@ local function set_read(run, key)
 end
 
 kinds.set = {
-  machine = "raft.machines.set", sub_machine = "set", model = "set",
+  machine = "raft.machines.set", model = "set",
   per_key = 64,
   words = { "add", "read" }, mix = { add = 3, read = 1 },
   seen = { read = result_itself },
-  read = function (draw, run, o)
-    return set_read(run, fresh_key(draw, run, o))
-  end,
-  add = function (draw, run, o)
-    local key, value = fresh_key(draw, run, o, true), unique(run)
-    return write("add", key, value, { "add", run:name(key), value })
-  end,
+  operations = {
+    read = function (draw, run, o)
+      return set_read(run, run:fresh_key(draw, o))
+    end,
+    add = function (draw, run, o)
+      local key, value = run:fresh_key(draw, o, true), run:unique()
+      return write("add", key, value, { "add", run:name(key), value })
+    end,
+  },
   final = final_reads(set_read),
 }
 
@@ -247,17 +240,19 @@ local function dequeue(run, key)
 end
 
 kinds.queue = {
-  machine = "raft.machines.queue", sub_machine = "queue", model = "queue",
+  machine = "raft.machines.queue", model = "queue",
   per_key = 16,
   words = { "dequeue", "enqueue" }, mix = { dequeue = 1, enqueue = 1 },
   seen = { dequeue = result_itself },
-  enqueue = function (draw, run, o)
-    local key, value = fresh_key(draw, run, o, true), unique(run)
-    return write("enqueue", key, value, { "enqueue", run:name(key), value })
-  end,
-  dequeue = function (draw, run, o)
-    return dequeue(run, fresh_key(draw, run, o))
-  end,
+  operations = {
+    enqueue = function (draw, run, o)
+      local key, value = run:fresh_key(draw, o, true), run:unique()
+      return write("enqueue", key, value, { "enqueue", run:name(key), value })
+    end,
+    dequeue = function (draw, run, o)
+      return dequeue(run, run:fresh_key(draw, o))
+    end,
+  },
   final = final_reads(dequeue),
   -- At the end, each queue is dequeued repeatedly until it is empty.
   drains = true,
@@ -292,20 +287,22 @@ end
 
 kinds.bank = {
   independent = true,
-  machine = "raft.machines.bank", sub_machine = "bank", per_key = 256,
+  machine = "raft.machines.bank", per_key = 256,
   words = { "read", "transfer" }, mix = { read = 1, transfer = 2 },
   seen = { read = result_itself, transfer = result_itself },
-  read = function (_, run, o)
-    return bank_read(run, bank_of(run, o))
-  end,
-  transfer = function (draw, run, o)
-    local bank = bank_of(run, o, true)
-    local from, to = draw(ACCOUNTS), draw(ACCOUNTS - 1)
-    to = to < from and to or to + 1
-    local amount = draw(BALANCE)
-    return write("transfer", bank, { from, to, amount },
-      { "transfer", from, to, amount, bank })
-  end,
+  operations = {
+    read = function (_, run, o)
+      return bank_read(run, bank_of(run, o))
+    end,
+    transfer = function (draw, run, o)
+      local bank = bank_of(run, o, true)
+      local from, to = draw(ACCOUNTS), draw(ACCOUNTS - 1)
+      to = to < from and to or to + 1
+      local amount = draw(BALANCE)
+      return write("transfer", bank, { from, to, amount },
+        { "transfer", from, to, amount, bank })
+    end,
+  },
   final = final_reads(bank_read),
   model = {
     name = "bank", looks = { read = true },

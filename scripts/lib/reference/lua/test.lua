@@ -64,12 +64,12 @@ local workload = {
   name = "workload", title = "Workloads in Lua",
   summary = "`raft.workload` has clients that check their answers.",
   text = [[
-A workload is the value of the option 'workload' of raft.scenario. Give the
-scenario the machine that the workload needs.]],
+A workload is the value of the option 'workload' of raft.scenario. Its machine
+is the scenario's default.]],
   object("BuiltInWorkload", "Built-in workloads",
     "See [what each workload finds](docs/reference/nemeses.md#workloads)."),
   { "workload", "workload.", as = "raft.workload.",
-    without = "parts all lock jobs watch" },
+    without = "parts all custom lock jobs watch" },
   { heading = "Options of built-in workloads", class = "WorkloadOptions",
     is_options = true },
   object("ServiceWorkload", "Workloads for services", [[
@@ -78,6 +78,10 @@ These test a built-in service, or your own with
   { "workload", "workload.", as = "raft.workload.", only = "lock jobs watch" },
   { heading = "Options of workloads for services",
     class = "ServiceWorkloadOptions", is_options = true },
+  { heading = "Custom workloads" },
+  { "workload", "workload.", as = "raft.workload.", only = "custom" },
+  { heading = "Options of custom workloads",
+    class = "CustomWorkloadOptions", is_options = true },
   object("CombinedWorkload", "Combined workloads",
     "A combined workload finds what each of its parts finds."),
   { "workload", "workload.all", as = "raft.workload.all", given = "parts" },
