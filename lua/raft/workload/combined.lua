@@ -58,6 +58,18 @@ function All:is_answer(f, code)
   return owner and owner:is_answer(word, code)
 end
 
+-- A user's judge names an operation of its part. Reports need that operation's
+-- number in the whole history.
+local function renumber(detail, whole, part)
+  local named, numbers = detail.operation, {}
+  for number, operation in ipairs(whole.operations) do
+    if operation.f:match "^(.-)%." == part.name then
+      numbers[#numbers + 1] = number
+    end
+  end
+  detail.operation = numbers[type(named) == "table" and named.number or named]
+end
+
 --- Lets each workload check its part of the history. Returns the first
 --- violation, or else the first undecided result, or else true.
 ---@param whole History
@@ -69,6 +81,9 @@ function All:judge(whole)
   for _, part in ipairs(self.parts) do
     local ok, message, detail = part.workload:judge(whole, part)
     if ok == false then
+      if type(detail) == "table" and detail.operation then
+        renumber(detail, whole, part)
+      end
       return ok, message, detail
     elseif not ok then
       unknown = unknown or { message, detail }
