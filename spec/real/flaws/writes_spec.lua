@@ -44,6 +44,17 @@ describe("the writes of another service #once #slow", function()
     return said
   end
 
+  it("are tested after a custom workload too", function()
+    assert.matches("no write succeeds after the faults", check(1, {
+      flaw = "stays_locked", nemesis = KILL:format "", driver = IMPATIENT,
+      workload = [[raft.workload.custom { model = "register", operations = {
+        read = function(key) return { query = { "get", key } } end,
+        write = function(key, _, random)
+          local value = random { 5, 7 }
+          return { value = value, command = { "set", key, value } }
+        end } }]] }))
+  end)
+
   it("must succeed again after the faults", function()
     assert.matches("liveness: no write succeeds after the faults have ended"
       .. " (member 1: error locked)", check(1, { flaw = "stays_locked",
