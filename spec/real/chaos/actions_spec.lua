@@ -50,7 +50,7 @@ return raft.scenario { driver = driver, members = 1, duration = "1900ms",
     assert.matches("nemeses: spoil 1, tidy 1\n", said)
     assert.matches("succeeded: spoil: 1 of 1, tidy: 1 of 1\n", said)
     assert.matches("shrunk to 1 of 2 faults", said)
-    assert.matches('"name":"tidy"', runs:read "own-1-chaos/")
+    assert.matches('"name":"tidy"', runs:read "own-1-chaos/page.html")
     code, said = runs:run "own-1-chaos/replay-small.lua"
     assert.equal(1, code, said)
     assert.matches("spoiled.*nemeses: spoil 1\n", said)
