@@ -3,8 +3,8 @@
 -- words.lua - splits UTF-8 text into words without letter case and accents.
 --
 -- It uses neither a locale nor the module utf8, so all members agree, on every
--- Lua. The tables follow Unicode 14. If a result changes in a later library,
--- raise the number in RULES of records.lua: upgrades then compute words again.
+-- Lua. The tables follow Unicode 14. Services store the results, so those never
+-- change: a correction is a new rule, which a file must ask for.
 
 local null = require("raft").null
 local values = require "raft.service.values"
@@ -50,6 +50,8 @@ wŴŵẀẁẂẃẄẅẆẇẈẉẘＷｗ xẊẋẌẍＸｘ yÝýÿŶŷŸȲ
 ცᲪ ძᲫ წᲬ ჭᲭ ხᲮ ჯᲯ ჰᲰ ჱᲱ ჲᲲ ჳᲳ ჴᲴ ჵᲵ ჶᲶ ჷᲷ ჸᲸ ჹᲹ ჺᲺ ჽᲽ ჾᲾ ჿᲿ ỻỺ ỽỼ ỿỾ ⱥȺ ⱦȾ ⴀႠ
 ⴁႡ ⴂႢ ⴃႣ ⴄႤ ⴅႥ ⴆႦ ⴇႧ ⴈႨ ⴉႩ ⴊႪ ⴋႫ ⴌႬ ⴍႭ ⴎႮ ⴏႯ ⴐႰ ⴑႱ ⴒႲ ⴓႳ ⴔႴ ⴕႵ ⴖႶ ⴗႷ ⴘႸ ⴙႹ ⴚႺ
 ⴛႻ ⴜႼ ⴝႽ ⴞႾ ⴟႿ ⴠჀ ⴡჁ ⴢჂ ⴣჃ ⴤჄ ⴥჅ ⴧჇ ⴭჍ
+]]
+local LETTERS_OF_RULE_2 = [[
 aÅ kK ωΩ lĿŀ вᲀ дᲁ оᲂ сᲃ тᲄᲅ ъᲆ ѣᲇ ꙋᲈꙊ ⱡⱠ ɫⱢ ᵽⱣ ɽⱤ ⱨⱧ ⱪⱩ ⱬⱫ ɑⱭ ɱⱮ ɐⱯ ɒⱰ ⱳⱲ ⱶⱵ
 ȿⱾ ɀⱿ ꙁꙀ ꙃꙂ ꙅꙄ ꙇꙆ ꙉꙈ ꙍꙌ ꙏꙎ ꙑꙐ ꙓꙒ ꙕꙔ ꙗꙖ ꙙꙘ ꙛꙚ ꙝꙜ ꙟꙞ ꙡꙠ ꙣꙢ ꙥꙤ ꙧꙦ ꙩꙨ ꙫꙪ ꙭꙬ ꚁꚀ ꚃꚂ
 ꚅꚄ ꚇꚆ ꚉꚈ ꚋꚊ ꚍꚌ ꚏꚎ ꚑꚐ ꚓꚒ ꚕꚔ ꚗꚖ ꚙꚘ ꚛꚚ ꜣꜢ ꜥꜤ ꜧꜦ ꜩꜨ ꜫꜪ ꜭꜬ ꜯꜮ ꜳꜲ ꜵꜴ ꜷꜶ ꜹꜸ ꜻꜺ ꜽꜼ ꜿꜾ
@@ -76,15 +78,9 @@ for kana, voiced, semi in gmatch(KANA, "(\227..)(...)([^ \n]*)") do
   COMPOSED[kana .. "  \227\130\154"] = semi ~= "" and semi
 end
 
--- It begins with the characters that stand for two.
-local FOLDED = { ["և"] = "եւ", ["ﬓ"] = "մն", ["ﬔ"] = "մե", ["ﬕ"] = "մի",
+-- The characters that stand for two, from rule 2 on.
+local DOUBLE = { ["և"] = "եւ", ["ﬓ"] = "մն", ["ﬔ"] = "մե", ["ﬕ"] = "մի",
   ["ﬖ"] = "վն", ["ﬗ"] = "մխ", ["ဦ"] = " ဥ \225\128\174 " }
-for group in gmatch(LETTERS, "[^ \n]+") do
-  local plain = group:match "^[0-9a-z]+" or group:match(CHARACTER)
-  for form in gmatch(group, CHARACTER) do
-    FOLDED[form] = plain
-  end
-end
 
 -- What replaces a character. ALONE is for scripts that put no spaces between
 -- their words: a search finds the texts that have all its characters.
@@ -99,9 +95,9 @@ local RANGES = {
   { 0x00f7, 0x00f7, SPACE },
   { 0x02b9, 0x02bc, SPACE }, -- apostrophes
   { 0x0300, 0x036f, DROPPED }, -- combining accents
-  { 0x0374, 0x0374, SPACE }, -- Greek
+  { 0x0374, 0x0374, SPACE, since = 2 }, -- Greek
   { 0x037e, 0x037e, SPACE },
-  { 0x0385, 0x0385, SPACE },
+  { 0x0385, 0x0385, SPACE, since = 2 },
   { 0x0387, 0x0387, SPACE },
   { 0x055a, 0x055f, DROPPED }, -- Armenian
   { 0x0589, 0x058a, SPACE },
@@ -142,19 +138,60 @@ local RANGES = {
   { 0x20000, 0x3ffff, ALONE }, -- Han
 }
 
+local rule, is_asked
+local folded, ranges -- of that rule
+
+local function use(number)
+  local letters = LETTERS
+  rule, folded, ranges = number, {}, {}
+  if rule >= 2 then
+    letters = letters .. LETTERS_OF_RULE_2
+    for form, plain in pairs(DOUBLE) do
+      folded[form] = plain
+    end
+  end
+  for group in gmatch(letters, "[^ \n]+") do
+    local plain = group:match "^[0-9a-z]+" or group:match(CHARACTER)
+    for form in gmatch(group, CHARACTER) do
+      folded[form] = plain
+    end
+  end
+  for _, range in ipairs(RANGES) do
+    if rule >= (range.since or 1) then
+      ranges[#ranges + 1] = range
+    end
+  end
+end
+use((require "raft.records.word_rule"))
+
+---@param number integer the rule that the service's file wants
+function words.ask_for(number)
+  if is_asked then
+    error("expected either raft.records.words_1 or words_2, got both", 0)
+  end
+  is_asked = true
+  use(number)
+end
+
+--- Names the rule in a state, where 1.4.0 has stored rule 2 as "words 1".
+---@return string
+function words.rule_name()
+  return "words " .. rule - 1
+end
+
 -- Returns nil to keep a character.
 local function replace(character)
-  if FOLDED[character] or #character > 4 then
-    return FOLDED[character]
+  if folded[character] or #character > 4 then
+    return folded[character]
   end
   local code = byte(character) % 2 ^ (7 - #character)
   for at = 2, #character do
     code = code * 64 + byte(character, at) % 64
   end
-  local low, high = 1, #RANGES
+  local low, high = 1, #ranges
   while low <= high do
     local middle = math.floor((low + high) / 2)
-    local range = RANGES[middle]
+    local range = ranges[middle]
     if code < range[1] then
       high = middle - 1
     elseif code > range[2] then
@@ -187,7 +224,7 @@ function words.split(...)
       values.invalid("a string to split into words", text)
     end
     local plain, count = gsub(text:lower(), CHARACTER, replace)
-    if count > 0 then
+    if count > 0 and rule >= 2 then
       plain = gsub(plain, MARKED_KANA, COMPOSED)
       plain = gsub(plain, "եվ", "եւ") -- two spellings of the Armenian "և"
     end

@@ -17,8 +17,8 @@ local PREFIXES = { "w-", "f" }
 
 ---@class raft.state.Background
 ---@field tasks raft.state.Task[] the queued ones, then the failed ones
----@field indexes { collection: string, name: string, refuses: boolean }[] the
---- computed ones, in no order
+---@field indexes { collection: string, name: string, refuses: boolean,
+--- has_readers: boolean }[] the computed ones, in no order
 ---@field steps table<string, integer> what the handlers of each kind of task
 --- took in the machine's last call. Only raft.atomic counts steps
 
@@ -34,6 +34,13 @@ local function describe(instance, hooks, timer)
     error = timer[3], record = timer[3] and task.record,
     collection = task.sources[1] and task.sources[1].collection,
     records = records }
+end
+
+-- See records/rebuilds.lua.
+local function has_readers(own, collection, name)
+  local rebuild = ((own.rebuilds or {})[collection] or {})[name] or {}
+  return rebuild.since ~= nil
+    and not (rebuild.readers and #rebuild.readers == 0)
 end
 
 ---@param instance table the machine
@@ -58,7 +65,8 @@ function background.of(instance)
     do
       if index.inputs then
         indexes[#indexes + 1] = { collection = field, name = name,
-          refuses = index.is_building == true }
+          refuses = index.is_building == true,
+          has_readers = has_readers(own, field, name) }
       end
     end
   end

@@ -33,6 +33,7 @@ background.UNFINISHED = { visits = "after ten visits for each record",
 ---@field record string? the record that has caused that failure
 ---@field fails_anyway boolean? the old code fails at the same records
 ---@field indexes string[]? the indexes that refuse until this rebuild has ended
+---@field selected_indexes string[]? the indexes of this rebuild that tasks use
 
 ---@class raft.upgrade.Background
 ---@field machine raft.core.Machine
@@ -114,10 +115,10 @@ function Background:add_started(kinds)
   end
 end
 
-local function refusing_indexes(view, collection)
+local function indexes_with(flag, view, collection)
   local names = {}
   for _, index in ipairs(view.indexes) do
-    if index.refuses and index.collection == collection then
+    if index[flag] and index.collection == collection then
       names[index.name] = true
     end
   end
@@ -133,7 +134,8 @@ local function job_of(self, task, view)
     self.jobs[#self.jobs + 1], self.by_name[name] = job, job
     self.visits[job] = { used = 0, most = 0, rounds = 0 }
     if is_rebuild then
-      job.indexes = refusing_indexes(view, job.collection)
+      job.indexes = indexes_with("refuses", view, job.collection)
+      job.selected_indexes = indexes_with("has_readers", view, job.collection)
     end
   end
   return self.by_name[name]

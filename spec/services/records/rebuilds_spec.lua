@@ -121,6 +121,70 @@ describe("a rebuild #slow", function()
     end)
   end
 
+  for _, writer in ipairs { "rebuild", "command", "migrate" } do
+    it("stops only the tasks whose records move: " .. writer, function()
+      local rig = filled(source_of '{ "all", n, n < 7 and "low" or "high" }')
+      local tasks = { -- whether it stops, its selection, its options
+        { false, { "x", "all" } }, { false, { "x" }, { max = 8 } },
+        { false, { "x", { "low", 2 } } }, { true, { "x", { "all", "low" } } },
+        { true, { "x", "high" } }, { true, { "x" }, { max = 9 } },
+        { false, { "key" } } }
+      for key, task in ipairs(tasks) do
+        rig:run("start", key, task[2], task[3])
+      end
+      rig:upgrade(source_of('n == 9 and { "all", 20, "low" } or '
+        .. '{ "all", n, n < 7 and "low" or "high" }', writer == "migrate"
+        and migrate "self.items:update(9, { other = 1 })"):gsub(
+        "item.id ~= self.trap", "self.trap"), nil)
+      assert(rig:restore(rig))
+      if writer == "command" then
+        rig:run("update", { 9 }, { other = 1 })
+      end
+      settle(rig)
+      rig:run("trap", true) -- lets the handler succeed
+      rig:run "timers.retry"
+      settle(rig)
+      for key, task in ipairs(tasks) do
+        local left = rig:ask("task", key)
+        assert.equal(task[1], left ~= nil, key)
+        assert(not left or left.error:find(MOVED))
+      end
+      assert.equal("once", outcome(rig, 1))
+    end)
+  end
+
+  it("counts any move if very many tasks select by the index", function()
+    local rig = filled(source_of "n")
+    for key = 1, 101 do
+      rig:run("start", key, { "x", 1 })
+    end
+    rig:upgrade(source_of "n == 9 and 20 or n")
+    rig:run("update", { 9 }, { other = 1 })
+    settle(rig)
+    assert.matches(MOVED, outcome(rig, 101))
+  end)
+
+  it("doubles a write's cost only while a task selects by it", function()
+    local source = source_of("(function() for _ = 1, 1e5 do end end)() or n", [[
+      local atomic = require "raft.atomic"
+      function S.command:calls(n)
+        self.items:update(1, { n = n })
+        return math.floor(atomic.steps() / 1e5)
+      end]])
+    local rig = filled(source)
+    rig:run("start", "plain", { "key" })
+    rig:upgrade(source)
+    rig:run("start", "k")
+    assert.equal(1, rig:run("calls", 21))
+    assert.is_false(background(rig).indexes[1].has_readers)
+    settle(rig)
+    rig:run("start", "k")
+    rig:upgrade(source)
+    assert.equal(2, rig:run("calls", 22))
+    rig:run("timers.drop", { kind = "t", tasks = true })
+    assert.equal(1, rig:run("calls", 23))
+  end)
+
   it("disturbs no task if it changes no value", function()
     local rig = filled(source_of "{ n, n + 50 }")
     rig:run("start", "k")

@@ -41,6 +41,8 @@ The following modules have no functions. A machine requires one for its effect.
 - `raft.compact_migrate` lets 'migrate' get
   [compact maps](docs/reference/upgrades.md#large-compact-maps) in place of
   plain tables.
+- `raft.records.words_1` and `raft.records.words_2` choose a
+  [rule for words](docs/reference/records.md#words).
 - `raft.ticks` asks for
   [ticks and waiting queries](docs/reference/machines.md#ticks).
 - `raft.semantics_3`, `raft.semantics_4`, `raft.semantics_5`,
