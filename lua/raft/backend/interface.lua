@@ -46,6 +46,8 @@ local random = require "raft.support.random"
 --- of its machine. The codes are "unreachable", "busy", "machine" and
 --- "unsupported". Real members need wait(condition), which lets the run go on
 ---@field leader fun(self): integer?
+---@field shard_roles fun(self): table<integer, string>? "leader" or "follower"
+--- by member; nil: the cluster has one leader at a time
 ---@field takes_part fun(self, id: integer): boolean false: it is a spare or
 --- removed, and has no process
 ---@field app_names fun(self): table<integer, string>? the processes of an
@@ -160,6 +162,7 @@ local DEFAULTS = {
   app_names = constant(nil),
   app_operations = constant {},
   knows_leader = constant(true),
+  shard_roles = constant(nil),
   is_electing = constant(false),
   startup_timeout = "0s",
   servers = constant {},

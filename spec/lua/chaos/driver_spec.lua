@@ -222,12 +222,15 @@ describe("a changed driver", function ()
     end })
     local own = { add_member = "ADD %d", remove_member = {}, may_exit = { 7 },
                   serves_clients = true, keeps_files = { "log" },
-                  never_prints = { "[" } }
+                  never_prints = { "[" }, several_leaders = {} }
     for name, value in pairs(own) do
       assert.is_nil(driver.load { start = print, call = print,
         [name] = value }[name])
       assert.matches(name .. ": expected a.*ignored", table.remove(said))
     end
+    assert.same({}, driver.load { start = print, call = print,
+      time_limits = { call = 3 } }.time_limits)
+    assert.matches("time_limits: .*ignored", table.remove(said))
   end)
 
   it("gets an error for a mistake", function ()

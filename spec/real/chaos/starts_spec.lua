@@ -4,13 +4,15 @@
 
 local Runs = require "spec.real.chaos_runs"
 local chaos = require "raft.chaos"
+local evidence_text = require "raft.chaos.evidence.text"
 local raft = require "raft"
+local readiness = require "raft.chaos.service.readiness"
 
 describe("a driver #once", function()
-  local runs
+  local runs, warning
 
   before_each(function()
-    runs = Runs.new()
+    runs, warning = Runs.new(), nil
   end)
 
   after_each(function()
@@ -29,7 +31,8 @@ describe("a driver #once", function()
       return runs:read(place.id .. ".up")
     end
     return chaos.run(raft.scenario { driver = made, members = 3,
-      run = script or function() end }, { dir = runs.dir })
+      run = script or function() end }, { dir = runs.dir,
+      warn = function(text) warning = text end })
   end
 
   local function restart_and_wipe(cluster)
@@ -70,6 +73,94 @@ describe("a driver #once", function()
     local result = run("seq -f %0999g 4000; printf panic",
       { never_prints = { "^panic$" } })
     assert.matches("has printed: panic", result.violation.text)
+  end)
+
+  -- A member writes at the file N.write, and crashes at the file N.crash.
+  local OBEYS = [[: > "$0.up"; until [ -e "$0.crash" ]; do sleep 0.02;
+    if [ -e "$0.write" ]; then echo x >> data; rm "$0.write"; fi; done;
+    rm "$0.crash"; ulimit -c 0; kill -SEGV $$]]
+
+  local function order(cluster, name)
+    assert(io.open(runs.dir .. "/" .. name, "w")):close()
+    assert(cluster:wait_until(function() return not runs:read(name) end))
+  end
+
+  for _, case in ipairs {
+    { "excuses a late exit after a failed write", writes = true, ok = true },
+    { "fails at an exit if no write has met the full disk", ok = false },
+    { "forgets a failed write at a restart", writes = true, restarts = true,
+      ok = false },
+  } do
+    it(case[1], function()
+      local result = run(OBEYS, {}, function(cluster)
+        cluster:disk(1, { full = true })
+        if case.writes then
+          order(cluster, "1.write")
+        end
+        cluster:disk(1, { full = false })
+        if case.restarts then
+          cluster:kill(1)
+          cluster:restart(1)
+        end
+        order(cluster, "1.crash")
+        cluster:wait_until(function()
+          return cluster:status(1).state == "stopped"
+        end)
+      end)
+      assert.equal(case.ok, result.ok, tostring(result))
+      assert.matches("exits: member 1 with code 139 %(signal 11%)",
+        evidence_text.of(result.evidence))
+    end)
+  end
+
+  it("keeps the history of a run that an exit has ended", function()
+    local result = run(OBEYS, {}, function(cluster)
+      cluster:history():invoke(1, "write", 1)
+      order(cluster, "1.crash")
+      cluster:sleep "60s"
+    end)
+    assert.matches("has ended", result.violation.text)
+    assert.equal(1, #result.history.operations)
+  end)
+
+  it("can raise the time for a start, which the error names", function()
+    local usual = readiness.opening.limit_us
+    finally(function() readiness.opening.limit_us = usual end)
+    readiness.opening.limit_us = 1000
+    assert.is_true(run("sleep 0.2", { time_limits = { start = "5min" } }).ok)
+    assert.error_matches(function() run("sleep 1000", {}) end,
+      "is not ready.*time_limits.start")
+  end)
+
+  it("can raise the time for a bootstrap, which a warning names", function()
+    local usual, attempts = readiness.attempts.first_us, 0
+    finally(function() readiness.attempts.first_us = usual end)
+    readiness.attempts.first_us = 10000
+    local function bootstrap(conn)
+      attempts = attempts + 1
+      conn:run { "sleep", attempts == 2 and 1000 or 0.15 }
+    end
+    run(":", { bootstrap = bootstrap, time_limits = { bootstrap = "1min" } })
+    assert.equal(1, attempts)
+    run(":", { bootstrap = bootstrap })
+    assert.matches("stopped after .* time_limits.bootstrap", warning)
+  end)
+
+  it("can declare several leaders, which are no followers", function()
+    local hit = { leader = {}, follower = {} }
+    assert.is_true(run(":", { several_leaders = true,
+      leads = function(_, place) return place.id ~= 2 end }, function(cluster)
+      local own = require("raft.support.user_line").unwrap(cluster)
+      local active = require("raft.nemesis.active").of(own)
+      for _ = 1, 40 do
+        for target, ids in pairs(hit) do
+          ids[active:pick(own, target, "process")] = true
+        end
+      end
+      assert.equal("leader", cluster:status(3).role)
+    end).ok)
+    assert.same({ leader = { true, [3] = true }, follower = { [2] = true } },
+      hit)
   end)
 
   it("can let a member exit by design, which then starts again", function()

@@ -186,6 +186,7 @@ describe("a service under the supervisor #once", function()
         end, "60s")
       end
       cluster:disk(1, { fail = 1 })
+      see "os.fsync(log)"
       exit()
       cluster:restart(1)
       see "print('second life', flush=True)"

@@ -69,6 +69,7 @@ local function ask(self, id)
     math.max(pause, ASK_US), ANSWER_US)
   if outcome then
     role.time = self.ledger:now()
+    role.follows = outcome == "ok" and not term
     self.problem = outcome ~= "ok" and tostring(term)
     if outcome ~= "ok" or not term then
       term = false
@@ -91,6 +92,19 @@ function Roles:leader()
     end
   end
   return leader
+end
+
+--- Returns the role that each running member claims. A member that has not
+--- answered has none, since it may lead.
+---@return table<integer, "leader"|"follower">
+function Roles:claims()
+  local claims = {}
+  for id, role in pairs(self.roles) do
+    if self.processes:is_running(id) and (role.term or role.follows) then
+      claims[id] = role.term and "leader" or "follower"
+    end
+  end
+  return claims
 end
 
 local function has_majority(self)

@@ -12,6 +12,7 @@ local records = require "raft.chaos.records"
 ---@field counts table<string, integer>
 ---@field crashes { time_us: integer, member: integer,
 --- dropped_bytes: integer }[]
+---@field exits { member: integer, code: integer, count: integer }[]
 ---@field leaders LeaderChange[]
 ---@field last_elected integer?
 local Ledger = {}
@@ -25,7 +26,7 @@ local ledger = {}
 function ledger.new(keep, first_leader)
   return setmetatable({ began = core.now(),
     records = records.new { nodes = 0, wall = core.wall(), keep = keep },
-    counts = { kills = 0, pauses = 0, resets = 0 }, crashes = {},
+    counts = { kills = 0, pauses = 0, resets = 0 }, crashes = {}, exits = {},
     leaders = { first_leader and { time = 0, member = first_leader } } },
     Ledger)
 end
@@ -35,7 +36,7 @@ end
 ---@return ServiceLedger
 function ledger.of(backend)
   return setmetatable({ began = backend.began, records = backend.records,
-    counts = backend.counts, crashes = {}, leaders = {} }, Ledger)
+    counts = backend.counts, crashes = {}, exits = {}, leaders = {} }, Ledger)
 end
 
 --- Returns the time since the run began, in microseconds.
@@ -66,6 +67,19 @@ end
 function Ledger:lost_power(id, bytes)
   self.crashes[#self.crashes + 1] = { time_us = self:now(), member = id,
     dropped_bytes = bytes }
+end
+
+--- Counts an exit that the test has not caused.
+---@param id integer
+---@param code integer after a signal, 128 plus its number
+function Ledger:exited(id, code)
+  for _, row in ipairs(self.exits) do
+    if row.member == id and row.code == code then
+      row.count = row.count + 1
+      return
+    end
+  end
+  table.insert(self.exits, { member = id, code = code, count = 1 })
 end
 
 --- Notes that the test has made a member the leader.

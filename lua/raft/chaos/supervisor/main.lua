@@ -13,7 +13,9 @@
 --   reports   lines "pid NUMBER", and "disk REASON" or "clock REASON" if the
 --             supervisor cannot follow the program; "flush done" after the
 --             order "flush 1", which makes all files durable; "write seen" at
---             the first write that it follows; "denied INTERFACE"
+--             the first write that it follows; "denied INTERFACE"; "error
+--             injected" at the first call that a fault fails. The test adds
+--             "error none" before a start on a disk that is not full
 
 local cache = require "raft.chaos.supervisor.cache"
 local clock = require "raft.chaos.supervisor.clock"
