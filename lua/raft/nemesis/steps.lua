@@ -1,0 +1,87 @@
+-- SPDX-License-Identifier: MIT
+--
+-- steps.lua - checks the faults of nemesis.schedule, and sorts their calls.
+
+local fault_rows = require "raft.backend.faults"
+local messages = require "raft.support.messages"
+local options = require "raft.support.options"
+local ordered = require "raft.ordered"
+local quantity = require "raft.support.quantity"
+local user_line = require "raft.support.user_line"
+local warnings = require "raft.support.warnings"
+
+local schedule_steps = {}
+
+local FIELDS = { name = { "string" }, targets = { "table" },
+  leader = { "whole", min = 0 }, open = { "boolean" }, on = { "string" },
+  target = { "any", default = "any" }, printer = { "whole", min = 1 },
+  waited = { "duration", default = "0s" } }
+
+---@param call table
+---@return boolean
+function schedule_steps.is_upgrade(call)
+  return call[1] == "upgrade" and type(call[2]) == "string"
+end
+
+local function check_call(call)
+  if type(call) ~= "table" or call.at == nil then
+    return messages.expected('a call such as { at = "1s", "kill", 2 }', call)
+  elseif not (schedule_steps.is_upgrade(call)
+              or (fault_rows.row(call[1]) or {}).call) then
+    return messages.expected('a fault method of the cluster, such as "kill"',
+      call[1])
+  end
+  return quantity.duration(call.at)
+end
+
+-- A schedule may have such a field for its own use, so it is no error.
+---@param where string
+---@param call table
+local function warn_of_fields(where, call)
+  local names = {}
+  for key in pairs(call) do
+    if type(key) == "string" and key ~= "at" then
+      names[key] = true
+    end
+  end
+  for _, name in ipairs(ordered.keys(names)) do
+    warnings.once(('%s%s: the field "%s" is ignored: a call has only "at", a'
+      .. " method and its arguments"):format(user_line.place() or "", where,
+      name))
+  end
+end
+
+--- Returns all calls in the order of their times, as steps.
+---@param faults ScheduledFault[]
+---@param level integer stack level at which to report an error
+---@return table[]
+function schedule_steps.read(faults, level)
+  local steps = {}
+  for i = 1, messages.length(faults) do
+    local where, named = ("nemesis.schedule: fault %d"):format(i), {}
+    local fault = faults[i]
+    local is_list = type(fault) == "table" and type(fault[1]) == "table"
+      and fault.at == nil
+    local calls = is_list and fault or { fault or false } ---@type any[]
+    for key, value in pairs(calls) do
+      named[key] = type(key) ~= "number" and value or nil
+    end
+    local about = options.check(where, named, FIELDS, level + 1)
+    for _, call in ipairs(calls) do
+      local us, message = check_call(call)
+      if not us then
+        error(where .. ": " .. message, level + 2)
+      end
+      warn_of_fields(where, call)
+      steps[#steps + 1] = { us = us, number = #steps, call = call,
+                            about = about }
+    end
+    about.count = #calls
+  end
+  table.sort(steps, function(a, b)
+    return a.us < b.us or a.us == b.us and a.number < b.number
+  end)
+  return steps
+end
+
+return schedule_steps
