@@ -59,6 +59,15 @@ describe("luaraft sim #once", function()
       .. "10 seeds ran; failures: none\n$", out)
   end)
 
+  it("counts cuts apart from partitions, except in JSON", function()
+    write("cuts.lua", 'return require "raft".scenario { run = function(one)'
+      .. " one:partition(1, 2) one:cut(1, 3) one:cut(3, 1) end }\n")
+    assert.matches("faults: partitions 2, one%-way cuts 4",
+      (select(2, sim "cuts.lua --seeds 1..2 --jobs 2")))
+    assert.matches('"partitions":3',
+      (select(2, sim "cuts.lua --seeds 1 --json")))
+  end)
+
   it("says in the last line how many seeds ran, and which checks failed",
   function()
     write("never.lua", 'return require "raft".scenario { run = function(one)'

@@ -180,7 +180,7 @@ local DEFAULTS = {
   count_steps = constant(nil),
   expects_maelstrom = constant(false),
   journal = { follow = nothing, inherit = nothing, enter = nothing,
-              note = nothing, follows = constant(false) },
+              ignore = nothing, note = nothing, follows = constant(false) },
 }
 
 function DEFAULTS.state()

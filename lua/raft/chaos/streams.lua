@@ -33,8 +33,9 @@ end
 
 --- Gives a coroutine a new stream.
 ---@param thread thread
-function Streams:split(thread)
-  self.of[thread] = random.new(self:number(random.MAX))
+---@param seed integer? default: from the running coroutine's stream
+function Streams:split(thread, seed)
+  self.of[thread] = random.new(seed or self:number(random.MAX))
 end
 
 --- Calls fn(...) with a stream of its own, so that the caller's later numbers

@@ -40,4 +40,30 @@ function action.await(cluster, attempt)
   end
 end
 
+--- Begins the fault of nemesis.action.
+---@param cluster Cluster
+---@param active ActiveFaults
+---@param o table its options
+---@return Fault?
+function action.inject(cluster, active, o)
+  local id = active:pick(cluster, o.target, "process")
+  local attempt = id and action.begin(cluster, id, o.name)
+  if not attempt then
+    return nil
+  end
+  return { targets = { id }, name = o.name, hold = function()
+    action.await(cluster, attempt)
+  end }
+end
+
+--- Begins the action of a schedule's call { "action", id, name }.
+---@param cluster Cluster
+---@param id integer
+---@param name string
+---@return Process? process ends with the action
+function action.replay(cluster, id, name)
+  local attempt = action.begin(cluster, id, name)
+  return attempt and cluster:spawn(action.await, cluster, attempt)
+end
+
 return action

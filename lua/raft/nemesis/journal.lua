@@ -36,6 +36,12 @@ function Journal:inherit(thread)
   self.of[thread] = self.of[coroutine.running()] and true
 end
 
+--- Stops recording a coroutine.
+---@param thread thread
+function Journal:ignore(thread)
+  self.of[thread] = nil
+end
+
 --- Returns whether the running coroutine is recorded.
 ---@return boolean
 function Journal:follows()

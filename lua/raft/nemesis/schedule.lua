@@ -9,6 +9,7 @@
 
 local action = require "raft.nemesis.action"
 local active_faults = require "raft.nemesis.active"
+local custom = require "raft.nemesis.custom"
 local cycle = require "raft.nemesis.cycle"
 local fault_rows = require "raft.backend.faults"
 local messages = require "raft.support.messages"
@@ -72,7 +73,7 @@ local function begin(cluster, about, ids)
   local targets = about.targets and renamed(about.targets, ids)
   local active = active_faults.of(cluster)
   active.has_unnamed = active.has_unnamed or not about.name
-  return { left = about.count,
+  return { left = about.count, processes = {},
     band = about.name and active:open(cluster, about.name, targets or {}) or {},
     record = (about.count > 1 or about.name) and { name = about.name,
       targets = targets, open = about.open,
@@ -98,18 +99,10 @@ local function check_members(cluster, verb, value, takes_sides)
   end
 end
 
--- Later calls do not wait for an action, but its time span lasts until it ends.
-local function perform_action(cluster, band, id, name)
-  local attempt = action.begin(cluster, id, name)
-  if attempt then
-    cluster:spawn(function()
-      action.await(cluster, attempt)
-      band.to = band.to and cluster:now()
-    end)
-  end
-end
+-- These calls take time. Each function returns a process that ends with it.
+local LASTING = { action = action.replay, custom = custom.replay }
 
-local function perform(cluster, call, ids, band)
+local function perform(cluster, call, ids, fault)
   if schedule_steps.is_upgrade(call) then -- later faults must not wait for it
     cluster:spawn(function() cluster:upgrade(call[2], call[3]) end)
     return
@@ -120,11 +113,22 @@ local function perform(cluster, call, ids, band)
     arguments[i] = renamed(arguments[i], ids)
     check_members(cluster, call[1], arguments[i], count > 1)
   end
-  if call[1] == "action" then
-    perform_action(cluster, band, unpack(arguments))
-  else
+  if not LASTING[call[1]] then
     cluster[call[1]](cluster, unpack(arguments))
+    return
   end
+  local process = LASTING[call[1]](cluster, unpack(arguments))
+  if process then
+    table.insert(fault.processes, process)
+  end
+end
+
+-- Ends the time span of a fault, once its calls that take time have ended.
+local function finish(cluster, fault)
+  for _, process in ipairs(fault.processes) do
+    process:wait()
+  end
+  fault.band.to = cluster:now()
 end
 
 local ENDS_PROCESS = { crash = true, kill = true, lose_names = true }
@@ -148,12 +152,12 @@ local function victims(cluster, steps, first, ids)
   return list
 end
 
-local function perform_step(cluster, steps, at, ids, band)
+local function perform_step(cluster, steps, at, ids, fault)
   local together = victims(cluster, steps, at, ids)
   if together[2] then
     cluster.handle:freeze(together)
   end
-  perform(cluster, steps[at].call, ids, band)
+  perform(cluster, steps[at].call, ids, fault)
 end
 
 -- Sleeps until a time, and returns whether the workload still runs.
@@ -167,6 +171,10 @@ end
 local function play(cluster, steps)
   local began, ids = cluster:now(), cluster:members()
   local begun, active_count = {}, 0
+  local function close(about)
+    finish(cluster, begun[about])
+    active_count = active_count - (about.leader and 1 or 0)
+  end
   for at, step in ipairs(steps) do
     local about = step.about
     if not runs_at(cluster, began + step.us) then
@@ -182,11 +190,14 @@ local function play(cluster, steps)
     end
     local fault = begun[about]
     cluster.handle.journal:enter(fault.record) -- a replay is recorded too
-    perform_step(cluster, steps, at, names, fault.band)
+    perform_step(cluster, steps, at, names, fault)
     fault.left = fault.left - 1
     if fault.left == 0 and not about.open then
-      active_count = active_count - (about.leader and 1 or 0)
-      fault.band.to = cluster:now()
+      if fault.processes[1] then -- later calls do not wait
+        cluster:spawn(close, about)
+      else
+        close(about)
+      end
     end
   end
 end
@@ -218,6 +229,9 @@ local function play_strike(cluster, steps)
   local active = active_faults.of(cluster)
   local one = trigger.of(cluster, about.on, about.on)
   local what = (ENDS_PROCESS[verb] or verb == "pause") and "process" or verb
+  if LASTING[verb] then
+    what = ("%s %s"):format(verb, tostring(steps[1].call[3]))
+  end
   local id
   repeat
     id = trigger.await(cluster, one, about.target)
@@ -239,11 +253,11 @@ local function play_strike(cluster, steps)
     if not runs_at(cluster, began + step.us - steps[1].us) then
       return
     end
-    perform_step(cluster, steps, at, ids, fault.band)
+    perform_step(cluster, steps, at, ids, fault)
   end
   if not about.open then
+    finish(cluster, fault)
     active:release(what, id)
-    fault.band.to = cluster:now()
   end
   one.ended = one.ended + 1
 end

@@ -112,7 +112,7 @@ describe("nemesis: a fault of the kind", function ()
   end)
 
   it("is covered by this spec, for every kind", function ()
-    local shown = {}
+    local shown = { action = true, custom = true } -- have their own specs
     for _, row in ipairs(ROWS) do
       shown[row[1]] = true
       shown[row[1] .. " " .. tostring(row[2].kind)] = true

@@ -62,7 +62,8 @@ describe("nemesis: a fault that a cluster can never have", function ()
     for name, kind in pairs(kinds) do
       local words = type(kind) == "table" and (kind.schema.kind or {}).words
         or { false }
-      for _, word in ipairs(type(kind) == "table" and words or {}) do
+      local is_built_in = type(kind) == "table" and not kind.schema.name
+      for _, word in ipairs(is_built_in and words or {}) do
         local least = least_of(name, word or nil)
         local is_replace = word == "replace"
         for nodes = 1, 4 do

@@ -56,6 +56,36 @@ return raft.scenario { driver = driver, members = 1, duration = "1900ms",
     assert.matches("spoiled.*nemeses: spoil 1\n", said)
   end)
 
+  it("calls a custom fault again in a replay, and shrinks it", function()
+    local code, said = run([[
+local function own(act, on)
+  return n.custom { name = "own", act = act, on = on, every = "1ms" }
+end
+return raft.scenario { driver = driver, members = 1, duration = "1900ms",
+  workload = workload, nemesis = n.sequence { own(function() end),
+    own(function(cluster, id)
+      cluster:pause(id)
+      error(("drew %d for %d"):format(cluster:random(1e9), id))
+    end, "tick") } }
+]], " --shrink 7")
+    assert.equal(1, code, said)
+    assert.matches("nemeses: own 2\n.*shrunk to 1 of 2 faults", said)
+    assert.not_matches("pause", runs:read "own-1-chaos/replay.lua")
+    local drawn = assert(said:match "drew %d+ for 1")
+    code, said = runs:run "own-1-chaos/replay-small.lua"
+    assert.equal(1, code, said)
+    assert.matches(drawn .. ".*nemeses: own 1\n", said)
+  end)
+
+  it("refuses a schedule with an unknown custom fault", function()
+    local code, said = run [[
+return raft.scenario { driver = driver, members = 1, workload = workload,
+  nemesis = n.schedule { { at = "0s", "custom", 1, "gone" } } }
+]]
+    assert.equal(2, code, said)
+    assert.matches('has no nemesis.custom named "gone"', said)
+  end)
+
   it("is inconclusive if an action never succeeds", function()
     local code, said = run([[
 return raft.scenario { driver = driver, members = 1, run = function(cluster)

@@ -39,6 +39,9 @@ local function declared(is_real)
   return types
 end
 
+local REQUIRED = { action = { name = "compact" },
+                   custom = { name = "own", act = error } }
+
 -- Calls fn(row, options) for each nemesis, and for each of its kinds.
 local function each_nemesis(fn)
   for _, row in ipairs(faults.rows) do
@@ -48,7 +51,7 @@ local function each_nemesis(fn)
         fn(faults.row(row.name, kind), { kind = kind })
       end
     elseif row.nemesis then
-      fn(row, row.name == "action" and { name = "compact" } or {})
+      fn(row, REQUIRED[row.name] or {})
     end
   end
 end

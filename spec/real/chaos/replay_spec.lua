@@ -66,7 +66,7 @@ return raft.scenario { members = 1, run = function(cluster)
 end }
 ]]))
     assert.equal(0, code, said)
-    assert.matches("  faults: partitions 1\n", said, 1, true)
+    assert.matches("  faults: one-way cuts 1\n", said, 1, true)
   end)
 
   it("lists the faults of a driver, and starts nothing", function()

@@ -98,7 +98,7 @@ describe("the README's first service #once", function()
     local section = page:match "## A chaos scenario.*"
     folder:write("seats.lua", page:match "```lua\n(.-)```")
     folder:write("partition.lua", section:match "```lua\n(.-)```")
-    assert.matches("faults: partitions", check_session(section, 0))
+    assert.matches("faults: one%-way cuts", check_session(section, 0))
   end)
 
   it("is followed by a failure that shrinks as shown", function()

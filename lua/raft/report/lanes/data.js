@@ -212,6 +212,11 @@ for (const c of CLIENTS) {
     latest = Math.max(latest, o.to === undefined ? D.to : o.to));
 }
 const FAULTROWS = D.faults.length ? pack(D.faults, 5) : 0;
+const NEXT_FAULT = new Map(); // in the same row
+for (let row = 0; row < FAULTROWS; row++) {
+  const list = D.faults.filter(f => f.row === row);
+  list.forEach((f, i) => NEXT_FAULT.set(f, list[i + 1]));
+}
 
 /* ---- descriptions as text ---- */
 function word(v) {

@@ -134,12 +134,23 @@ function drawAxis() {
 }
 
 /* ---- faults and violation ---- */
+// The label of a short fault stands behind it, up to the next one in its row.
+function labelFault(f, x0, x1, y) {
+  const label = f.name + " " + targetsOf(f), next = NEXT_FAULT.get(f);
+  const inside = x1 - x0 - 8;
+  const behind = Math.min(W - RIGHT, next ? X(next.from) : W) - x1 - 16;
+  ctx.font = "11px system-ui, " + FONT;
+  if (inside >= Math.min(behind, ctx.measureText(label).width)) {
+    text(fitted(label, inside), x0 + 5, y, colours.faultline, 11);
+  } else {
+    text(fitted(label, behind), x1 + 9, y, colours.faultline, 11);
+  }
+}
 function drawFaults() {
   for (const f of D.faults) {
     const end = f.to === undefined ? D.to : f.to;
     if (end < view.from || f.from > view.to) continue;
     const [x0, x1] = span(f), y = AXIS + 6 + (NOTEROWS + f.row) * 20;
-    const label = f.name + " " + targetsOf(f);
     if (end > f.from) {
       ctx.fillStyle = colours.fault;
       for (const id of f.targets) {
@@ -149,8 +160,6 @@ function drawFaults() {
       hatch(x0, y, x1 - x0, 16, colours.fault);
       line(x0, y, x0, y + 16, colours.faultline, 2);
       line(x1, y, x1, y + 16, colours.faultline, 2);
-      ctx.font = "11px system-ui, " + FONT;
-      text(fitted(label, x1 - x0 - 8), x0 + 5, y + 12, colours.faultline, 11);
     } else {
       ctx.fillStyle = colours.faultline;
       ctx.beginPath();
@@ -159,14 +168,12 @@ function drawFaults() {
       ctx.lineTo(x0, y + 14);
       ctx.lineTo(x0 - 6, y + 8);
       ctx.fill();
-      if (view.to - view.from < 2e6) {
-        text(label, x0 + 9, y + 12, colours.faultline, 11);
-      }
       for (const id of f.targets) {
         if (lanes[id]) line(x0, lanes[id] - 12, x0, lanes[id] + 12,
           colours.faultline, 1.5, [3, 2]);
       }
     }
+    labelFault(f, x0, x1, y + 12);
   }
 }
 function drawViolation() {
