@@ -16,6 +16,10 @@ end
 
 local MODEL_HALF = { "count > #everyone / 2", "count >= #everyone / 2" }
 local SECOND_HALF = { "n * 2 > #voters", "n * 2 >= #voters" }
+local MODEL_ALL = { "count > #everyone / 2", "count == #everyone" }
+local SECOND_ALL = { "n * 2 > #voters", "n == #voters" }
+local ONLY_FIRST = { "function campaign()",
+  "function campaign() if node.id > 1 then return end" }
 
 add("1.1", "1 alone", "campaign_in_new_term", "the term is not incremented",
   { "set_term(state.term + 1,", "set_term(state.term," },
@@ -70,6 +74,15 @@ add("2.3", "2 rivals", "timeout_starts_election",
   { "  if granted then",
     '  if state.role ~= "leader" then await_leader() end\n  if granted then' },
   { "  if ok then", '  if state.role ~= "leader" then arm() end if ok then' })
+for _, found in ipairs { "2 split_vote", "2 old_leader" } do
+  add("2.2", found, "timeout_starts_election", "requests go to wrong ids",
+    { 'send(peer, { type = "vote" ', 'send(_, { type = "vote" ' },
+    { 'send(p, { type = "vote",', 'send(_, { type = "vote",' })
+end
+add("2.2", "2 old_leader", "timeout_starts_election", "only member 1 campaigns",
+  ONLY_FIRST, ONLY_FIRST)
+add("2.4", "2 just_in_time", "majority_wins", "a candidate needs every vote",
+  MODEL_ALL, SECOND_ALL)
 add("2.4", "2 late_votes", "majority_elects", "votes of earlier terms count",
   { '"candidate" and message.term == state.term', '"candidate"' },
   { '"candidate" and m.term == state.term', '"candidate"' })
@@ -140,6 +153,10 @@ add("3.5", "3 quiet", "send_missing_entries", "an answer does not raise next",
   { "follower.match, follower.next = message.match, message.match + 1", "" },
   { "pr.next = math.max(pr.next, pr.match + 1)",
     "if pr.next <= last() then replicate(from) end" })
+add("3.5", "3 quiet", "send_missing_entries", "each append has the whole log",
+  { "match, follower.next = message.match, message.match + 1",
+    "match = message.match", "BATCH = 16", "BATCH = math.huge" },
+  { "pr.next = math.max(pr.next, pr.match + 1)", "" })
 
 add("4.1", "4 stale_tail", "check_previous_entry", "prev_term is not compared",
   { "term_at(previous) ~= message.prev_term", "previous > last_index()" },
@@ -265,5 +282,7 @@ add("5.4", "5 deposed", "refuse_without_effect",
     .. " node:refuse(request) end\n  waiting = {} -- their" },
   { " waiting = {};",
     " for _, r in pairs(waiting) do node:refuse(r) end waiting = {};" })
+add("5.1", "5 bare_majority", "commit_when_replicated",
+  "a commit needs every member", MODEL_ALL, SECOND_ALL)
 
 return mistakes

@@ -6,6 +6,7 @@
 local check = require "raft.lab.check"
 local course = require "raft.lab.course"
 local helper = require "spec.support.helper"
+local lab = require "raft.lab"
 local learner = require "spec.lab.learner"
 local ordered = require "raft.ordered"
 local replay = require "raft.play.replay"
@@ -20,7 +21,7 @@ local COMBINED = {
     "followers that forward requests" },
   { "long timeouts", "pipelining", "a leader that sends while it syncs" },
   { "followers that help no candidate until they time out",
-    "no entry at the start of a term" },
+    "no entry at the start of a term", "votes that are counted a turn later" },
   { "short timeouts", "unlimited batches, and backtracking by one",
     "a leader that steps down without a majority" },
   { "election timeouts that count ticks", "ReadIndex",
@@ -32,6 +33,11 @@ describe("the course's scripts", function()
 
   lazy_setup(function() own = learner.new() end)
   lazy_teardown(function() own:close() end)
+
+  local function run_script(script)
+    return lab.scenario(2, { program = own.dir .. "my_raft.lua", members = 3,
+      script = script }):run()
+  end
 
   local function run_scripts(stage, seeds)
     for _, row in ipairs(course.stages[stage]) do
@@ -93,6 +99,29 @@ describe("the course's scripts", function()
       function() end)
     assert.is_nil(failure)
     assert.matches("just_in_time.lua:%d+$", missed)
+  end)
+
+  it("wait for a message that they are to deliver", function()
+    own:write(2)
+    local result = run_script(function(s) s:hold { to = 2 }:deliver(1) end)
+    assert.is_nil(result.violation)
+    assert.matches("message 1 of", result.memory.awaited)
+  end)
+
+  it("blame no member that cannot win #once", function()
+    own:write(2)
+    for _, fault in ipairs { "kill", "pause", "cut" } do
+      local result = run_script(function(s, cluster)
+        if fault == "cut" then
+          cluster:cut(1, { 2, 3 })
+        else
+          cluster[fault](cluster, 1)
+        end
+        s:elect(1)
+      end)
+      assert.is_nil(result.violation, fault)
+      assert.equal("member 1 to win an election", result.memory.awaited)
+    end
   end)
 
   it("leave a failure that replays and plays", function()

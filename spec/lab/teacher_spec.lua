@@ -138,6 +138,23 @@ describe("luaraft lab #once", function()
     assert.matches('skipped="1"', command:read "own/a.xml")
   end)
 
+  it("fails a stage whose scripts have all waited in vain", function()
+    for _, name in ipairs { "alone", "cut_off" } do
+      command:write("own/stages/01/" .. name .. ".lua", [[
+        return require "raft.lab".scenario(1, { program = "../../my_raft.lua",
+          members = 1, script = function(s) s:await(function() end, "1ms") end
+        })]])
+    end
+    assert.equal(0, (shell("luaraft lab solution 1 > my_raft.lua;"
+      .. " luaraft lab check 1")))
+    local code, out, err = shell("cp stages/01/alone.lua"
+      .. " stages/01/no_winner.lua; luaraft lab check 1 --json")
+    local line = select(2, json.decode(sim_command.lines(out)[4]))
+    assert.same({ 1, false, "stages/01/", "no verdict" },
+      { code, line.ok, line.scenario, line.failure.name })
+    assert.matches("Stage 1 fails: all its 3 scripts proved nothing", err)
+  end)
+
   it("names the causes of log[0] and of a nil prev_term", function()
     for change, cause in pairs {
       ["s/^state.log = {}/state.log = { [0] = {} }/"] = "log%[0%] is set",

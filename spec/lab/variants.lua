@@ -197,4 +197,13 @@ variants["answers that leave late, and out of order"] = {
         node:reply(request, result)
       end)]] }
 
+variants["votes that are counted a turn later"] = {
+  "    votes[from] = true\n    count_votes()", [[
+    votes[from] = true
+    node:after("count", "1ms", function()
+      if state.role == "candidate" then
+        count_votes()
+      end
+    end)]] }
+
 return variants

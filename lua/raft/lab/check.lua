@@ -226,8 +226,10 @@ end
 --- first seed, if all pass
 ---@return string? missed the line at which a script has waited in vain
 ---@return string? awaited what it has waited for
+---@return boolean? is_script whether the scenario is a script, if all pass
 function check.run(scenario, seeds, progress)
   local unknown, costs, missed, awaited = 0, nil, nil, nil
+  local is_script = false
   for seed = 1, seeds do
     progress(("seed %d of %d"):format(seed, seeds))
     local result
@@ -245,6 +247,7 @@ function check.run(scenario, seeds, progress)
     end
     if result.memory and not missed then
       missed, awaited = result.memory.missed, result.memory.awaited
+      is_script = result.memory.sent ~= nil
     end
     if not result.ok then
       unknown = unknown + 1
@@ -255,7 +258,7 @@ function check.run(scenario, seeds, progress)
       return { seed = seed, result = result }
     end
   end
-  return nil, costs, missed, awaited
+  return nil, costs, missed, awaited, is_script
 end
 
 return check

@@ -5,7 +5,8 @@
 -- A script decides who times out, and what becomes of messages (trap.lua). It
 -- does only what a slow machine or a network could do, so no correct Raft
 -- breaks a safety rule under it. If a Raft does not do what the script waits
--- for, the script is "missed": it ends there, and that is no failure.
+-- for, the script is "missed": it ends there. That alone is no failure, since a
+-- correct Raft may avoid a situation. But none may avoid being elected.
 
 local rules = require "raft.lab.rules"
 local trap = require "raft.lab.trap"
@@ -34,6 +35,9 @@ script.SIM_OPTIONS = { delay_min_us = DELAY_US, delay_max_us = DELAY_US,
   sync_min_us = 2000, sync_max_us = 2000 }
 
 local PATIENCE = "2s" -- three of the longest election timeouts
+
+-- A candidate may count its votes in a later turn, and be deposed before that.
+local UNUSED_MAJORITIES_MAX = 2
 
 -- Brings the traps and the members' timers up to date.
 local function look(self)
@@ -172,9 +176,23 @@ local function run_alone(self, id, condition, timeout)
   return self.cluster:wait_until(condition, timeout)
 end
 
+-- Returns whether Figure 2 obliges a member to act on its election timeout.
+local function must_campaign(self, id)
+  local member = self.monitor.members[id]
+  for _, voter in ipairs((self.monitor:voters(member.log, #member.log))) do
+    if voter == id then
+      local status = self.cluster:status(id)
+      return member.role ~= "leader" and status.state == "up"
+        and not status.paused
+    end
+  end
+  return false
+end
+
 -- Some Rafts help no candidate until they have timed out themselves. So if the
--- first attempt fails, the others time out, unheard.
-local function campaign(self, id, verb, condition)
+-- first attempt fails, the others time out, unheard. Returns whether the
+-- condition has come true.
+local function campaign(self, id, condition)
   local usual, others = self.timers, self.cluster:others(id)
   self.timers = {}
   if not run_alone(self, id, condition, PATIENCE) then
@@ -189,12 +207,20 @@ local function campaign(self, id, verb, condition)
     end
     self.cluster:sleep "10ms" -- a last request for votes may wait for a sync
     unheard:stop()
-    if not run_alone(self, id, condition, "4s") then
-      miss(self, ("member %d to %s an election"):format(id, verb))
+    local term, sent = self:member(id).term, self:watch { from = id }
+    local is_reached = run_alone(self, id, condition, "4s")
+    sent:stop()
+    if not is_reached then
+      local has_tried = sent[1] or self:member(id).term > term
+      self:expect(has_tried or not must_campaign(self, id),
+        "timeout_starts_election", id,
+        "hears from no leader for 4 s, and starts no election")
+      return false
     end
   end
   self.timers = usual
   self:as_usual(id)
+  return true
 end
 
 --- Makes a member start an election. With pre-votes it can do so only if it
@@ -203,9 +229,12 @@ end
 function Script:time_out(id)
   local member = self.monitor.members[id]
   local term = member.term
-  campaign(self, id, "start", function()
+  local function has_started()
     return member.term > term and member.vote == id
-  end)
+  end
+  if not campaign(self, id, has_started) then
+    miss(self, ("member %d to start an election"):format(id))
+  end
 end
 
 --- Makes a member time out until it wins. Its first appends are then still to
@@ -213,7 +242,14 @@ end
 ---@param id integer
 function Script:elect(id)
   local member = self.monitor.members[id]
-  campaign(self, id, "win", function() return member.role == "leader" end)
+  local before = member.kept.majorities or 0
+  if campaign(self, id, function() return member.role == "leader" end) then
+    return
+  end
+  local unused = (member.kept.majorities or 0) - before
+  self:expect(unused <= UNUSED_MAJORITIES_MAX, "majority_wins", id, ("gets the"
+    .. " votes of a majority in %d elections, and wins none"):format(unused))
+  miss(self, ("member %d to win an election"):format(id))
 end
 
 -- ---- clients and power ------------------------------------------------------

@@ -110,6 +110,9 @@ end
 
 local function pass_on(self, action, which)
   local script = self.script
+  if which and not self[which] then
+    self:await(which)
+  end
   for i = which or 1, which or #self do
     script.handle[action](script.handle, self[i].number)
   end

@@ -37,9 +37,15 @@ local function check_candidate(run, member)
   local votes = member.own.votes or {}
   local has_won, who = run.is_majority(run:voters(member.log, #member.log),
     function(id) return votes[id] end)
-  if has_won then
-    run:report("majority_wins", member, "has the vote of %s in term %d, which"
-      .. " is a majority, but stays a candidate", who, member.term)
+  if not has_won then
+    return
+  end
+  run:report("majority_wins", member, "has the vote of %s in term %d, which"
+    .. " is a majority, but stays a candidate", who, member.term)
+  local kept = member.kept
+  if kept.majority_term ~= member.term then -- Script:elect reads this count
+    kept.majority_term, kept.majorities = member.term,
+      (kept.majorities or 0) + 1
   end
 end
 

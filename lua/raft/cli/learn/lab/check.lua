@@ -105,8 +105,8 @@ local function run_scenario(job, line)
     return cannot_run(job, line, why)
   end
   local progress = job.console.progress or function(_) end
-  local failure, costs, missed, awaited = check.run(scenario, line.seeds,
-    function(text) progress(("  %s: %s"):format(file, text)) end)
+  local failure, costs, missed, awaited, is_script = check.run(scenario,
+    line.seeds, function(text) progress(("  %s: %s"):format(file, text)) end)
   progress(nil)
   if failure then
     local violation = assert(failure.later or failure.result.violation)
@@ -125,6 +125,8 @@ local function run_scenario(job, line)
     job.say(("  %s proves nothing: its situation did not come about\n"
       .. "    %s waited in vain for %s\n"):format(file, missed, awaited))
     return OK
+  elseif is_script then
+    job.is_reached[line.stage] = true
   end
   job.say(("  %s passes %s (the first: %s, %s, %s)\n"):format(file,
     counted(line.seeds, "seed"), counted(costs.messages, "message"),
@@ -143,23 +145,43 @@ local function add_case(job, line)
   else
     job.suite:add(line.scenario)
   end
+  if job.given.json then
+    line.ok = not line.failure
+    job.console.out(json.encode(line) .. "\n")
+  end
+end
+
+local function run_stage(job, number)
+  local worst, missed_before = OK, job.missed
+  job.say(("Stage %d: %s\n"):format(number, course.stages[number].title))
+  for _, row in ipairs(course.stages[number]) do
+    local line = { stage = number, seeds = job.given.seeds or row[2],
+      scenario = course.folder(number) .. row[1] .. ".lua" }
+    worst = math.max(worst, run_scenario(job, line))
+    add_case(job, line)
+    if worst ~= OK and not job.goes_on then
+      return worst
+    end
+  end
+  -- A correct Raft may avoid a situation, even if the stage has no other.
+  local missed = job.missed - missed_before
+  if worst == OK and missed > 1 and not job.is_reached[number] then
+    local text = ("all its %d scripts proved nothing"):format(missed)
+    job.say(("Stage %d fails: %s. See above what they waited for.\n"):format(
+      number, text))
+    add_case(job, { stage = number, seeds = 0, scenario = course.folder(number),
+      failure = { name = "no verdict", text = text } })
+    return FAILED
+  end
+  return worst
 end
 
 local function run_stages(job, first, last)
   local worst = OK
   for number = first, last do
-    job.say(("Stage %d: %s\n"):format(number, course.stages[number].title))
-    for _, row in ipairs(course.stages[number]) do
-      local line = { stage = number, seeds = job.given.seeds or row[2],
-        scenario = course.folder(number) .. row[1] .. ".lua" }
-      local code = run_scenario(job, line)
-      line.ok, worst = code == OK, math.max(worst, code)
-      add_case(job, line)
-      if job.given.json then
-        job.console.out(json.encode(line) .. "\n")
-      elseif code ~= OK and not job.given.junit then
-        return code
-      end
+    worst = math.max(worst, run_stage(job, number))
+    if worst ~= OK and not job.goes_on then
+      break
     end
   end
   return worst
@@ -207,6 +229,8 @@ function check_command.run(console, given, dir, language, only)
   end
   local job = { console = console, given = given, dir = dir, missed = 0,
     language = language, suite = reports, say = reports:tee(say),
+    is_reached = {}, -- by stage: whether a script has reached its situation
+    goes_on = given.json or given.junit, -- after a failure
     complain = reports:tee(console.err) }
   local code = run_stages(job, only or 1, only or #course.stages)
   if code == OK then

@@ -9,6 +9,8 @@ local function script(s, cluster)
   local votes = s:hold { type = "vote", to = 5 }
   s:elect(1)
   cluster:sleep "20ms"
+  s:expect(votes[1], "timeout_starts_election", 1,
+    "is elected, but has not asked member 5 for its vote")
   cluster:partition({ 1 }, { 2, 3, 4 })
   local appends = s:hold { type = "append", from = 1, to = 5 }
   appends:await()

@@ -10,8 +10,14 @@ local function script(s, cluster)
   s:drop { type = "vote" }
   s:time_out(1)
   cluster:sleep "50ms"
-  s:expect(requests[2], "timeout_starts_election", 1,
-    "starts an election, but does not ask each peer for its vote")
+  local is_asked = {}
+  for _, request in ipairs(requests) do
+    is_asked[request.to] = true
+  end
+  for peer = 2, 3 do
+    s:expect(is_asked[peer], "timeout_starts_election", 1, ("starts an"
+      .. " election, but does not ask member %d for its vote"):format(peer))
+  end
   cluster:partition({ 1 }, { 2, 3 })
   s:time_out(2)
   cluster:heal()

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The followers miss more commands than most leaders send at once. A leader
--- that forgets their answers repeats the first entries after each answer, and
--- each heartbeat starts another such exchange.
+-- that forgets their answers repeats the first entries with each heartbeat, or
+-- even after each answer.
 
 local lab = require "raft.lab"
 
@@ -23,6 +23,13 @@ local function script(s, cluster)
   s:expect(#repeats <= 50, "send_missing_entries", 1, ("sends member 2"
     .. " acknowledged entries %d times in 100 ms: an answer must raise match"
     .. " and next"):format(#repeats))
+  for _, sent in ipairs(repeats) do
+    local append = sent.message
+    s:expect(append.prev_index > 1 or #append.entries == 0,
+      "send_missing_entries", 1, ("still sends entry %d, which member 2 has had"
+      .. " for 300 ms: an answer must raise next"):format(
+      append.prev_index + 1))
+  end
 end
 
 return lab.scenario(3, {
