@@ -1,0 +1,109 @@
+-- SPDX-License-Identifier: MIT
+--
+-- How the times in the log size the batches of tasks.
+
+local Rig = require "spec.services.rig"
+local helper = require "spec.support.helper"
+local random = require "raft.support.random"
+
+local SOURCE = [[require "raft.atomic"
+  local records = require "raft.records"
+  records.define(S, "items", {})
+  function S:init() self.done = { a = 0, b = 0 } end
+  for _, kind in ipairs { "a", "b" } do
+    records.task(S, kind, function(self)
+      self.done[kind] = self.done[kind] + 1
+    end)
+  end
+  function S.command:fill() for _ = 1, 900 do self.items:put {} end end
+  function S.command:start(kind, count)
+    for key = 1, count do records.start(self, kind, key, self.items) end
+  end
+  function S.question:done(kind) return self.done[kind] end
+]]
+local MS, HOUR = 1000, 3600 * 1000 * 1000
+
+local function started(kind, count)
+  local rig = assert(Rig.new(SOURCE))
+  rig:run "fill"
+  rig:run("start", kind, count)
+  return rig
+end
+
+-- Ticks as a leader does if a commit takes 'delay', and each record of the kind
+-- "a" takes 'cost'. Returns the most such records in a batch, and the last.
+local function lead(rig, ticks, cost, delay)
+  local most, size = 0, 0
+  for _ = 1, ticks do
+    local us, before = delay + size * cost, rig:ask("done", "a")
+    rig.time = rig.time + us
+    assert(not select(2, rig:apply { elapsed = math.min(us, 500 * MS) }))
+    size = rig:ask("done", "a") - before
+    most = math.max(most, size)
+  end
+  return most, size
+end
+
+describe("a batch of tasks", function()
+  it("stays short if handlers are costly, however many start", function()
+    for _, count in ipairs { 1, 200 } do
+      assert.near(5, lead(started("a", count), 20, 40 * MS, 11 * MS), 1)
+    end
+  end)
+
+  it("stays short if costly tasks join a cheap one", function()
+    local rig = started("b", 1)
+    lead(rig, 9, 0, 11 * MS)
+    rig:run("start", "a", 50)
+    assert.near(7, lead(rig, 20, 40 * MS, 11 * MS), 3)
+  end)
+
+  it("shrinks at once if handlers become costly", function()
+    local rig = started("a", 1)
+    lead(rig, 9, 0, 11 * MS)
+    assert.near(5, select(2, lead(rig, 2, 40 * MS, 11 * MS)), 1)
+  end)
+
+  it("stays full after a clock jump, and recovers on a slow disk", function()
+    local rig = started("a", 1)
+    lead(rig, 9, 0, 11 * MS)
+    rig.time = rig.time + HOUR
+    assert.near(125, lead(rig, 1, 0, 11 * MS), 3)
+    assert.near(125, select(2, lead(rig, 11, 0, 900 * MS)), 3)
+  end)
+
+  it("is not limited where batches take no time", function()
+    assert.equal(30, (lead(started("a", 30), 2, 0, 10 * MS)))
+  end)
+
+  it("is the same after restarts, snapshots and clock jumps", function()
+    for seed in helper.seeds(helper.full and 10 or 1) do
+      local dice, sizes = random.new(seed), {}
+      local function pick(list) return list[dice:number(#list)] end
+      local steady, other = started("a", 5), started("a", 5)
+      for round = 1, 60 do
+        if round % 6 == 0 then
+          local restarted = assert(Rig.new(SOURCE))
+          assert(restarted:restore(other))
+          other.machine:close()
+          other = restarted
+        elseif round % 7 == 0 then
+          assert(other:restore(steady))
+        end
+        local us = pick { 0, 10, 11, 11, 12, 90, 300, 700 } * MS
+        local jump = pick { 0, 0, 0, -us, HOUR, -HOUR }
+        local before = steady:ask("done", "a")
+        for _, rig in ipairs { steady, other } do
+          rig.time = rig.time + us + jump
+          assert(not select(2, rig:apply { elapsed = us }))
+          if round % 25 == 0 then
+            rig:run("start", "b", 3)
+          end
+        end
+        sizes[steady:ask("done", "a") - before] = true
+        assert.same(assert(steady.machine:fields()), other.machine:fields())
+      end
+      assert.is_true(require("raft.ordered").count(sizes) > 4)
+    end
+  end)
+end)
