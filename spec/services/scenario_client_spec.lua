@@ -173,6 +173,25 @@ describe("a watch in a scenario", function()
     end)
   end)
 
+  it("reports contact if it replaces a call that has failed", function()
+    passes(function(cluster)
+      local client, told = cluster:client(), {}
+      local function start(name, topic, after)
+        client:watch(topic, { after = after, on_contact = function(has)
+          told[#told + 1] = name .. (has and "+" or "-")
+        end }, error)
+        cluster:sleep "2s"
+      end
+      start("a", "changes", "no position")
+      start("b", "changes", "no position")
+      start("unrelated", "other")
+      start("a", "changes")
+      start("b", "changes")
+      start("later", "changes")
+      assert(table.concat(told) == "a-b-a+b+", table.concat(told))
+    end)
+  end)
+
   it("ends with its process, even in the middle of an answer", function()
     passes(function(cluster)
       local client, seen, later, process = cluster:client(), 0, nil, nil

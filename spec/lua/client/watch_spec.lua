@@ -80,3 +80,34 @@ describe("a watch", function()
     assert.same({ false }, told)
   end)
 end)
+
+describe("a call that follows a reported failure", function()
+  local ANSWER = { events = {}, cursor = "c", more = true, items = {},
+    removals = {} }
+  for name, case in pairs { watch = { steps.of_watch, "a", "b" },
+    follow = { steps.of_follow, { "a" }, { "b" } },
+    mirror = { require("raft.client.mirror").steps, "a", "b" } } do
+    it("has contact, by its subject or callback: " .. name, function()
+      local client, told = { deadline = 5e6 }, {}
+      local function note(has) told[#told + 1] = has end
+      local function run(subject, answers, on_contact)
+        local body, report = case[1](subject,
+          { on_contact = on_contact or function(has) note(has) end }, error)
+        report(body { client = client, is_over = function() end,
+          copy = function(_, value) return value end,
+          send = function()
+            answers = answers - 1
+            if answers < 0 then
+              return nil, "message", "denied"
+            end
+            return true, ANSWER
+          end })
+      end
+      run(case[2], 0)
+      run(case[2], 2, note)
+      run(case[3], 2, note)
+      run(case[2], 2)
+      assert.same({ false, true, false, true, false, false }, told)
+    end)
+  end
+end)
