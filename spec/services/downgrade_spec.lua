@@ -65,6 +65,21 @@ describe("a lower version", function()
       with("b", file(2, 'records.start(self, "t", nil, self.ads)'))))
   end)
 
+  it("lets migrate fill absent fields of records, and no more", function()
+    local ADS = 'require("raft.records").define(S, "ads", {}) '
+    local function after(step)
+      return repeated(ADS .. file(1), ADS .. file(2,
+        "self.ads:put { a = 1, list = { 1 }, map = { x = 1 } }"),
+        ADS .. file(1), ADS .. file(2, step))
+    end
+    assert.is_nil(after "self.ads:update(1, { b = 1, map = { x = 1, y = 1 } })")
+    for _, step in ipairs { "self.ads:update(1, { a = 2, b = 1 })",
+      "self.ads:update(1, { list = { 1, 1 } })", "self.ads:put { id = 1 }",
+      "self.ads:put {}", "self.ads:update(1, { b = 1 }) " .. UP } do
+      assert.equal(2, after(step), step)
+    end
+  end)
+
   it("is harmless if the data is converted back, or only once", function()
     assert.is_nil(repeated(file(2), file(1, "self.map.price = 1"), file(2, UP)))
     assert.is_nil(repeated(file(2), file(1), file(2, "")))

@@ -50,6 +50,7 @@ background.UNFINISHED = { visits = "after ten visits for each record",
 ---@field problem string? why the tasks could not be read
 ---@field seconds number the CPU time so far
 ---@field bytes integer how much the service has grown meanwhile
+---@field after_tasks fun()?
 local Background = {}
 Background.__index = Background
 
@@ -90,11 +91,13 @@ end
 
 ---@param machine raft.core.Machine has the converted state
 ---@param given table as for rehearsal.run
+---@param after_tasks fun()? is called if the first jobs all finish
 ---@return raft.upgrade.Background
-function background.new(machine, given)
+function background.new(machine, given, after_tasks)
   local self = setmetatable({ machine = machine, given = given, jobs = {},
     by_name = {}, visits = {}, tasks = {}, has_run = {}, seconds = 0,
-    had_failed = {}, failures = {}, bytes = 0 }, Background)
+    had_failed = {}, failures = {}, bytes = 0, after_tasks = after_tasks },
+    Background)
   for _, task in ipairs(read(self).tasks) do
     self.tasks[id_of(task)] = task
     if task.error then
@@ -231,7 +234,14 @@ function Background:finish(tick)
   for _, job in ipairs(self.jobs) do
     job.outcome = job.error and "failed" or job.outcome
       or running[job] and stop or self.problem and "halted" or "finished"
+    if job.outcome ~= "finished" then
+      self.after_tasks = nil
+    end
   end
+  if has_run and self.after_tasks then
+    self.after_tasks()
+  end
+  self.after_tasks = nil
   if has_run and stop ~= "halted" then
     self.bytes = self.bytes + (self.machine:usage() or 0) - (bytes or 0)
   end

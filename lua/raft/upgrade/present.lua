@@ -9,6 +9,7 @@ local core = require "raft.core"
 local emptied = require "raft.upgrade.emptied"
 local full = require "raft.upgrade.full"
 local player = require "raft.upgrade.player"
+local repeated = require "raft.upgrade.repeated"
 local reruns = require "raft.upgrade.reruns"
 local settings = require "raft.upgrade.settings"
 local unshared = require "raft.upgrade.unshared"
@@ -66,6 +67,14 @@ function present.convert(one, code, report, given)
   local losses = shape and machine:shape(shape)
   report.losses = losses and version.decode(losses)
   settings.note(report, given, codes, fields)
+  if report.repeated_migration then
+    function one.after_tasks()
+      local now = emptied.fields(machine, fields.old)
+      if repeated.only_fills(fields.old, now) then
+        report.repeated_migration = nil
+      end
+    end
+  end
   report.reruns = reruns.find(machine)
   if not (fields.old and fields.new) then
     table.insert(report.untried, { kind = "checks",

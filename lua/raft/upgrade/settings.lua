@@ -13,6 +13,7 @@ local encoded = require "raft.upgrade.encoded"
 local files = require "raft.machine.files"
 local printable = require "raft.support.printable"
 local private = require "raft.machine.private"
+local repeated = require "raft.upgrade.repeated"
 local rocks = require "raft.machine.rocks"
 local semantics = require "raft.machine.semantics"
 local version = require "raft.upgrade.version"
@@ -259,18 +260,6 @@ local function lowered_version(codes)
   return nil
 end
 
--- See service/downgrade.lua.
----@param state raft.upgrade.Fields
----@return number? version whose data migrate has changed
-local function repeated_migration(state)
-  local old, new = census.library_of(state.old), census.library_of(state.new)
-  if old and new
-     and (new.repeated_migrations or 0) > (old.repeated_migrations or 0) then
-    return old.highest_version
-  end
-  return nil
-end
-
 -- ---- results ----------------------------------------------------------------
 
 --- Adds what settings.warnings describes to the result of an upgrade or a dry
@@ -296,7 +285,7 @@ function settings.note(result, given, codes, state)
   end
   result.dropped_events = state and census.dropped_events(state)
   result.lowered_version = lowered_version(codes)
-  result.repeated_migration = state and repeated_migration(state)
+  result.repeated_migration = state and repeated.find(state)
   local first = { old = first_fields(codes.old), new = first_fields(codes.new) }
   if not first.old or not first.new then
     return
@@ -333,7 +322,8 @@ function settings.warnings(result)
   if result.repeated_migration then
     texts[#texts + 1] = ("migrate changes data that version %.14g has already"
       .. " converted: going back has not converted it back. Leave that step"
-      .. " out of migrate"):format(result.repeated_migration)
+      .. " out of migrate, or only fill absent fields of records. Only a dry"
+      .. " run sees whether a task does so"):format(result.repeated_migration)
   end
   if result.dropped_events then
     texts[#texts + 1] = census.dropped_text(result.dropped_events)

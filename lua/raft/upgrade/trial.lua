@@ -350,7 +350,7 @@ function trial.run(new, pieces, commands, open_old, given, report)
   new.machine:check_invariants "paced"
   new.machine:examine()
   given.on_step "trying the commands on the converted state"
-  local work, started = background.new(new.machine, given), {}
+  local work, started = background.new(new.machine, given, new.after_tasks), {}
   try_commands(self, groups, note_error, function()
     work:add_started(started)
   end)

@@ -213,3 +213,29 @@ describe("a dry run with background work #once #long", function()
       shop(OLD .. ', new = { records.from "n" }'), "--strict --compatible")
   end)
 end)
+
+describe("a dry run after a lower version #once #slow", function()
+  it("accepts a task that has only filled absent fields", function()
+    local cluster = Cluster.new { count = 1, steady = true }
+    finally(function() cluster:close() end)
+    local function file(version, source)
+      return workshop.write(Rig.file_of(source .. " S.version = " .. version),
+        cluster.dir .. "/shop.lua")
+    end
+    cluster:start(1, nil, { machine = file(2, shop "") })
+    cluster:ready()
+    local client, admin = cluster:client(), raft.admin(cluster:dir_of(1))
+    assert(client:propose { "fill" })
+    client:close()
+    assert(admin:upgrade { machine = file(1, shop ""), backup = false })
+    local function repeated(field, limit_time)
+      local source = task { indexes = "",
+        each = "self.ads:update(ad.id, { " .. field .. " = ad.n * 100 })" }
+      return select(2, assert(admin:upgrade { machine = file(2, source),
+        dry_run = true, limit_time = limit_time })).repeated_migration
+    end
+    assert.is_nil(repeated "cents")
+    assert.equal(2, repeated "n")
+    assert.equal(2, repeated("cents", "1us"))
+  end)
+end)
