@@ -203,7 +203,9 @@ describe("workload: judges #long", function ()
     assert.is_false(ok)
     assert.equal("bank: expected operations to check, got none", message)
   end)
+end)
 
+describe("workload: judges at their limit", function ()
   it("do not guess what they cannot decide", function ()
     local ok, message, detail = fake.serve(workload.register { states = 1 },
       { machine = require("raft.kv") })

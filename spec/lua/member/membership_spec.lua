@@ -1,0 +1,115 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What a member that joins or leaves asks of a leader with scripted answers.
+
+local Job = require "raft.node.membership.job"
+local address = require "raft.support.address"
+local join = require "raft.node.membership.join"
+local leave = require "raft.node.membership.leave"
+
+local ask = Job.ask
+local node, status, requests, codes
+
+-- Runs the node's job up to its next pause.
+local function step()
+  node.jobs[1].due = 0
+  node.jobs[1]:step()
+end
+
+-- Returns the first change of members that a job asks for in one attempt.
+local function first_request(body)
+  requests = {}
+  Job.start(node, body, function() end)
+  step()
+  return requests[1]
+end
+
+describe("a member", function()
+  before_each(function()
+    status = { role = "leader", cluster = "c", members = {}, commit = 9,
+      configuration = 5, used = address.MEMBERS_MAX }
+    for id = 1, status.used do
+      status.members[id] = { id = id, address = "at" .. id, match = 9,
+        voter = true }
+    end
+    node = { jobs = {}, fd = function() return 3 end,
+      options = { join = { "leader" }, listen = "new", join_timeout = 0 },
+      handle = { status = function()
+        return { id = 2, cluster = "c", members = {} }
+      end } }
+    requests, codes = {}, {}
+    function Job.ask(_, at, method, params)
+      if method == "set_self" then
+        requests[#requests + 1] = params
+        return nil, "message", codes[#requests] or "busy"
+      end
+      return at == "leader" or nil, status
+    end
+  end)
+  after_each(function() Job.ask = ask end)
+
+  it("evicts the last silent learner of a full cluster, no voter", function()
+    status.members[2].silent, status.members[2].match = true, 0
+    assert.equal("learner", first_request(join.make_log)[2])
+    for id, match in pairs { [3] = 5, [4] = 1, [5] = 7 } do
+      status.members[id] = { id = id, address = "at" .. id, match = match,
+        learner = true, silent = true }
+    end
+    assert.same({ 4, "none" }, first_request(join.make_log))
+  end)
+
+  it("takes an address only from a silent member, without TLS", function()
+    node.options.listen = "at3"
+    assert.is_nil(first_request(join.make_log))
+    status.members[3].silent = true
+    assert.same({ 3, "none" }, first_request(join.make_log))
+    node.tls = "certificates"
+    assert.is_nil(first_request(join.make_log))
+  end)
+
+  it("lets a lower id join first", function()
+    node.options.id = status.used + 2
+    assert.is_nil(first_request(join.make_log))
+    status.used = status.used + 1
+    assert.equal(node.options.id, first_request(join.make_log)[1])
+  end)
+
+  for name, hinder in pairs {
+    ["while it is behind"] = function() status.members[2].match = 8 end,
+    ["while it is silent"] = function() status.members[2].silent = true end,
+    ["during another change"] = function() status.configuration = 10 end,
+    ["as an unknown witness"] = function() node.options.witness = true end,
+  } do
+    it("asks for no promotion " .. name, function()
+      status.members[2].voter = nil
+      assert.same({ 2, "voter" }, first_request(join.become_voter))
+      hinder()
+      assert.is_nil(first_request(join.become_voter))
+    end)
+  end
+
+  local function outcome_of_leave(timeout_us, ...)
+    local outcome
+    requests, codes = {}, { ... }
+    leave.start(node, timeout_us, function(ok, _, code)
+      outcome = ok or code
+    end)
+    for _ in ipairs(codes) do
+      step()
+    end
+    return outcome
+  end
+
+  it("does not know whether it has left, after a lost answer", function()
+    assert.equal("unknown", outcome_of_leave(1e9, "timeout", "denied"))
+    assert.equal("denied", outcome_of_leave(1e9, "busy", "denied"))
+  end)
+
+  it("has left if it was removed", function()
+    assert.is_true(outcome_of_leave(0, "removed"))
+  end)
+
+  it("gives up at once on a leader that is too old", function()
+    assert.equal("unsupported", outcome_of_leave(1e9, "no_method"))
+  end)
+end)
