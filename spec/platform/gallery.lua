@@ -16,6 +16,8 @@ local FINDINGS = {
   { "nats/rejoin", LOST },
   { "mongodb/w1", LOST },
   { "redis/sentinel", LOST },
+  { "redis/reshard", LOST },
+  { "etcd/defrag", "nil pointer dereference" },
   { "mariadb/galera_crash", LOST },
   { "mariadb/galera_stale", "append: not linearizable" },
   { "mariadb/repeatable_read", "not snapshot%-isolation: .*G%-single" },
