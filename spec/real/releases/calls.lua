@@ -7,6 +7,9 @@
 -- Releases may size batches differently. So seeded calls change no record that
 -- a task selects, and only the end of a task is printed.
 
+-- The rig loads this module, which needs a probe that earlier builds lack.
+package.loaded["spec.support.workshop"] = {}
+
 local Rig = require "spec.services.rig"
 local core = require "raft.core"
 local json = require "raft.support.json"
