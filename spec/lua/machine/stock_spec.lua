@@ -34,12 +34,17 @@ describe("a stored text of the library #slow", function()
     return is_stored
   end
 
+  local function file_of(source, revision)
+    return ("%s/raft/rewritten/%s-%d.txt"):format(dir,
+      core.machine_hash(source), revision)
+  end
+
   lazy_setup(function()
     dir = os.tmpname()
     assert(shell.run("rm %s && mkdir -p %s/raft && cp %s %s/raft &&"
       .. " LUA_INIT=%s scripts/lib/stock %s %s", dir, dir, modules.core(), dir,
       OTHER_REWRITER, LUA, dir))
-    file = dir .. "/raft/rewritten/" .. core.machine_hash(SOURCE) .. ".txt"
+    file = file_of(SOURCE, NEWEST)
     whole = assert(input.read(file))
   end)
 
@@ -50,13 +55,19 @@ describe("a stored text of the library #slow", function()
 
   lazy_teardown(function() shell.run("rm -r %s", dir) end)
 
+  it("exists for each revision that a first start tries", function()
+    for revision = 5, NEWEST do
+      assert.is_true(is_used(SOURCE, revision))
+    end
+  end)
+
   it("serves only its source, revision and Lua", function()
     assert.is_true(is_used())
     local other = SOURCE:gsub("MIT", "TIM")
-    workshop.write(whole, file:match "^.*/" .. core.machine_hash(other)
-      .. ".txt")
+    workshop.write(whole, file_of(other, NEWEST))
     assert.is_false(is_used(other))
-    assert.is_false(is_used(SOURCE, NEWEST - 1))
+    workshop.write(whole, file_of(SOURCE, NEWEST + 1))
+    assert.is_false(is_used(SOURCE, NEWEST + 1))
     _G._VERSION, _G.jit = "Lua 6.0", nil
     assert.is_false(is_used())
     _G._VERSION, _G.jit = version, { version = "LuaJIT 3" }
