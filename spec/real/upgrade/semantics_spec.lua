@@ -5,6 +5,7 @@
 local Cluster = require "spec.real.cluster"
 local Project = require "spec.lua.libraries.project"
 local earlier = require "spec.support.earlier"
+local input = require "raft.support.input"
 local raft = require "raft"
 local request = require "raft.admin.request"
 local version = require "raft.upgrade.version"
@@ -13,7 +14,8 @@ local workshop = require "spec.support.workshop"
 local NEWEST = require("raft.machine.semantics").NEWEST
 local PRINTS = workshop.around "print('got', command) return command"
 local SERVICE = [[
-  local raft = require "raft"
+  local input = require "raft.support.input"
+local raft = require "raft"
   local S = require("raft.service").new()
   function S:init() %s end
   function S.timer:ring() self.has_rung = true end
@@ -78,12 +80,25 @@ describe("the newest semantics #once", function ()
     end
     local CURE = "version 1 has semantics 2; luaraft upgrade brings " .. NEWEST
     cluster:await_log(1, CURE)
-    assert.matches(CURE, status "")
+    assert.matches(CURE .. '.*require "raft.semantics_' .. NEWEST, status "")
     assert.matches(CURE .. ".*raft.is_empty.*keeps floats", status "--long")
     assert(raft.admin(cluster:dir_of(1))
       :upgrade { machine = "raft.kv", backup = false })
     assert.equal(NEWEST, semantics_of(cluster))
     assert.not_matches("semantics", status "--long")
+  end)
+
+  it("reach the file of luaraft new while a member is absent", function ()
+    local cluster = new_cluster({},
+      input.read "lua/raft/cli/begin/template/seats.txt")
+    cluster:start(1)
+    cluster:start(2)
+    local client = cluster:client()
+    assert(client:propose { "book", "A3", "ann" })
+    client:close()
+    assert.equal(NEWEST, semantics_of(cluster))
+    cluster:start(3)
+    cluster:settle()
   end)
 
   it("are not taken away by an upgrade without a warning", function ()
