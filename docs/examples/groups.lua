@@ -2,7 +2,7 @@
 --
 -- groups.lua - two clusters in one program, which says where it leads.
 --
---   lua groups.lua EMPTY_DIR [HOST]
+--   lua5.4 groups.lua EMPTY_DIR [HOST]
 
 local raft = require "raft"
 

@@ -2,7 +2,7 @@
 -- A worker that posts each job of the queue "hooks" to a URL, at least once.
 --   luaraft serve raft.services --dir DIR
 --   luaraft propose --to ADDRESS '["put", "hooks", "paid", {"attempts": 5}]'
---   lua webhook.lua URL ADDRESS [ADDRESS [ADDRESS]]
+--   lua5.4 webhook.lua URL ADDRESS [ADDRESS [ADDRESS]]
 local raft = require "raft"
 
 local url = assert(table.remove(arg, 1), "expected a URL and addresses")

@@ -8,7 +8,7 @@ function regd.start(place)
   for id = 1, place.nodes do
     peers[id] = place.of(id).host .. ":7100"
   end
-  return { "env", "PORT=" .. place.port, "lua", "regd.lua",
+  return { "env", "PORT=" .. place.port, "lua5.4", "regd.lua",
     place.dir .. "/raft", place.host, table.concat(peers, ","),
     place.id == 1 and place.start == "first" and "create" or nil }
 end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 -- regd.lua - a service registry with an embedded member. Needs luv.
 --
---   lua regd.lua DIR HOST PEERS [create]
+--   lua5.4 regd.lua DIR HOST PEERS [create]
 --
 -- The member listens at HOST:7100. For TLS, set the variables TLS and ID.
 -- Without TLS, a HOST other than loopback needs INSECURE=yes.

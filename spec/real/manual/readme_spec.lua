@@ -75,7 +75,7 @@ describe("the README's first service #once", function()
       $lua %s > 1.log 2>&1 & first=$!; await 1.log
       $lua %s > 2.log 2>&1 & await 2.log
       kill $first $!; wait; cat 1.log 2.log
-    ]]):format(LUA, section:match "`lua (.-)`.-`lua (.-)`"))
+    ]]):format(LUA, section:match "`lua5%.4 (.-)`.-`lua5%.4 (.-)`"))
     assert.matches("^true\ttrue.*\nnil\t.*A3 is taken", out .. err)
   end)
 

@@ -13,12 +13,13 @@ local PAGE = Site.read "docs/embed.md"
 local PRELUDE = [[
 set -e; root=$PWD; export RAFT_BUILD=$(realpath ${RAFT_BUILD:-build/gcc}); cd %s
 export RAFT_LUA=%s; unset LUA_PATH LUA_CPATH
+ln -s $(command -v lua5.4) lua-5.4 # for scripts/lua
 luaraft() { $root/scripts/lua $root/scripts/luaraft "$@"; }
-cat > lua <<END
+cat > lua5.4 <<END
 #!/bin/sh
 exec env \${TLS:+ID=\${2#data/}} $root/scripts/lua "\$@"
 END
-chmod +x lua; PATH=$PWD:$PATH
+chmod +x lua5.4; PATH=$PWD:$PATH
 trap 'kill $(jobs -p) 2> /dev/null || true; wait' EXIT
 ]]
 
