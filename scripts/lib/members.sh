@@ -7,6 +7,7 @@
 # directory, and removes the directory. The caller must set RAFT_BUILD, the
 # build directory.
 
+. scripts/lib/lua54.sh
 LUA_PATH="lua/?.lua;lua/?/init.lua;scripts/lib/?.lua;;"
 LUA_CPATH="$RAFT_BUILD/lua-5.4/?.so;;"
 export RAFT_BUILD LUA_PATH LUA_CPATH

@@ -84,7 +84,8 @@ build() {
   folder=$1 version=$2
   shift 2
   cmake -S . -B "$folder" -G Ninja -DRAFT_JOINED=ON -DRAFT_OPTIMIZE=-O1 \
-    -DRAFT_LUA="$version" -DCMAKE_C_COMPILER_LAUNCHER=ccache "$@" > /dev/null
+    -DRAFT_LUA="$version" -DCMAKE_C_COMPILER_LAUNCHER=ccache \
+    -DRAFT_WERROR=ON "$@" > /dev/null
   ninja -k 0 -C "$folder"
 }
 

@@ -136,7 +136,8 @@ describe("scripts/build --lto #once", function ()
     local dir = Cluster.folder()
     finally(function () shell.run("rm -r %s", dir) end)
     assert(shell.run([[mkdir -p %s/scripts/lib &&
-      tar -c scripts/build scripts/lib/outdated | tar -x -C %s &&
+      tar -c scripts/build scripts/lib/outdated scripts/lib/lua54.sh |
+        tar -x -C %s &&
       cd %s && mkdir -p core bindings out/lua-5.4/raft &&
       touch core/a.c scripts/lib/train.lua out/lua-5.4/raft/core.so &&
       printf %%s %s > scripts/lib/compile && chmod +x scripts/lib/compile &&

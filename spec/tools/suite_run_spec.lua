@@ -54,7 +54,7 @@ describe("a run of scripts/test #once", function ()
       folder = dir .. "/logs", command = "test", cores = 1,
       is_whole = #given == 0, resume = given.resume, seed = given.seed,
       commit = given.commit or "aaa", repeats = given.repeats,
-      goal = given.goal or 60,
+      goal = given.goal,
       print = function (line) lines[#lines + 1] = line end })
     assert.equal(lines[#lines]:find " 0 failed$" ~= nil, is_passed)
     return lines[#lines], table.concat(lines, "\n"),
@@ -200,6 +200,12 @@ describe("a run of scripts/test #once", function ()
     assert.equal("120 passed, 0 failed", last)
     assert.matches("pending\nOVER budget: small took 0.0 of %-1 CPU minutes\n"
       .. "within budget: large [^\n]*\nOVER budget: the run took", text)
+  end)
+
+  it("does not remark on its time without a goal", function ()
+    local _, text = test { stage("specs-a",
+      { GOOD, budget = { name = "small", minutes = -1 } }) }
+    assert.not_matches("budget", text)
   end)
 
   describe("with a file that fails the first time", function ()

@@ -53,23 +53,15 @@ describe("the specs of scripts/test #once", function ()
     end
   end)
 
-  it("leave out only the slowest by default, and no directory", function ()
-    local slowest, is_run = selection.slowest(), {}
-    local found, quick = stages_by_file "default", stages_by_file "quick"
-    for _, path in ipairs(selection.files()) do
-      local directory = path:match "^(.*)/"
-      is_run[directory] = is_run[directory] or not slowest[path]
-      if slowest[path] then
-        assert.equal(quick[path], found[path], path)
-      else
-        assert.is_string(found[path], path)
-      end
-      slowest[path] = nil
+  it("are the quick ones and the named files by default", function ()
+    assert.same(stage_of("quick", "specs-5.4").jobs,
+      stage_of("default", "specs-5.4").jobs)
+    local expected = stages_by_file "quick"
+    for _, path in ipairs(selection.DEFAULT_FILES) do
+      assert(io.open(path)):close()
+      expected[path] = "real "
     end
-    assert.same({}, slowest)
-    for directory, has_file in pairs(is_run) do
-      assert.is_true(has_file, directory)
-    end
+    assert.same(expected, stages_by_file "default")
   end)
 
   it("run at the level full as in CI, and then what CI leaves out", function ()
@@ -209,14 +201,14 @@ describe("the stages of scripts/test #once", function ()
     end
   end)
 
-  it("have one build by default", function ()
-    assert.same({ 0, "setup build-gcc tidy luacheck specs-real specs-5.4"
-      .. " demo " }, { list "" })
+  it("include linters and the demo by default only if named", function ()
+    assert.same({ 0, "setup build-gcc specs-real specs-5.4 " }, { list "" })
+    assert.same({ 0, "setup build-gcc tidy demo " }, { list "tidy demo" })
   end)
 
   it("install the packages of their level, or nothing", function ()
     for i, group in ipairs { "quick", "test", "all", "full" } do
-      assert.equal("scripts/setup " .. group,
+      assert.equal("scripts/lib/suite/steps setup " .. group,
         stage_of(LEVELS[i], "setup").jobs[1].command.text)
     end
     local _, out = Cluster.sh "scripts/test --list --no-setup types specs-i386"

@@ -18,7 +18,7 @@ local run = {}
 ---@field seed string? default: that of the run that this one continues, or 1
 ---@field commit string of the sources
 ---@field repeats boolean? whether a failed file with real members runs again
----@field goal number the minutes that the level should take
+---@field goal number? the minutes that the level should take, if it has a goal
 ---@field cores integer
 ---@field print fun(line: string)
 
@@ -332,7 +332,7 @@ function run.stages(stages, options)
     return false
   end
   local seconds = os.time() - began
-  if options.is_whole then
+  if options.is_whole and options.goal then
     print_budgets(self, seconds)
   end
   for _, stage in ipairs(stages) do

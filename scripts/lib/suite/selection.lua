@@ -21,14 +21,34 @@ local RANK = { quick = 1, default = 2, all = 3, full = 4, never = 5 }
 selection.RULES = {
   { "any spec", plain = "quick", luas = "all", asan = "all" },
   { "spec/real", plain = "default" },
-  { "spec/tla", plain = "default", asan = "never" },
-  { "spec/tools", plain = "default", asan = "never" },
+  { "spec/tla", plain = "all", asan = "never" },
+  { "spec/tools", plain = "all", asan = "never" },
   { "#slow", plain = "default" },
   { "#long", plain = "default", luas = "full", asan = "full" },
   { "#once", plain = "default", luas = "never", asan = "never" },
   { "#all", plain = "all" },
   { "#full", plain = "full", luas = "never", asan = "never" },
   { "#search", plain = "never", luas = "never", asan = "never" },
+}
+
+--- The level "default" adds only these files to the quick specs.
+selection.DEFAULT_FILES = {
+  "spec/real/chaos/backends_spec.lua",
+  "spec/real/cli/cli_spec.lua",
+  "spec/real/client/session_spec.lua",
+  "spec/real/crossings/kept_1_3_spec.lua",
+  "spec/real/disk/kill_spec.lua",
+  "spec/real/failover/processes_spec.lua",
+  "spec/real/http/calls_spec.lua",
+  "spec/real/manual/clients_spec.lua",
+  "spec/real/manual/embedding_spec.lua",
+  "spec/real/membership/join_spec.lua",
+  "spec/real/node/node_spec.lua",
+  "spec/real/snapshot/backup_spec.lua",
+  "spec/real/snapshot/snapshot_spec.lua",
+  "spec/real/tls/roles_spec.lua",
+  "spec/real/upgrade/stored_spec.lua",
+  "spec/real/witness/routes_spec.lua",
 }
 
 -- Below the level "full", a variant runs only in these directories of spec/.
@@ -106,18 +126,6 @@ end
 ---@return boolean
 function selection.is_real(path)
   return path:find "^spec/real/" ~= nil
-end
-
---- Returns the set of the files that run only their quick specs below "all".
----@return table<string, true>
-function selection.slowest()
-  local paths = {}
-  for line in io.lines "scripts/lib/suite/slowest.txt" do
-    if line:find "^spec/" then
-      paths[line] = true
-    end
-  end
-  return paths
 end
 
 --- Returns whether a tag occurs in a spec file.

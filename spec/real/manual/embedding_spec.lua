@@ -88,9 +88,14 @@ describe("a member in the loop of #once", function ()
       .. " %s/values.lua' -c qa"):format(BUILD, dir)) })
   end)
 
+  it("a C program compiles without warnings #all", function ()
+    assert.same({ 0, "" }, { Cluster.sh(("cc -Wall -Wextra -c -o /dev/null"
+      .. " docs/examples/loop_poll.c $(pkg-config --cflags %s)"):format(LUA)) })
+  end)
+
   it("a C program logs, proposes and exits", function ()
-    local code, out = Cluster.sh(("cc -Wall -Wextra -Werror"
-      .. " docs/examples/loop_poll.c $(pkg-config --cflags --libs %s)"
+    local code, out = Cluster.sh(("cc docs/examples/loop_poll.c"
+      .. " $(pkg-config --cflags --libs %s || pkg-config --cflags --libs lua)"
       .. " -o %s/loop_poll"):format(LUA, dir))
     assert.equal(0, code, out)
     -- Keep the example's stdin open until it has answered.
