@@ -1,18 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- evidence.lua - decides whether a linearizable history has tested anything.
+-- evidence.lua - decides whether a history without a violation has tested
+-- anything, for luaraft sim, chaos and check.
 --
--- A history in which no result could have been wrong is linearizable whatever
--- the service did, so luaraft check does not pass it.
+-- The rule: a write must have succeeded, a read must have been able to see it,
+-- and no kind of operation may always fail. A correct test can break this rule,
+-- for example by expecting refusals. So some gaps are only remarks.
 
-local id = require("raft.check.promises.objects").id
+local json = require "raft.support.json"
 
 local check_evidence = {}
 
-local READS = { read = true, get = true }
-local WRITES = { write = true, put = true, add = true, append = true,
-  enqueue = true }
+--- What the operations of the built-in models do. A "take" reads and removes.
+---@type table<any, "read"|"take"|"write">
+check_evidence.ROLES = { get = "read", peek = "read", read = "read",
+  dequeue = "take", drain = "take",
+  add = "write", append = "write", enqueue = "write", put = "write",
+  transfer = "write", txn = "write", write = "write" }
 
+local ROLES = check_evidence.ROLES
 local FAILURES_MIN = 20
 local SAMPLE = 2000 -- operations, after which no new kind is expected
 
@@ -50,45 +56,208 @@ function check_evidence.unanswered(history, may_cas_fail)
   end
 end
 
---- Says why a history proves nothing. The operations of a user's model may have
---- any meaning, so any of them counts if it succeeded.
+-- ---- counting ---------------------------------------------------------------
+
+local function key_of(operation)
+  local key = operation.key
+  if type(key) == "number" then
+    return key
+  end
+  return type(key) == "table" and json.encode(key) or tostring(key)
+end
+
+-- Counts the reads and writes, until the history has proved enough.
+-- classify(operation) returns whether it writes, and whether it reads.
+local function count(history, classify, has_keys)
+  local n = { reads = 0, answers = 0, writes = 0, written = 0 }
+  local first_write, last_read = {}, {} -- positions in the history, by key
+  for _, operation in history:each() do
+    local key = has_keys and key_of(operation)
+    local ok = operation.outcome == "ok" and 1 or 0
+    local writes, reads = classify(operation)
+    if writes then
+      n.writes, n.written = n.writes + 1, n.written + ok
+      first_write[key] = first_write[key] or operation.call or 0
+    end
+    if reads then
+      n.reads, n.answers = n.reads + 1, n.answers + ok
+    end
+    if reads and ok == 1 then
+      last_read[key] = math.max(last_read[key] or 0,
+        operation.finish or math.huge)
+    end
+    n.has_value = n.has_value or writes and reads or operation.input ~= nil
+      or operation.output ~= nil
+    if first_write[key] and last_read[key] then
+      n.has_common_key = true
+      n.could_see = n.could_see or first_write[key] < last_read[key]
+    end
+    if n.could_see and n.written > 0 and n.has_value then
+      break
+    end
+  end
+  return n
+end
+
+-- Says why no read could have seen a write.
+local function unseen(n)
+  if n.reads == 0 then
+    return "there are no reads, so any order of the writes fits"
+  elseif n.answers == 0 then
+    return "no read succeeded"
+  elseif not n.has_common_key then
+    return "no key was both written and read"
+  elseif not n.could_see then
+    return "no read came after a write"
+  end
+end
+
+-- ---- files ------------------------------------------------------------------
+
+--- Says why the history in a file proves nothing. The operations of a user's
+--- model may have any meaning, so any of them counts if it succeeded.
 ---@param history History
 ---@param is_built_in boolean whether the model is
 ---@return string? why
 ---@return string? warning the history proves less than its user may think
 function check_evidence.missing(history, is_built_in)
-  local reads, answers, writes, written, has_value = 0, 0, 0, 0, false
-  local is_read, is_written, has_common_key = {}, {}, false
-  for _, operation in history:each() do
-    local key = id(operation.key)
-    local ok = operation.outcome == "ok" and 1 or 0
-    has_value = has_value or operation.input ~= nil or operation.output ~= nil
-    if is_built_in and WRITES[operation.f] then
-      writes, written = writes + 1, written + ok
-      is_written[key] = true
-    elseif is_built_in and READS[operation.f] then
-      reads, answers = reads + 1, answers + ok
-      is_read[key] = is_read[key] or ok == 1
-    elseif ok == 1 then
-      return nil
+  local n = count(history, function(operation)
+    local role = is_built_in and ROLES[operation.f]
+    if role == "read" or role == "write" then
+      return role == "write", role == "read"
     end
-    has_common_key = has_common_key or is_read[key] and is_written[key]
-    if has_common_key and written > 0 and has_value then
-      return nil
-    end
-  end
-  if answers + written == 0 then
+    return operation.outcome == "ok", operation.outcome == "ok"
+  end, true)
+  if n.answers + n.written == 0 then
     return "no operation succeeded"
-  elseif writes > 0 and not has_value then
+  elseif n.writes > 0 and not n.has_value then
     return 'no operation has a "value"'
-  elseif answers == 0 and reads > 0 then
-    return "no read succeeded"
-  elseif answers == 0 then
-    return nil, "there are no reads, so any order of the writes fits"
-  elseif written > 0 then
-    return nil, "no key was both written and read"
+  elseif n.answers == 0 and n.reads > 0 then
+    return unseen(n)
+  elseif n.written > 0 then
+    return nil, unseen(n)
   end
-  return nil, writes > 0 and "no write was acknowledged" or nil
+  return nil, n.writes > 0 and "no write was acknowledged" or nil
+end
+
+-- ---- runs -------------------------------------------------------------------
+
+---@class RunFacts what a run knows beyond its history
+---@field model string|table|nil
+---@field sent table<table, SentOperation> by operation
+---@field is_calm fun(sent: SentOperation): boolean no fault excuses a failure
+---@field commonest string a clause that quotes the commonest error
+---@field is_built_in boolean the workload runs on workload/clients.lua
+---@field may_expect_failures boolean a failed command may be a refusal
+---@field may_be_unlucky boolean simulated faults may have blocked this seed
+
+---@class Doubt what a run has not proved
+---@field proved integer how many of the rule's three parts hold
+---@field text string?
+---@field is_grave boolean? inconclusive, unless another seed proves more
+---@field is_final boolean? inconclusive, whatever other seeds prove
+
+local function word_of(operation)
+  return operation.f:match "[^.]*$" -- as in "bank.read"
+end
+
+-- A command may only read, too.
+local function is_read(operation, facts)
+  local word, sent = word_of(operation), facts.sent[operation]
+  local looks = type(facts.model) == "table" and facts.model.looks or {}
+  if sent and not sent.may_write or ROLES[word] == "read"
+     or looks[word] == true then
+    return true
+  elseif ROLES[word] == "take" then
+    return operation.output == nil
+  end
+  return word == "cas" and operation.output == false
+end
+
+-- The answer to a write may show the state as well. A user's own check can
+-- learn something from it only if it varies.
+local function classifier(facts)
+  local first = {}
+  return function(operation)
+    local f, role = operation.f, ROLES[word_of(operation)]
+    if not (operation.outcome or facts.sent[operation]) then
+      return false, false -- its client was stopped before the call
+    elseif is_read(operation, facts) then
+      return false, true
+    elseif operation.outcome ~= "ok" then
+      return true, false
+    elseif type(facts.model) == "string" then
+      return true, role ~= "write"
+    end
+    first[f] = first[f] or operation
+    return true, role == "take" or operation.output ~= first[f].output
+  end
+end
+
+-- Judges a run without a successful write. A history is bare if at most the
+-- plain reads of the built-in models succeeded. No refusal excuses that.
+local function without_write(history, facts, n)
+  local is_bare, has_other, is_refused, is_owed = true, false, false, false
+  for _, operation in history:each() do
+    local sent = facts.sent[operation]
+    if ROLES[word_of(operation)] ~= "read" then
+      has_other, is_bare = true, is_bare and operation.outcome ~= "ok"
+    end
+    if sent and not is_read(operation, facts) then
+      is_owed = is_owed or facts.is_calm(sent)
+      is_refused = is_refused or sent.is_answered
+        or facts.may_expect_failures and operation.outcome == "fail"
+    end
+  end
+  local doubt = { proved = 0, is_grave = is_owed and not is_refused,
+    is_final = is_bare and (has_other or n.answers == 0)
+      and not facts.may_be_unlucky }
+  local form = "no %s succeeded (%d tried), so nothing was tested%s"
+  if n.writes > 0 then
+    doubt.text = form:format("write", n.writes, facts.commonest)
+  elseif n.answers == 0 then
+    doubt.text = form:format("read", n.reads, facts.commonest)
+  else
+    doubt.text = "nothing was written, so the reads have tested little"
+  end
+  return doubt
+end
+
+--- Says what a run has not proved.
+---@param history History
+---@param facts RunFacts
+---@return Doubt?
+function check_evidence.of_run(history, facts)
+  local is_named = type(facts.model) == "string"
+  local n, doubt = count(history, classifier(facts), is_named), nil
+  if n.written == 0 then
+    doubt = without_write(history, facts, n)
+  elseif not n.could_see then
+    doubt = { proved = 1, text = unseen(n) }
+  end
+  local kind = check_evidence.unanswered(history, not facts.is_built_in)
+  -- A user's own model or judge may expect that some operation always fails.
+  local is_final = (facts.is_built_in or is_named) and not facts.may_be_unlucky
+  if kind and (not doubt or is_final and not doubt.is_final) then
+    doubt = { proved = 2, text = kind .. facts.commonest, is_final = is_final }
+  end
+  return doubt
+end
+
+--- Returns what remains in doubt after one more seed, or group of seeds. The
+--- seed that has proved most decides. Without a 'text', nothing is in doubt.
+---@param so_far Doubt? nil: there was no seed before
+---@param doubt Doubt? nil: the seed has left no doubt
+---@return Doubt
+function check_evidence.merge(so_far, doubt)
+  doubt = doubt or { proved = 3 }
+  if not so_far or doubt.proved > so_far.proved then
+    return doubt
+  elseif doubt.proved == so_far.proved and doubt.is_grave
+     and not so_far.is_grave then
+    return doubt
+  end
+  return so_far
 end
 
 return check_evidence

@@ -17,6 +17,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field number integer|false the back end's number of a request
 ---@field on_cancel (fun(): boolean)|false of a call that is several requests
 ---@field counted CountedCall|false
+---@field sent SentOperation|false
 ---@field waiting Process[]
 ---@field results table? the return values, as from table.pack; nil until the
 --- call ends
@@ -31,6 +32,7 @@ local Call = { __metatable = "call" }
 ---@field wait integer?
 ---@field index integer?
 ---@field sending Sending?
+---@field sent SentOperation?
 
 --- How a call is sent; see core/client/call.h.
 ---@alias Sending { key: string?, lane: string?, patience: integer?,
@@ -72,6 +74,10 @@ local function finish(call, results)
   call.results = results
   if call.counted then
     result_calls.finish(call.counted, call.client.handle:now(), results)
+  end
+  if call.sent then
+    call.sent.to = call.client.handle:now()
+    call.sent.is_answered = results[1] or results[4].refused
   end
   if not results[1] and call.verb == "propose" and not call.on_cancel then
     local code = results[3]
@@ -151,7 +157,7 @@ end
 
 local function new(client, verb)
   return setmetatable({ client = client, verb = verb, waiting = {},
-    number = false, on_cancel = false, counted = false }, Call)
+    number = false, on_cancel = false, counted = false, sent = false }, Call)
 end
 
 --- Sends a request.
@@ -168,6 +174,7 @@ function scenario_calls.start(client, where, request, is_background)
       tostring(bytes)))
   end
   local call = new(client, request.verb)
+  call.sent = request.sent or false
   if not (is_background and request.wait) then -- that would seem an outage
     call.counted = result_calls.begin(client.cluster, request.verb,
       request.value) or false
