@@ -12,6 +12,7 @@ local json = require "raft.support.json"
 local check_evidence = {}
 
 --- What the operations of the built-in models do. A "take" reads and removes.
+--- A "write" stores something whatever the state is, unlike a "cas".
 ---@type table<any, "read"|"take"|"write">
 check_evidence.ROLES = { get = "read", peek = "read", read = "read",
   dequeue = "take", drain = "take",
