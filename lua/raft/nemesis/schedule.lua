@@ -26,6 +26,8 @@ local user_line = require "raft.support.user_line"
 ---@field leader integer? the member that led when the fault began, or 0. If
 --- another member leads in the replay, the two swap their ids.
 ---@field open boolean? true: the fault lasts until the workload ends
+---@field took string? how long an action or a custom fault took. If it takes
+--- longer now, the calls that followed it wait for up to a second.
 ---@field on string? a Lua pattern. The first call waits for such a line, and
 --- the other calls keep their distance from the first.
 ---@field target any with 'on': whose lines count; default: "any"
@@ -77,6 +79,7 @@ local function begin(cluster, about, ids)
     band = about.name and active:open(cluster, about.name, targets or {}) or {},
     record = (about.count > 1 or about.name) and { name = about.name,
       targets = targets, open = about.open,
+      took = about.took and ("%.0fms"):format(about.took / 1000),
       leader = about.leader and (ids[about.leader] or 0) } }
 end
 
@@ -168,16 +171,32 @@ local function runs_at(cluster, time)
   return cluster:is_running()
 end
 
+local ROUNDING_US = 10 * 1000 -- recorded times may be off by this much
+
+-- Keeps the order of a step and the faults that had ended before it. 'closing'
+-- has their processes and recorded ends.
+local function await_overdue(cluster, closing, step)
+  for _, one in ipairs(closing) do
+    if not one.is_awaited and one.us <= step.us + ROUNDING_US then
+      one.is_awaited = true
+      cluster:wait_until(function() return one.process:is_done() end, "1s")
+    end
+  end
+end
+
 local function play(cluster, steps)
   local began, ids = cluster:now(), cluster:members()
-  local begun, active_count = {}, 0
+  local begun, closing, active_count = {}, {}, 0
   local function close(about)
     finish(cluster, begun[about])
     active_count = active_count - (about.leader and 1 or 0)
   end
   for at, step in ipairs(steps) do
     local about = step.about
-    if not runs_at(cluster, began + step.us) then
+    if runs_at(cluster, began + step.us) then
+      await_overdue(cluster, closing, step)
+    end
+    if not cluster:is_running() then
       return
     end
     local names = about.leader and ids or {}
@@ -193,8 +212,9 @@ local function play(cluster, steps)
     perform_step(cluster, steps, at, names, fault)
     fault.left = fault.left - 1
     if fault.left == 0 and not about.open then
-      if fault.processes[1] then -- later calls do not wait
-        cluster:spawn(close, about)
+      if fault.processes[1] then
+        table.insert(closing, { process = cluster:spawn(close, about),
+                                us = step.us + (about.took or math.huge) })
       else
         close(about)
       end
@@ -203,8 +223,6 @@ local function play(cluster, steps)
 end
 
 -- ---- faults that wait for a line -------------------------------------------
-
-local ROUNDING_US = 10 * 1000 -- recorded times may be off by this much
 
 -- Returns the steps with fixed times, and a list of steps for each fault that
 -- waits for a line. These lists are in the order in which their waits begin.

@@ -15,7 +15,7 @@ local schedule_steps = {}
 local FIELDS = { name = { "string" }, targets = { "table" },
   leader = { "whole", min = 0 }, open = { "boolean" }, on = { "string" },
   target = { "any", default = "any" }, printer = { "whole", min = 1 },
-  waited = { "duration", default = "0s" } }
+  waited = { "duration", default = "0s" }, took = { "duration" } }
 
 ---@param call table
 ---@return boolean

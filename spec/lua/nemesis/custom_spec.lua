@@ -72,6 +72,18 @@ describe("nemesis.custom", function()
     assert.same({ "act", "heal", "finish" }, steps)
   end)
 
+  it("keeps its order in a schedule, although it takes longer", function()
+    local steps = {}
+    local noted = nemesis.custom { name = "bounce", lasts = "50ms",
+      act = function() table.insert(steps, "act") end,
+      heal = function() table.insert(steps, "heal") end }
+    run(nemesis.all { nemesis.during("5s", "6s", noted),
+      nemesis.schedule {
+        { name = "a", took = "20ms", { at = "1s", "custom", 1, "bounce" } },
+        { name = "b", { at = "1021ms", "custom", 1, "bounce" } } } })
+    assert.same({ "act", "heal", "act", "heal" }, steps)
+  end)
+
   it("fails the run at the line of an error", function()
     assert.matches("custom_spec.lua:%d+: oops", run(nemesis.custom { name = "x",
       act = function() error "oops" end }).violation.text)

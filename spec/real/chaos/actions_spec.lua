@@ -70,6 +70,7 @@ return raft.scenario { driver = driver, members = 1, duration = "1900ms",
 ]], " --shrink 7")
     assert.equal(1, code, said)
     assert.matches("nemeses: own 2\n.*shrunk to 1 of 2 faults", said)
+    assert.matches("took = ", runs:read "own-1-chaos/replay.lua")
     assert.not_matches("pause", runs:read "own-1-chaos/replay.lua")
     local drawn = assert(said:match "drew %d+ for 1")
     code, said = runs:run "own-1-chaos/replay-small.lua"
