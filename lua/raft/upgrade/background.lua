@@ -209,6 +209,17 @@ local function add_time(self, running, ticks, seconds)
   end
 end
 
+local function outcome_of(self, job, running, stop)
+  if job.error then
+    return "failed"
+  elseif job.outcome then
+    return job.outcome
+  elseif running[job] and stop then
+    return stop
+  end
+  return self.problem and "halted" or "finished"
+end
+
 --- Applies ticks until the jobs have ended, or have reached a limit.
 ---@param tick fun(elapsed: integer): boolean returns false if the machine stops
 ---@return boolean has_run there was a job
@@ -232,8 +243,7 @@ function Background:finish(tick)
     end
   end
   for _, job in ipairs(self.jobs) do
-    job.outcome = job.error and "failed" or job.outcome
-      or running[job] and stop or self.problem and "halted" or "finished"
+    job.outcome = outcome_of(self, job, running, stop)
     if job.outcome ~= "finished" then
       self.after_tasks = nil
     end
