@@ -68,9 +68,10 @@ function present.convert(one, code, report, given)
   report.losses = losses and version.decode(losses)
   settings.note(report, given, codes, fields)
   if report.repeated_migration then
+    local converted = census.library_of(fields.new)
     function one.after_tasks()
       local now = emptied.fields(machine, fields.old)
-      if repeated.only_fills(fields.old, now) then
+      if repeated.is_harmless(fields.old, converted, now) then
         report.repeated_migration = nil
       end
     end

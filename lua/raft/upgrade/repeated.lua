@@ -34,11 +34,8 @@ local function keeps_records(old_bytes, new_bytes)
     and is_kept(old.rows, new.rows)
 end
 
---- Returns whether a service's data differs only by filled fields of records.
----@param old table<string, string> a result of emptied.fields
----@param new table<string, string>?
----@return boolean
-function repeated.only_fills(old, new)
+-- Returns whether a service's data differs only by filled fields of records.
+local function only_fills(old, new)
   local before, own = census.library_of(old), census.library_of(new)
   if not (new and before and own) then
     return false
@@ -62,6 +59,31 @@ function repeated.only_fills(old, new)
   return true
 end
 
+--- Returns whether tasks have only filled fields. An event or a timer of theirs
+--- would take effect a second time.
+---@param old table<string, string> a result of emptied.fields
+---@param converted raft.service.State? from before the tasks ran
+---@param now table<string, string>?
+---@return boolean
+function repeated.is_harmless(old, converted, now)
+  local own = census.library_of(now)
+  if not (converted and own) then
+    return false
+  end
+  for topic, counter in encoded.pairs(own.topics.counters) do
+    if not topic:find "%.mirror$"
+       and not encoded.is_same(counter, converted.topics.counters[topic]) then
+      return false
+    end
+  end
+  for id in encoded.pairs(own.timers.places) do
+    if not converted.timers.places[id] then
+      return false
+    end
+  end
+  return only_fills(old, now)
+end
+
 local function has_new_task(old, new)
   for place, timer in encoded.pairs(new.timers.due) do
     if timer.task and timer[1] ~= background.REBUILD
@@ -79,8 +101,7 @@ function repeated.find(state)
   local old, new = census.library_of(state.old), census.library_of(state.new)
   if old and new
      and (new.repeated_migrations or 0) > (old.repeated_migrations or 0)
-     and (has_new_task(old, new)
-          or not repeated.only_fills(state.old, state.new)) then
+     and (has_new_task(old, new) or not only_fills(state.old, state.new)) then
     return old.highest_version
   end
   return nil

@@ -228,8 +228,8 @@ describe("a dry run after a lower version #once #slow", function()
     assert(client:propose { "fill" })
     client:close()
     assert(admin:upgrade { machine = file(1, shop ""), backup = false })
-    local function repeated(field, limit_time)
-      local source = task { indexes = "",
+    local function repeated(field, limit_time, finish)
+      local source = task { indexes = "", finish = finish, later = "",
         each = "self.ads:update(ad.id, { " .. field .. " = ad.n * 100 })" }
       return select(2, assert(admin:upgrade { machine = file(2, source),
         dry_run = true, limit_time = limit_time })).repeated_migration
@@ -237,5 +237,7 @@ describe("a dry run after a lower version #once #slow", function()
     assert.is_nil(repeated "cents")
     assert.equal(2, repeated "n")
     assert.equal(2, repeated("cents", "1us"))
+    assert.equal(2, repeated("cents", nil, 'self:publish("refunds", 1)'))
+    assert.equal(2, repeated("cents", nil, 'self:after("1h", "later")'))
   end)
 end)
