@@ -19,6 +19,7 @@ local served = require "raft.upgrade.served"
 local settings = require "raft.upgrade.settings"
 local unshared = require "raft.upgrade.unshared"
 local version = require "raft.upgrade.version"
+local word_rule = require "raft.upgrade.word_rule"
 
 local watch = {}
 
@@ -68,10 +69,10 @@ end
 -- Returns the set of hashes that this code has under each revision of the
 -- sandbox rules (machine/semantics.lua). The revision is part of the hash, but
 -- a different revision alone must not count as a changed file.
----@param code string
+---@param decoded raft.machine.Code
+---@param hashes table<string, boolean> is added to
 ---@return table<string, boolean>
-local function hashes_of(code)
-  local decoded, hashes = version.decode(code), {}
+local function hashes_of(decoded, hashes)
   local has_signals = semantics.has_signals(decoded)
   for number = 1, semantics.NEWEST do
     semantics.set(decoded, number, has_signals)
@@ -83,16 +84,26 @@ end
 -- Returns the number of an earlier machine version with the same code as the
 -- member's machine file, or nil if there is none. A version's hash covers its
 -- options, so the file is hashed twice: with the active version's options, and
--- with the options that this member was started with.
+-- with the options that this member was started with. That version may also
+-- have had another rule for words than the active one.
 ---@param given table
 ---@param code string
 ---@param now raft.upgrade.InForce
 ---@return integer? number
 local function earlier_number(given, code, now)
-  local hashes = hashes_of(code)
-  local own = hashes_of(version.collect(given, {}) or code)
+  local hashes = {}
+  local active = version.decode(now.code)
+  active.sources = nil -- or the file would keep their rule
+  for _, in_force in ipairs { {},
+    { code = version.encode(active), semantics = now.semantics } } do
+    local decoded = version.decode(version.collect(given, in_force) or code)
+    hashes_of(decoded, hashes)
+    if word_rule.use_first(decoded.sources) then
+      hashes_of(decoded, hashes)
+    end
+  end
   for _, earlier in ipairs(now.earlier or {}) do
-    if hashes[earlier.hash] or own[earlier.hash] then
+    if hashes[earlier.hash] then
       return earlier.number
     end
   end
@@ -109,7 +120,7 @@ local function compare(self, now)
   local text = difference.text(given.machine, code, now)
   if not code then
     return ("%s and does not load: %s"):format(text, message)
-  elseif hashes_of(code)[now.hash] then
+  elseif hashes_of(version.decode(code), {})[now.hash] then
     if given.upgrade then
       served.note(given, now)
     end

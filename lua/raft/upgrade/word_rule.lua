@@ -8,7 +8,9 @@ local word_rule = {}
 local MODULE = "raft.records.word_rule"
 local FIRST = "return 1\n" -- stored versions have this text: never change it
 
-local function has_first_rule(sources)
+---@param sources table<string, string> of a version, by module
+---@return boolean
+function word_rule.has_first(sources)
   if sources["raft.records.words_2"] then
     return false
   elseif sources[MODULE] then
@@ -19,13 +21,12 @@ local function has_first_rule(sources)
     and not sources["raft.service.downgrade"]
 end
 
---- Changes the sources of a new version, unless they have the right rule.
----@param old table<string, string> the active sources, by module
+--- Gives the sources of a new version the first rule, unless they ask for one.
 ---@param new table<string, string>
 ---@return boolean has_changed
-function word_rule.keep(old, new)
+function word_rule.use_first(new)
   local asks = new["raft.records.words_1"] or new["raft.records.words_2"]
-  if asks or not new[MODULE] or not has_first_rule(old) then
+  if asks or not new[MODULE] then
     return false
   end
   new[MODULE] = FIRST

@@ -191,6 +191,23 @@ describe("a real member #long", function ()
     assert.equal(4, propose("c")[2])
   end)
 
+  it("knows an outdated file under another rule for words #once", function ()
+    local function file(line)
+      return workshop.write(line .. [[ local records = require "raft.records"
+        local S = require("raft.service").new()
+        function S.command:words() return records.words "a" end
+        return S]], cluster.dir .. "/names.lua")
+    end
+    start { machine = file 'require "raft.records.words_1"' }
+    propose { "words" }
+    for _, line in ipairs { "", 'require "raft.records.words_2"' } do
+      assert(ledger.upgrade(cluster, { machine = file(line), backup = false }))
+    end
+    start { machine = file "", upgrade = true }
+    await_line "differs from version 3"
+    assert.matches("it was version 2", cluster:log_of(1))
+  end)
+
   it("serves only its edited file, also after an undo", function ()
     for _, number in ipairs { 1, 2, 1 } do
       start { machine = ledger.write(cluster, number), upgrade = true,
