@@ -4,7 +4,10 @@
 
 local Rig = require "spec.services.rig"
 local helper = require "spec.support.helper"
+local json = require "raft.support.json"
+local raft = require "raft"
 local random = require "raft.support.random"
+local workshop = require "spec.support.workshop"
 
 local SOURCE = [[require "raft.atomic"
   local records = require "raft.records"
@@ -74,6 +77,36 @@ describe("a batch of tasks", function()
 
   it("is not limited where batches take no time", function()
     assert.equal(30, (lead(started("a", 30), 2, 0, 10 * MS)))
+  end)
+
+  it("is not limited in simulated time, also after an upgrade", function()
+    local rig = Rig.of(assert(workshop.open(Rig.file_of(SOURCE),
+      { unsteady = 1 })))
+    rig:run "fill"
+    for _ = 1, 2 do
+      rig:run("start", "a", 30)
+      assert.equal(30, (lead(rig, 2, 0, 900 * MS)))
+      assert.not_matches("delay_us", rig.machine:fields()._service)
+      rig:upgrade(SOURCE)
+    end
+  end)
+
+  it("is the same in the story of a simulated failure #slow", function()
+    local path = workshop.write(Rig.file_of(SOURCE:gsub("900", "2") .. [[
+      service.invariant(S, "idle", function(self) return self.done.a == 0 end)
+    ]]))
+    finally(function() os.remove(path) end)
+    local result = raft.scenario { members = 3, machine = path,
+      run = function(cluster)
+        local client = cluster:client()
+        client:propose { "fill" }
+        for id = 1, 3 do
+          cluster:slow_link(id, id % 3 + 1, "20ms")
+        end
+        client:propose { "start", "a", 9 }
+        cluster:sleep "1s"
+      end }:run { story = true }
+    assert.matches("0 -> 9", json.encode(result.story.rows), 1, true)
   end)
 
   it("is the same after restarts, snapshots and clock jumps", function()

@@ -153,6 +153,23 @@ describe("a rebuild #slow", function()
     end)
   end
 
+  it("keeps nothing of a failed upgrade", function()
+    local WRITE = "self.items:update(9, { other = 1 })"
+    local rig, other = filled(source_of "n"), assert(Rig.new(source_of "n"))
+    rig:run("start", "k")
+    assert(other:restore(rig))
+    assert.error_matches(function()
+      rig:upgrade(source_of("-n", migrate(WRITE .. " error 'half way'")))
+    end, "half way")
+    other.index, other.number = rig.index, rig.number
+    for _, one in ipairs { rig, other } do
+      one:upgrade(source_of("n", migrate(WRITE)))
+      settle(one)
+    end
+    assert.same(assert(rig.machine:fields()), other.machine:fields())
+    assert.equal("once", outcome(rig, "k"))
+  end)
+
   it("counts any move if very many tasks select by the index", function()
     local rig = filled(source_of "n")
     for key = 1, 101 do

@@ -73,7 +73,11 @@ function story.collect(result, runtime)
     return nil
   end
   local entries = entries_of(runtime.handle, violation)
-  return { machine = runtime.machine, entries = entries,
+  local machine = { unsteady = 1 } -- its time is simulated, as in the run
+  for name, value in pairs(runtime.machine) do
+    machine[name] = value
+  end
+  return { machine = machine, entries = entries,
     faults = place_faults(runtime.handle, result, entries) }
 end
 
