@@ -22,7 +22,8 @@ RAFT_HIDDEN_BEGIN
 **
 ** directory_is_within (path, outer) returns whether 'path' is inside 'outer'.
 ** backup_create (path) creates a private temporary file next to 'path' and
-** returns its name. backup_publish (name, path) moves that file to 'path'.
+** returns its name. backup_publish (name, path, keeps_old_whole) moves that
+** file to 'path', as real_directory_publish does.
 ** backup_remove (path) removes a file. Both free the old file in steps. */
 void binding_recover_open (lua_State *L);
 

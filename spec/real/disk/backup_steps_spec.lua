@@ -70,8 +70,9 @@ describe("a backup of several MiB", function ()
     assert.matches("not saved: .*Input/output error", (select(3, upgrade(0))))
   end)
 
-  it("is freed in steps when it is replaced #once", function ()
-    assert.equal(2, (select(2, luaraft("backup " .. file))))
+  it("is not truncated when replaced, as it may be mounted #once", function ()
+    local code, truncations = luaraft("backup " .. file)
+    assert.same({ 0, 0 }, { code, truncations })
   end)
 
   it("stays whole for another link or a reader", function ()
