@@ -106,6 +106,21 @@ describe("a revocation list", function ()
       site:traced(1, "got an older one", "server.warning")
     end)
 
+    it("names a certificate once, with its first date", function ()
+      local serial = sh("openssl x509 -noout -serial -in " .. site:crt(2))
+      write(site.tls .. "/index", ("R\t%s\t%s\t%s\tunknown\t/CN=2\n"):format(
+        "400101000000Z", "200101000000Z", serial:match "=(%x+)"))
+      write(site.tls .. "/config", "[x]\ndatabase=index\ndefault_md=default\n")
+      sh("openssl ca -config config -name x -cert ca.crt -keyfile ca.key"
+        .. " -gencrl -crldays 1 -out revoked.crl")
+      for _, id in ipairs { 2, 3, 2, 3 } do
+        revoke(id)
+      end
+      local text = sh "openssl crl -in revoked.crl -noout -text"
+      assert.equal(2, (select(2, text:gsub("Serial Number", ""))))
+      assert.matches("Revocation Date: Jan  1 00:00:00 2020", text)
+    end)
+
     it("counts although its file has a foreign list too", function ()
       local reader = site:bundle("reader", site:crt "read")
       assert(site:start(1, { tls = own }))
