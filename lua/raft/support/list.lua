@@ -18,8 +18,9 @@ local list = {}
 -- Splits a text at commas, semicolons and white space; "1 = host:port" is one
 -- item. Empty items are kept, so that the parser of the items refuses them.
 local function parts_of_text(text)
-  local plain = text:gsub("%s*=%s*", "="):gsub("^%s+", ""):gsub("%s+$", "")
-    :gsub("%s*[,;]%s*", ","):gsub("%s+", ",")
+  -- Runs of white space shrink first, or the search would take quadratic time.
+  local plain = text:gsub("%s+", " "):gsub(" ?= ?", "="):gsub("^ ", "")
+    :gsub(" $", ""):gsub(" ?[,;] ?", ","):gsub(" ", ",")
   local parts = {}
   for part in (plain .. ","):gmatch("([^,]*),") do
     parts[#parts + 1] = part

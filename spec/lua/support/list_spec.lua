@@ -19,6 +19,10 @@ describe("list.read", function ()
     assert.is_nil((list.read("a,,b", IDS)))
   end)
 
+  it("reads a million spaces, which would take hours if quadratic", function ()
+    assert.same({ "a", "b" }, list.read("a" .. (" "):rep(1e6) .. "b", IDS))
+  end)
+
   it("refuses a list with one invalid item, and gives an example", function ()
     for text, part in pairs { ["1-3"] = "1-3", ["1x"] = "1x", [""] = "",
       ["1,2,"] = "", ["1,,2"] = "", [",1"] = "", ["1 2 and 3"] = "and",
