@@ -72,7 +72,7 @@ void machine_ahead_perform (struct machine_request *request,
       end_ahead ();
     }
   }
-  request->status = must_await_ahead (request) ? RAFT_EBUSY : RAFT_EUNSUPPORTED;
+  request->status = must_await_ahead (request) ? RAFT_EBUSY : RAFT_OK;
 }
 
 void machine_ahead_wait (const struct machine_request *request) {
