@@ -3,7 +3,7 @@
 ** web.h - a small HTTP server on the calling thread, for luaraft play.
 ** libmicrohttpd parses the requests; Lua decides who may ask what.
 **
-**   web_listen (host, port) -> server, port; or nil, message. Port 0: any
+**   web_listen (host, port) -> server, port; or nil, message, code. Port 0: any
 **   server:serve (handler, wait_ms)  answers the requests that arrive in time
 **   server:close ()
 **

@@ -84,6 +84,39 @@ with_site("a joiner", function ()
     assert.equal("denied", code_of(join.prepare { listen = "host:7100" }))
   end)
 
+  it("takes a directory with placeholders for empty", function ()
+    local dir = site:dir_of(2)
+    assert(raft.core.file_directory(dir))
+    assert(raft.core.file_store(dir .. "/.keep", ""))
+    assert(raft.core.file_store(dir .. "/.gitkeep", ""))
+    assert.equal("1 2", site:grow(2))
+    assert.truthy(raft.core.file_look(dir .. "/.keep"))
+  end)
+
+  it("asks for an empty directory if it finds other files", function ()
+    assert(raft.core.file_directory(site:dir_of(2)))
+    assert(raft.core.file_store(site:dir_of(2) .. "/notes", ""))
+    assert.matches("give an empty directory", (select(2, site:run(2))))
+  end)
+
+  it("warns of a wildcard address in another spelling", function ()
+    local prepare = stub(join, "prepare").returns(true) -- so nothing listens
+    finally(function () prepare:revert() end)
+    for host, is_wildcard in pairs { ["0"] = true, ["0X0.00"] = true,
+        ["[::ffff:0.0.0.0]"] = true, ["10.0.0.0"] = false, ["x0"] = false,
+        ["[::1]"] = false } do
+      local is_warned = false
+      local node = assert(raft.node { dir = site:dir_of(2), join = site:at(1),
+        machine = "raft.kv", listen = host .. ":7200",
+        on_log = function (record)
+          is_warned = is_warned or record.kind == "member.wildcard"
+        end })
+      node:step "1ms"
+      node:close()
+      assert.equal(is_wildcard, is_warned, host)
+    end
+  end)
+
   it("takes a mount point for empty, but nothing unreadable", function ()
     assert(raft.core.file_directory(site:dir_of(2)))
     assert(raft.core.file_directory(site:dir_of(2) .. "/lost+found"))

@@ -3,6 +3,7 @@
 -- leave.lua - node:leave: a member asks the leader to remove it.
 
 local Job = require "raft.node.membership.job"
+local pending = require "raft.node.membership.pending"
 
 local leave = {}
 
@@ -24,7 +25,7 @@ function leave.start(node, timeout_us, callback)
     return ok, message, code
   end
   Job.start(node, function (job)
-    if not node:fd() then
+    if not pending.has_started(node) then
       return nil, "the member is still joining", "busy"
     end
     return job:persist(attempt, timeout_us)

@@ -28,4 +28,11 @@ function pending.new(listen)
   }
 end
 
+--- Returns whether a node has its real handle. Only that has a descriptor.
+---@param node raft.Node
+---@return boolean
+function pending.has_started(node)
+  return node:fd() ~= nil
+end
+
 return pending
