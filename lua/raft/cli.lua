@@ -9,8 +9,8 @@ local Context = require "raft.cli.context"
 local STANDARD = require "raft.cli.console"
 local arguments = require "raft.cli.arguments"
 local commands = require "raft.cli.commands"
-local limits = require "raft.support.limits"
-local prints = require "raft.support.prints"
+local limits = require "raft.support.user_code.limits"
+local prints = require "raft.support.user_code.prints"
 local signals = require "raft.cli.signals"
 
 local cli = {}

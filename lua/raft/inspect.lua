@@ -8,9 +8,9 @@
 -- files can change between two reads, which looks like damage; therefore damage
 -- in a directory that is in use is reported only if several reads find it.
 
-local configuration = require "raft.support.configuration"
+local configuration = require "raft.support.member.configuration"
 local core = require "raft.core"
-local missing_dir = require "raft.support.missing_dir"
+local missing_dir = require "raft.support.member.missing_dir"
 local options = require "raft.support.options"
 
 local inspect = {}

@@ -18,7 +18,7 @@ local member = require "raft.unit.member"
 local quantity = require "raft.support.quantity"
 local scenario_machine = require "raft.scenario.machine"
 local upgrades = require "raft.scenario.result.upgrades"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 ---@class raft.Unit
 ---@field member raft.unit.Member? nil once it is closed

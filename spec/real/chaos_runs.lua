@@ -50,7 +50,8 @@ local function await_faults(cluster)
   end
 end
 local function ready(cluster)
-  local handle = require("raft.support.user_line").unwrap(cluster).handle
+  local handle =
+    require("raft.support.user_code.user_line").unwrap(cluster).handle
   for _, id in ipairs(cluster:members()) do
     assert(cluster:wait_until(function()
       return cluster:status(id).machine_version == 1

@@ -35,11 +35,11 @@ describe("luaraft, when a call hangs #once", function()
   end)
 
   -- Runs luaraft with the arguments 'words'. 'setting' is optional Lua code
-  -- that changes further limits in the table t (raft.support.limits). Returns
+  -- that changes further limits in the table t (user_code/limits.lua). Returns
   -- the exit code, stdout and stderr.
   local function luaraft(words, setting)
     local change = ("package.path = '%s/lua/?.lua;' .. package.path local t ="
-      .. " require 'raft.support.limits' t.SECONDS = 0.2 %s")
+      .. " require 'raft.support.user_code.limits' t.SECONDS = 0.2 %s")
       :format(command.root, setting or "")
     return command:shell(command:words():gsub("^%S+", function(lua)
       return ('%s -e "%s"'):format(lua, change)

@@ -7,7 +7,7 @@ local bounds = require "raft.node.limits"
 local core = require "raft.core"
 local list = require "raft.support.list"
 local options = require "raft.support.options"
-local tls = require "raft.support.tls"
+local tls = require "raft.support.member.tls"
 
 local join = {}
 

@@ -12,7 +12,7 @@
 -- raises, so the caller must run them inside folder.try.
 
 local core = require "raft.core"
-local gitignore = require "raft.support.gitignore"
+local gitignore = require "raft.support.member.gitignore"
 local input = require "raft.support.input"
 local names = require "raft.cert.names"
 local output = require "raft.support.output"

@@ -14,7 +14,7 @@
 local bytes = require "raft.chaos.driver.bytes"
 local fields = require "raft.chaos.driver.fields"
 local messages = require "raft.support.messages"
-local source_file = require "raft.support.source"
+local source_file = require "raft.support.user_code.source"
 local shell = require "raft.support.shell"
 
 local driver = {}

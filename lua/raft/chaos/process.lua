@@ -6,7 +6,7 @@
 -- faults that must be injected again after each restart. Methods that end the
 -- process wait for it to exit, so that its directory lock and port are free.
 
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 local chaos_member = require "raft.chaos.member"
 local core = require "raft.core"
 local output = require "raft.support.output"

@@ -5,7 +5,7 @@
 -- the model is written in Lua, the C code cannot compute the state that follows
 -- an operation. It asks this module, which calls model.ask.
 
-local run_limits = require "raft.support.limits"
+local run_limits = require "raft.support.user_code.limits"
 
 local check_search = {}
 

@@ -30,12 +30,12 @@
 -- keys are checked independently. The optional set 'looks' names the operations
 -- that never change the state.
 
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 local core = require "raft.core"
 local options = require "raft.support.options"
-local limits = require "raft.support.limits"
+local limits = require "raft.support.user_code.limits"
 local messages = require "raft.support.messages"
-local source_file = require "raft.support.source"
+local source_file = require "raft.support.user_code.source"
 
 local check_user = {}
 

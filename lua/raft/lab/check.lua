@@ -6,7 +6,7 @@
 local json = require "raft.support.json"
 local outputs = require "raft.program.child.outputs"
 local processes = require "raft.scenario.processes"
-local prints = require "raft.support.prints"
+local prints = require "raft.support.user_code.prints"
 local program = require "raft.program"
 local rules = require "raft.lab.rules"
 local scenario_file = require "raft.scenario.file"

@@ -5,7 +5,7 @@
 
 local faults = require "raft.backend.faults"
 local messages = require "raft.support.messages"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 local action = {}
 

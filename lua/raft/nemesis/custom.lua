@@ -11,7 +11,7 @@ local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
 local options = require "raft.support.options"
 local random = require "raft.support.random"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 ---@class CustomRun one occurrence of a custom fault
 ---@field whole Process ends when the fault has ended

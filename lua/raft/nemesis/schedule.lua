@@ -16,7 +16,7 @@ local messages = require "raft.support.messages"
 local needs = require "raft.nemesis.needs"
 local schedule_steps = require "raft.nemesis.steps"
 local trigger = require "raft.nemesis.trigger"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 ---@class ScheduledFault a list of calls such as { at = "1s", "kill", 2 }, or
 --- just one call

@@ -7,7 +7,7 @@ local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local ordered = require "raft.ordered"
 local quantity = require "raft.support.quantity"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 local warnings = require "raft.support.warnings"
 
 local schedule_steps = {}

@@ -2,7 +2,7 @@
 --
 -- callbacks.lua - calls a node's on_log and on_leadership.
 
-local log_record = require "raft.support.log_record"
+local log_record = require "raft.support.member.log_record"
 
 -- Maps each log level to the bit mask of the levels that it includes.
 local LEVELS = {

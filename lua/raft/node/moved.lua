@@ -9,11 +9,11 @@
 -- and elect a leader, which commits the addresses. Each member then removes its
 -- file.
 
-local configuration = require "raft.support.configuration"
+local configuration = require "raft.support.member.configuration"
 local core = require "raft.core"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
-local missing_dir = require "raft.support.missing_dir"
+local missing_dir = require "raft.support.member.missing_dir"
 local options = require "raft.support.options"
 
 local moved = {}

@@ -62,7 +62,7 @@ local function client_of(status, settings)
     end
     given.session, given.timeout = false, PEER_TIMEOUT
     given.tls = settings.tls
-      and require("raft.support.tls").of_member(settings.tls, status.id)
+      and require("raft.support.member.tls").of_member(settings.tls, status.id)
     peers = { client = assert(require("raft.client").new(given)), list = list }
   end
   return peers.client

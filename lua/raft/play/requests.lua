@@ -17,7 +17,7 @@
 local actions = require "raft.play.actions"
 local challenges = require "raft.play.challenges"
 local core = require "raft.core"
-local limits = require "raft.support.limits"
+local limits = require "raft.support.user_code.limits"
 local save = require "raft.play.save"
 local session = require "raft.play.session"
 local stories = require "raft.play.stories"

@@ -4,7 +4,7 @@
 
 local files = require "raft.support.files"
 local scenario_file = require "raft.scenario.file"
-local source = require "raft.support.source"
+local source = require "raft.support.user_code.source"
 
 local stories = {}
 

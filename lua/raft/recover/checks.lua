@@ -7,7 +7,7 @@
 -- at its address.
 
 local core = require "raft.core"
-local tls = require "raft.support.tls"
+local tls = require "raft.support.member.tls"
 
 local checks = {}
 

@@ -16,7 +16,7 @@ local options = require "raft.support.options"
 local quantity = require "raft.support.quantity"
 local schedule = require "raft.schedule"
 local swarm = require "raft.sim.swarm"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 local sim_options = {}
 

@@ -10,7 +10,7 @@ local messages = require "raft.support.messages"
 local options = require "raft.support.options"
 local scenario_options = require "raft.scenario.options"
 local subject = require "raft.testing.subject"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 local arguments = {}
 

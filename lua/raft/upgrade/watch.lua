@@ -12,7 +12,7 @@
 local core = require "raft.core"
 local difference = require "raft.upgrade.difference"
 local keep = require "raft.upgrade.keep"
-local log_record = require "raft.support.log_record"
+local log_record = require "raft.support.member.log_record"
 local outdated = require "raft.upgrade.outdated"
 local semantics = require "raft.machine.semantics"
 local served = require "raft.upgrade.served"

@@ -8,8 +8,8 @@ local sim_command = require "spec.support.sim_command"
 local function failing_at(seed)
   return raft.scenario { name = "third/try", run = function(cluster)
     cluster:client():propose { "set", "x", 1 }
-    assert(require("raft.support.user_line").unwrap(cluster).handle:result()
-      .seed ~= seed, "bad luck")
+    assert(require("raft.support.user_code.user_line").unwrap(cluster).handle
+      :result().seed ~= seed, "bad luck")
   end }
 end
 

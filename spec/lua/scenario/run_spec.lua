@@ -162,7 +162,7 @@ describe("raft.scenario: a mistake in run #long", function()
 
   it("is reported without an internal path, even a shortened one",
     function()
-      local blame = require "raft.support.user_line"
+      local blame = require "raft.support.user_code.user_line"
       local thread = coroutine.create(function() end)
       for _, name in ipairs { blame.prefix:sub(2), "..." .. blame.prefix:sub(-6)
       } do
@@ -183,7 +183,7 @@ describe("raft.scenario: a mistake in run #long", function()
   end)
 
   it("that needs more and more memory ends in time", function()
-    local limits = require("raft.support.limits").LIMITS.run
+    local limits = require("raft.support.user_code.limits").LIMITS.run
     local before = limits.bytes
     finally(function()
       limits.bytes = before

@@ -10,7 +10,7 @@ local kinds = require "raft.nemesis.kinds"
 local process = require "spec.real.process"
 local raft = require "raft"
 local service_cluster = require "raft.chaos.service.cluster"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 local BACKENDS = {
   { kind = "simulator", options = { machine = "raft.kv" } },

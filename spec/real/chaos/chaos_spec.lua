@@ -73,7 +73,8 @@ return raft.scenario { nodes = 3, run = function(cluster)
       one:run(cluster, nil, 1)
     until cluster:wait_until(function() return is_done end, "5s")
   end)
-  local handle = require("raft.support.user_line").unwrap(cluster).handle
+  local handle =
+    require("raft.support.user_code.user_line").unwrap(cluster).handle
   local members = raft.admin(handle.members[1].dir)
   local function votes()
     local ok, now = members:members()

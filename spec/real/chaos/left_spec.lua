@@ -146,7 +146,8 @@ end }
       run = function (cluster)
         cluster:await_leader()
         cluster:kill(2)
-        local behind = require("raft.support.user_line").unwrap(cluster)
+        local behind =
+          require("raft.support.user_code.user_line").unwrap(cluster)
         tell(behind.handle.members[2])
         cluster:restart(2)
         cluster:sleep "20s"

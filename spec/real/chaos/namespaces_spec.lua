@@ -40,7 +40,8 @@ return raft.scenario { nodes = 3, run = function(cluster)
   local leader, client = ready(cluster), client_of(cluster)
   client:propose { "set", "x", 1 }
   cluster:settle()
-  local hosts = require("raft.support.user_line").unwrap(cluster).handle.hosts
+  local hosts =
+    require("raft.support.user_code.user_line").unwrap(cluster).handle.hosts
   local function established()
     return count(hosts, leader)
   end

@@ -150,7 +150,7 @@ describe("a driver #once", function()
     local hit = { leader = {}, follower = {} }
     assert.is_true(run(":", { several_leaders = true,
       leads = function(_, place) return place.id ~= 2 end }, function(cluster)
-      local own = require("raft.support.user_line").unwrap(cluster)
+      local own = require("raft.support.user_code.user_line").unwrap(cluster)
       local active = require("raft.nemesis.active").of(own)
       for _ = 1, 40 do
         for target, ids in pairs(hit) do

@@ -44,7 +44,8 @@ local SMALL_LOG = [[sim_options = { limits = { retained_entries = 1,
 
 -- Takes snapshots until the log has lost the story.
 local CUT = [[
-local handle = require("raft.support.user_line").unwrap(cluster).handle
+local handle =
+  require("raft.support.user_code.user_line").unwrap(cluster).handle
 local story = cluster:status(1).last
 repeat
   for _ = 1, 4 do client:propose { "reset", ("x"):rep(20000) } end
@@ -53,7 +54,8 @@ repeat
   local _, found = require("raft.inspect").open(handle.members[1].dir)
 until found.log.base > story
 ]]
-local AUDIT = 'require("raft.support.user_line").unwrap(cluster).handle.audit'
+local AUDIT =
+  'require("raft.support.user_code.user_line").unwrap(cluster).handle.audit'
 
 describe("luaraft chaos on a user's service #slow", function()
   local runs

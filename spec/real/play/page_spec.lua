@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
 local shell = require "raft.support.shell"
-local source = require "raft.support.source"
+local source = require "raft.support.user_code.source"
 
 local function run(format, ...)
   local _, text = shell.finish(format .. " 2>&1", ...)

@@ -4,7 +4,7 @@
 
 local core = require "raft.core"
 local files = require "raft.support.files"
-local gitignore = require "raft.support.gitignore"
+local gitignore = require "raft.support.member.gitignore"
 local input = require "raft.support.input"
 local json = require "raft.support.json"
 local output = require "raft.support.output"

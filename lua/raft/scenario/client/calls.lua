@@ -7,7 +7,7 @@ local core = require "raft.core"
 local evidence = require "raft.scenario.evidence"
 local refusal = require "raft.support.refusal"
 local result_calls = require "raft.scenario.result.calls"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 

@@ -6,11 +6,11 @@
 local facts = require "raft.chaos.evidence.facts"
 local final = require "raft.workload.final"
 local history = require "raft.history"
-local limits = require "raft.support.limits"
+local limits = require "raft.support.user_code.limits"
 local members = require "raft.chaos.service.members"
 local raft = require "raft"
 local shrink = require "raft.scenario.result.shrink"
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 
 local workload = raft.workload
 

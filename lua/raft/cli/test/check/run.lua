@@ -12,7 +12,7 @@ local cli_transactions = require("raft.cli.test.check.transactions")
 local history = require("raft.history")
 local json = require("raft.support.json")
 local exit_code = require("raft.support.exit_code")
-local limits = require("raft.support.limits")
+local limits = require("raft.support.user_code.limits")
 local workload = require("raft.workload")
 local ties = require "raft.check.ties"
 

@@ -8,7 +8,7 @@
 -- line. A long-running C function such as string.find cannot be interrupted, so
 -- in that case luaraft prints the line of the call and exits.
 
-local user_line = require "raft.support.user_line"
+local user_line = require "raft.support.user_code.user_line"
 local core = require "raft.core"
 local messages = require "raft.support.messages"
 

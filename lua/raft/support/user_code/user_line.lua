@@ -16,8 +16,7 @@ local LEVELS = 250
 
 --- The prefix, such as "@lua/raft/", that identifies luaraft's own functions in
 -- the field 'source' of debug.getinfo.
-user_line.prefix = getinfo(1, "S").source:match("^(.*/)[^/]*/[^/]*$")
-  or "@raft/"
+user_line.prefix = getinfo(1, "S").source:match("^(.*/)support/") or "@raft/"
 
 -- Returns whether a function belongs to luaraft.
 local function is_ours(info)
