@@ -139,11 +139,11 @@ local RANGES = {
 }
 
 local rule, is_asked
-local folded, ranges -- of that rule
+local folded -- of that rule
 
 local function use(number)
   local letters = LETTERS
-  rule, folded, ranges = number, {}, {}
+  rule, folded = number, {}
   if rule >= 2 then
     letters = letters .. LETTERS_OF_RULE_2
     for form, plain in pairs(DOUBLE) do
@@ -154,11 +154,6 @@ local function use(number)
     local plain = group:match "^[0-9a-z]+" or group:match(CHARACTER)
     for form in gmatch(group, CHARACTER) do
       folded[form] = plain
-    end
-  end
-  for _, range in ipairs(RANGES) do
-    if rule >= (range.since or 1) then
-      ranges[#ranges + 1] = range
     end
   end
 end
@@ -188,14 +183,16 @@ local function replace(character)
   for at = 2, #character do
     code = code * 64 + byte(character, at) % 64
   end
-  local low, high = 1, #ranges
+  local low, high = 1, #RANGES
   while low <= high do
     local middle = math.floor((low + high) / 2)
-    local range = ranges[middle]
+    local range = RANGES[middle]
     if code < range[1] then
       high = middle - 1
     elseif code > range[2] then
       low = middle + 1
+    elseif range.since and rule < range.since then
+      return nil
     elseif range[3] == ALONE then
       return " " .. character .. " "
     else

@@ -61,6 +61,13 @@ describe("a batch of tasks", function()
     assert.near(7, lead(rig, 20, 40 * MS, 11 * MS), 3)
   end)
 
+  it("stays short if the last functions are costly", function()
+    local rig = assert(Rig.new((SOURCE:gsub("kind, function",
+      "kind, function() end, function"))))
+    rig:run("start", "a", 100)
+    assert.near(5, lead(rig, 9, 40 * MS, 11 * MS), 1)
+  end)
+
   it("shrinks at once if handlers become costly", function()
     local rig = started("a", 1)
     lead(rig, 9, 0, 11 * MS)

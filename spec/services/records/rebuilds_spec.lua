@@ -153,6 +153,25 @@ describe("a rebuild #slow", function()
     end)
   end
 
+  it("tells tasks apart by direction, source and start", function()
+    local rig = filled(source_of("{ n, n + 50 }", [[function S.command:two()
+      self.seen.two = {}
+      records.start(self, "t", "two", self.items:by("x", 59), self.items)
+    end]]))
+    rig:run "two"
+    rig:run("start", "up")
+    rig:run("start", "down", { "x" }, { reverse = true })
+    rig:run("start", "anew", { "x" }, { reverse = true })
+    rig:upgrade(source_of "{ n, n == 9 and 70 or n + 50 }")
+    rig:run("start", "anew", { "x" }, { reverse = true })
+    rig:run("update", { 9 }, { other = 1 })
+    settle(rig)
+    assert.equal("once", outcome(rig, "up"))
+    assert.equal("once", outcome(rig, "anew"))
+    assert.matches(MOVED, outcome(rig, "down"))
+    assert.matches(MOVED, outcome(rig, "two"))
+  end)
+
   it("keeps nothing of a failed upgrade", function()
     local WRITE = "self.items:update(9, { other = 1 })"
     local rig, other = filled(source_of "n"), assert(Rig.new(source_of "n"))
