@@ -85,6 +85,23 @@ describe("a custom workload", function ()
     end
   end)
 
+  it("ends with its queries, whatever their names", function ()
+    local own, made, seen = operations "k", 0, { sell = 0, stock = 0 }
+    passing(workload.custom { keys = 2, mix = { sell = 1 }, operations = {
+      stock = own.read, unused = own.write,
+      sell = function (key, n)
+        made = made + 1
+        return own.write(key, n)
+      end },
+      judge = function (record)
+        for _, operation in record:each() do
+          seen[operation.f] = seen[operation.f] + 1
+        end
+        return true
+      end })
+    assert.same({ sell = made, stock = 2 }, seen)
+  end)
+
   it("replaces its keys, and empties its queues", function ()
     local result = passing(workload.custom { machine = "raft.machines.queue",
       model = "queue", promises = { "at-least-once" }, keys = 1,
@@ -183,6 +200,21 @@ return raft.scenario { members = 1, duration = "300ms",
 ]]
 
 describe("a custom workload with refusals #once", function ()
+  it("points to that option if a read is refused without it", function ()
+    local command = sim_command.open()
+    finally(function ()
+      command:close()
+    end)
+    command:write("test.lua", (SCENARIO:gsub("refusals = %b{}",
+      "mix = { read = 9, write = 2 }"):gsub("300ms", "1s")))
+    for bug, expected in pairs { none = 0, loses = 1 } do
+      command:write("machine.lua", ("local BUG = %q\n"):format(bug) .. SERVICE)
+      local code, out, err = command:sim "test.lua --seeds 1 --no-shrink"
+      assert.equal(expected, code, out)
+      assert.matches("missing.*use the option refusals", out .. err)
+    end
+  end)
+
   for _, bug in ipairs { "keeps", "loses" } do
     it("shrinks to two calls if a service " .. bug .. " a write", function ()
       local command = sim_command.open()

@@ -47,9 +47,7 @@ end
 ---@return Fault?
 function action.inject(cluster, active, o)
   local id = active:pick(cluster, o.target, "process")
-  -- The wait for a service's election may have outlasted the workload.
-  local attempt = id and cluster:is_running()
-    and action.begin(cluster, id, o.name)
+  local attempt = id and action.begin(cluster, id, o.name)
   if not attempt then
     return nil
   end

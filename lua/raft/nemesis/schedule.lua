@@ -203,6 +203,9 @@ local function play(cluster, steps)
     if not begun[about] then
       if about.leader and active_count == 0 then
         follow_leader(cluster, ids, about.leader)
+        if not cluster:is_running() then
+          return -- the election has outlasted the workload
+        end
       end
       active_count = active_count + (about.leader and 1 or 0)
       begun[about] = begin(cluster, about, names)

@@ -9,6 +9,8 @@
 --- replaced by a fresh one, see Run:fresh_key
 ---@field called string the workload's name in that cluster
 ---@field known table<integer, boolean> 'keys' as a set
+---@field may_write table<string, true> the custom operations that have made a
+--- command, and are not known to be reads
 local Run = {}
 Run.__index = Run
 
@@ -16,7 +18,7 @@ Run.__index = Run
 ---@return WorkloadRun
 function Run.new(name)
   return setmetatable({ called = name, last = 0, keys = {}, known = {},
-    writes = {} }, Run)
+    writes = {}, may_write = {} }, Run)
 end
 
 --- Returns the name of a key in the machine. It begins with the name of the

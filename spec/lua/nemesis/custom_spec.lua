@@ -89,6 +89,13 @@ describe("nemesis.custom", function()
       act = function() error "oops" end }).violation.text)
   end)
 
+  it("names the line of a 'heal' that never returns", function()
+    local function heal(cluster) cluster:sleep "1h" end
+    assert.matches(("_spec.lua:%d: expected the run to end"):format(
+      debug.getinfo(heal).linedefined), run(nemesis.custom { name = "x",
+        act = nothing, heal = heal }, { timeout = "5s" }).violation.text)
+  end)
+
   it("refuses wrong options at the caller's line", function()
     for option, given in pairs {
       name = { act = nothing }, act = { name = "x" },

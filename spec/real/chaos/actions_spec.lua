@@ -78,6 +78,32 @@ return raft.scenario { driver = driver, members = 1, duration = "1900ms",
     assert.matches(drawn .. ".*nemeses: own 1\n", said)
   end)
 
+  it("begins no fault if an election outlasts the workload", function()
+    local code, said = run [[
+local leads, asked = true, 0
+function driver.leads()
+  asked = asked + 1
+  return leads
+end
+function workload:finish(cluster)
+  leads = true
+  cluster:await_leader()
+end
+local depose = n.custom { name = "depose", every = "1ms",
+  act = function(cluster)
+    leads, asked = false, 0
+    cluster:wait_until(function() return asked > 1 end)
+  end }
+return raft.scenario { driver = driver, members = 1, duration = "1s",
+  workload = workload,
+  nemesis = n.all { n.sequence { depose, n.all { n.kill { every = "1ms" },
+    n.schedule { { name = "kill", leader = 1, { at = "0s", "kill", 1 } } },
+  } } } }
+]]
+    assert.equal(0, code, said)
+    assert.matches("nemeses: depose 1\n", said)
+  end)
+
   it("refuses a schedule with an unknown custom fault", function()
     local code, said = run [[
 return raft.scenario { driver = driver, members = 1, workload = workload,

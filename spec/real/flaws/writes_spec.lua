@@ -55,6 +55,16 @@ describe("the writes of another service #once #slow", function()
         end } }]] }))
   end)
 
+  it("are tested whatever a custom workload calls them", function()
+    assert.matches("no write succeeds after the faults", check(3, {
+      flaw = "stays_locked", nemesis = KILL:gsub("write", "sell"):format "",
+      driver = IMPATIENT, workload = [[raft.workload.custom {
+        judge = function() return true end, operations = {
+        count = function(key) return { query = { "get", key } } end,
+        sell = function(key, n) return { command = { "set", key, n } } end,
+      } }]] }))
+  end)
+
   it("must succeed again after the faults", function()
     assert.matches("liveness: no write succeeds after the faults have ended"
       .. " (member 1: error locked)", check(1, { flaw = "stays_locked",
