@@ -95,7 +95,7 @@ end
 function custom.inject(cluster, active, o)
   local id = active:pick(cluster, o.target, "process")
   local what = "custom " .. o.name
-  if not id or active:is_held(what, id) or not cluster:is_running() then
+  if not id or active:is_held(what, id) then
     return nil
   end
   local process = begin(cluster, o, id, {})

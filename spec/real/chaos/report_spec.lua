@@ -99,9 +99,9 @@ describe("the report of another service #once", function()
     assert.same({ 2 }, late.down)
   end)
 
-  it("draws them as text, and calls running members so #all", function()
+  local function browse(shown, probe)
     local file = assert(io.open(runs.dir .. "/page.html", "wb"))
-    file:write((select(2, assert(result:page())):gsub("</body>", PROBE)))
+    file:write((select(2, assert(shown:page())):gsub("</body>", probe)))
     file:close()
     local status, dom = Cluster.sh(("cd %s && timeout 100"
       .. " chromium-headless-shell --no-sandbox --disable-dev-shm-usage"
@@ -114,6 +114,28 @@ describe("the report of another service #once", function()
       found[name] = tonumber(value) or value
     end
     assert.is_nil(found.error)
+    return found
+  end
+
+  it("opens at a forbidden line, among many others #all", function()
+    Cluster.sh("mkdir " .. runs.dir .. "/loud")
+    local failed = chaos.run(raft.scenario { members = 1,
+      driver = { name = "loud", call = function() end,
+        never_prints = { "^panic" }, ready = function() return true end,
+        start = function()
+          return { "sh", "-c", "seq 600 | sed s/300/panic/; exec sleep 1000" }
+        end },
+      run = function(cluster) cluster:sleep "60s" end,
+    }, { dir = runs.dir .. "/loud" })
+    assert.equal("panic", browse(failed, [[<script>
+const pane = byId("outputrows").parentNode.getBoundingClientRect();
+document.body.dataset.top =
+  document.elementFromPoint(pane.right - 50, pane.top + 9).textContent;
+</script></body>]]).top)
+  end)
+
+  it("draws them as text, and calls running members so #all", function()
+    local found = browse(result, PROBE)
     assert.equal("member 1,running,member 2,running", found.labels)
     assert.same({ 6, 0, #LINE, "true" },
       { found.lines, found.images, found.found, found.zoomed })

@@ -36,9 +36,9 @@ function forbidden.follow(parts)
     if line then
       local now = parts.ledger:now()
       parts.output:read(now) -- so that the report has the line by this time
-      return { name = "member", time = now,
-        text = ("member %d has printed: %s"):format(id,
-          printable.line(shorten.keep_first(line, SHOWN_BYTES))) }
+      line = printable.line(shorten.keep_first(line, SHOWN_BYTES))
+      return { name = "member", time = now, printed = line,
+        text = ("member %d has printed: %s"):format(id, line) }
     end
   end
 end

@@ -3,10 +3,13 @@
 // output.js - fills the section of report/output.lua with the log lines of the
 // visible time.
 
-/* global R, byId, view, hidden, ROWS, element, ms, picked, pick, laneOf */
-/* exported listOutput */
+/* global D, R, byId, view, hidden, ROWS, element, ms, picked, pick, laneOf */
+/* exported listOutput, FORBIDDEN */
 
 const OUTPUT = R.filter(r => r.kind === "service.log");
+/* The line that has failed the run. In records, a tab has become a space. */
+const FORBIDDEN = D.violation && D.violation.printed && OUTPUT.find(r =>
+  r.fields.text.startsWith(D.violation.printed.replaceAll("\t", " ")));
 function listOutput() {
   if (!OUTPUT.length) return;
   const wanted = byId("outputfilter").value.toLowerCase();
@@ -14,7 +17,10 @@ function listOutput() {
     && !hidden.member.has(r.member)
     && r.fields.text.toLowerCase().includes(wanted));
   byId("output").hidden = false;
-  byId("outputrows").replaceChildren(...lines.slice(0, ROWS).map(r => {
+  const at = picked === FORBIDDEN ? lines.indexOf(picked) : -1;
+  const first = Math.max(0, Math.min(at - ROWS / 2, lines.length - ROWS));
+  const table = byId("outputrows");
+  table.replaceChildren(...lines.slice(first, first + ROWS).map(r => {
     const tr = document.createElement("tr");
     tr.append(element("td", ms(r.t) + " ms"),
       element("td", r.member ? laneOf(r.member) : ""),
@@ -25,8 +31,12 @@ function listOutput() {
     tr.onkeydown = e => { if (e.key === "Enter") pick(r); };
     return tr;
   }));
-  byId("outputcount").textContent = (lines.length > ROWS ? "the first " + ROWS
-    + " of " : "") + lines.length + " in view, " + OUTPUT.length + " in all";
+  if (at >= 0) {
+    table.parentNode.scrollTop = table.children[at - first].offsetTop;
+  }
+  const part = (first ? "" : "the first ") + ROWS + " of ";
+  byId("outputcount").textContent = (lines.length > ROWS ? part : "")
+    + lines.length + " in view, " + OUTPUT.length + " in all";
 }
 byId("outputfilter").addEventListener("input", listOutput);
 /* What is typed here is no command for the page. */

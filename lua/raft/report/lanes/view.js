@@ -10,7 +10,8 @@
 /* global byId, D, view, fillList, draw, markCharts, X, W, R, fitCanvas,
    colours, MEMBERS, STATES, MARKED, hidden, THICK, LINES, element, readColours,
    A, FAMILIES, DELAY, step, pick, canvas, GUTTER, RIGHT, T, at,
-   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, appOf */
+   headOf, ms, timeOf, H, lower, listMarked, listNotes, layOut, appOf,
+   FORBIDDEN */
 /* exported setView, refresh, show, playhead, movePlayhead, button,
    linkedTime */
 
@@ -346,7 +347,7 @@ function begin() {
   listMarked();
   listNotes();
   layOut();
-  pick(null);
+  pick(FORBIDDEN || null);
   if (!readLink()) firstView();
   paint();
   fillList();
