@@ -126,6 +126,24 @@ end }
     assert.matches("action broken has never succeeded %(no room on 1%)", said)
   end)
 
+  it("waits for an action before the service counts as settled", function()
+    local code, said = run [[
+local state
+function driver.actions.slow(conn)
+  state = "begun"
+  conn:run { "sleep", "0.5" }
+  state = "ended"
+end
+return raft.scenario { driver = driver, members = 1, run = function(cluster)
+  cluster:spawn(function() cluster:action(1, "slow") end)
+  cluster:wait_until(function() return state end)
+  cluster:settle()
+  assert(state == "ended")
+end }
+]]
+    assert.equal(0, code, said)
+  end)
+
   it("names an action that the driver lacks", function()
     local _, said = run [[
 return raft.scenario { driver = driver, workload = workload,
