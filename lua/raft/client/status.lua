@@ -4,6 +4,7 @@
 
 local calls = require("raft.client.calls")
 local messages = require("raft.support.messages")
+local shield = require("raft.client.shield")
 
 local status = {}
 
@@ -19,6 +20,11 @@ local function endpoint_of(client, at)
     "an address of this client or its position", at)), 4)
 end
 
+local function ask(client, endpoint, o, callback)
+  return calls.track(client, callback, client.handle:ask(endpoint, "status",
+    o.state_hash and { "state_hash" } or {}, o.timeout))
+end
+
 --- Starts client:status.
 ---@param client raft.Client
 ---@param at string|integer
@@ -26,9 +32,7 @@ end
 ---@param callback function?
 ---@return raft.Call
 function status.start(client, at, o, callback)
-  return calls.track(client, callback, client.handle:ask(
-    endpoint_of(client, at), "status", o.state_hash and { "state_hash" } or {},
-    o.timeout))
+  return shield.call(ask, client, endpoint_of(client, at), o, callback)
 end
 
 return status
