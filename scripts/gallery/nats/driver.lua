@@ -111,6 +111,13 @@ end
 -- ---- the stream ------------------------------------------------------------
 
 function nats.bootstrap(conn, place)
+  -- A request that comes before JetStream has a leader is never answered.
+  local admin = conn:open()
+  log_in(admin, "admin")
+  if not ask(admin, "$SYS.REQ.SERVER.PING.JSZ", "").data.meta_cluster.leader
+  then
+    conn:refuse "JetStream has no leader"
+  end
   ask(conn, "$JS.API.STREAM.CREATE.gallery", json.encode {
     name = "gallery", subjects = { "key.>" }, storage = "file",
     num_replicas = place.nodes, allow_direct = true })
