@@ -28,6 +28,7 @@
 #include "client/cancel.h"
 #include "client/client.h"
 #include "client/lanes.h"
+#include "client/learned.h"
 #include "client/timeout.h"
 #include "wire/configuration.h"
 
@@ -76,6 +77,17 @@ struct client_endpoint {
   bool is_probing; /* client_probe began the latest connection attempt */
   /* Cancelled queries that the member has not answered on this connection. */
   unsigned abandoned;
+  bool is_in_round;      /* see learned.h */
+  char cluster[CLIENT_CLUSTER_SIZE]; /* on this connection; empty: unknown */
+  raft_time status_due;  /* when a call may bring a status request again */
+};
+
+/* The search for an endpoint that serves (target.c). */
+struct client_search {
+  unsigned next;         /* the endpoint to try next in the round */
+  unsigned tries;        /* since the last success */
+  raft_time round_until;
+  unsigned position;     /* in client->newest, after the round */
 };
 
 struct client {
@@ -102,13 +114,15 @@ struct client {
   struct client_link ordered;
   struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
   unsigned endpoint_count;
+  /* All endpoints. The first is the one that a member has named last. */
+  uint8_t newest[CLIENT_ENDPOINTS_MAX];
+  char cluster[CLIENT_CLUSTER_SIZE]; /* last met at a given address */
   unsigned target;        /* the probable leader, or CLIENT_NO_ENDPOINT */
-  /* The endpoint to try next while the leader is unknown. */
-  unsigned next_endpoint;
+  struct client_search for_target;
   unsigned hops;          /* redirects followed to reach 'target' */
   /* the endpoint for reads that any member can answer */
   unsigned reader;
-  unsigned next_reader;   /* the endpoint to try next as 'reader' */
+  struct client_search for_reader;
   raft_time return_at;    /* when 'reader' may become the first one again */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
@@ -207,11 +221,6 @@ void client_message_release (struct client *client,
                              struct client_call *request);
 
 /* ---- target.c: choice of the endpoint ----------------------------------- */
-/* Returns the endpoint with this address and adds it if necessary. Returns
-** CLIENT_NO_ENDPOINT if the address is invalid or the endpoint table is
-** full. */
-unsigned client_endpoint_find (struct client *client, const char *address,
-                               size_t size);
 /* Returns the connected endpoint for requests to the leader. Returns
 ** CLIENT_NO_ENDPOINT while the client is connecting, or waiting to reconnect
 ** after a failure. */

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -519,6 +520,12 @@ int real_client_init (struct real_client *caller,
   inner->no_session = options->no_session;
   inner->starts_at_first = options->starts_at_first;
   inner->cancels_queries = true;
+  inner->hosts_change = true;
+  if (options->cluster != NULL) {
+    inner->is_own = true;
+    (void)snprintf (inner->cluster, sizeof inner->cluster, "%s",
+                    options->cluster);
+  }
   return client_new (&caller->client, inner);
 }
 

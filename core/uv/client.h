@@ -58,6 +58,7 @@ struct real_client_options {
   bool no_session;
   bool starts_at_first;
   bool is_embedded;      /* as in struct wire_greeting */
+  const char *cluster;   /* not NULL: see 'is_own' in struct client_options */
 };
 
 struct real_client {

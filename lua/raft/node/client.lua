@@ -14,7 +14,8 @@ local client = {}
 ---@return string? message
 ---@return string? code
 function client.options(status, own, certificate)
-  local wanted = { own, tls = certificate, is_embedded = true }
+  local wanted = { own, tls = certificate, is_embedded = true,
+    own_cluster = status.cluster or "unknown" }
   for _, member in ipairs(status.members) do
     if member.id ~= status.id then
       wanted[#wanted + 1] = member.address

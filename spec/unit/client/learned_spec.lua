@@ -1,0 +1,119 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests how a client uses the addresses that it has learned.
+
+local Runtime = require "spec.support.client_runtime"
+
+local OURS, OTHER = ("a"):rep(16), ("b"):rep(16)
+
+-- Returns a function that sends a command, and gives the address that applied
+-- it, the simulated seconds, and the addresses dialled. 'hosts' has { leader,
+-- cluster, members } by address. Any other address is silent.
+local function client_of(hosts, options)
+  options.hosts_change, options.no_session = true, true
+  options.starts_at_first = true
+  local runtime, addresses = Runtime.new(options), {}
+
+  local function serve(endpoint, request, host)
+    if request.method == "status" then
+      runtime:answer(endpoint, 0,
+        { cluster = host.cluster or OURS, members = host.members })
+    elseif host.leader == addresses[endpoint] then
+      runtime:answer(endpoint, request.id, host.leader)
+    else
+      runtime:refuse(endpoint, request.id, "not_leader",
+        host.leader and { leader = 1, address = host.leader })
+    end
+  end
+
+  return function()
+    local dialled = {}
+    runtime.client:advance(2e6)
+    runtime.client:propose(Runtime.encode "x", 5e6)
+    for tick = 0, math.huge do
+      for _, row in ipairs(runtime:did()) do
+        local what, endpoint = row[1], row[2]
+        if what == "connect" then
+          addresses[endpoint], dialled[#dialled + 1] = row[3], row[3]
+        end
+        local host = hosts[addresses[endpoint]]
+        if host and what == "connect" then
+          runtime.client:connected(endpoint)
+        elseif host and what == "send" then
+          serve(endpoint, row[3], host)
+        end
+      end
+      local call = runtime:completed()[1]
+      if call then
+        return call.result or call.code, tick / 200, dialled
+      end
+      runtime.client:advance(5000)
+    end
+  end
+end
+
+-- Returns a client of a:1 and b:1 that has followed the leaders x:1, x:2, ….
+local function aged(count)
+  local all = {}
+  local hosts = { ["a:1"] = all, ["b:1"] = all }
+  local propose = client_of(hosts, { addresses = { "a:1", "b:1" } })
+  for i = 1, count do
+    all.leader, hosts["x:" .. i] = "x:" .. i, all
+    assert.equal(all.leader, (propose()))
+    hosts["x:" .. i - 1] = nil
+  end
+  all.leader = nil
+  return propose, hosts
+end
+
+describe("client: learned addresses", function()
+  it("never fill its table", function()
+    aged(200)
+  end)
+
+  it("are not dialled if the round finds a leader", function()
+    local propose, hosts = aged(10)
+    hosts["a:1"] = { leader = "a:1" }
+    local at, _, dialled = propose()
+    assert.same({ "a:1", { "b:1" } }, { at, dialled })
+  end)
+
+  it("come next, the newest first, and silent ones cost no time", function()
+    local propose, hosts = aged(10)
+    hosts["x:1"] = { leader = "x:1" }
+    local at, seconds, dialled = propose()
+    assert.same({ "x:1", "x:9", "x:8" }, { at, dialled[2], dialled[3] })
+    assert.is_true(seconds < 0.5)
+  end)
+
+  it("get no command if another cluster has them", function()
+    local propose, hosts = aged(2)
+    hosts["x:1"] = { leader = "x:1", cluster = OTHER }
+    assert.equal("not_leader", (propose()))
+    hosts["a:1"].leader = "x:1"
+    assert.equal("not_leader", (propose()))
+  end)
+
+  it("belong to the cluster last met at a given address", function()
+    local propose, hosts = aged(1)
+    local restored = { leader = "y:1", cluster = OTHER }
+    hosts["b:1"], hosts["y:1"] = restored, restored
+    assert.equal("y:1", (propose()))
+    restored.leader, hosts["x:1"] = "x:1", { leader = "x:1" }
+    hosts["a:1"] = nil
+    assert.not_equal("x:1", (propose()))
+  end)
+
+  it("are the present members for a member's own client", function()
+    local own = { leader = "a:1" }
+    local hosts = { ["a:1"] = own, ["c:1"] = { leader = "c:1" },
+      ["b:1"] = { leader = "b:1", cluster = OTHER } }
+    local propose = client_of(hosts,
+      { addresses = { "a:1", "b:1" }, is_own = true })
+    assert.equal("a:1", (propose()))
+    own.leader = nil
+    assert.equal("not_leader", (propose()))
+    own.members = { { address = "a:1" }, { address = "c:1" } }
+    assert.equal("c:1", (propose()))
+  end)
+end)
