@@ -34,6 +34,7 @@ struct wire_greeting {
   uint64_t cluster;
   uint64_t group;
   raft_id member;        /* 0 if the sender is a client */
+  raft_id to;            /* the member that the sender has dialled, or 0 */
   uint64_t incarnation;  /* id of the data directory; 0 from a client */
   uint64_t machine_hash; /* hash of the machine's code; 0: unknown */
   /* The highest version of the sandbox rules that the sender supports
