@@ -43,6 +43,17 @@ struct wal_position wal_noted (const struct wal *wal, raft_id member) {
   return peer != NULL ? peer->noted : none;
 }
 
+const struct wal_peer *wal_peers (const struct wal *wal, size_t *count) {
+  *count = wal->contents.peer_count;
+  return wal->contents.peers;
+}
+
+void wal_forget_peer (struct wal *wal, raft_id member) {
+  struct wal_peer *peer = wal_contents_find_peer (&wal->contents, member);
+  raft_assert (peer != NULL);
+  *peer = wal->contents.peers[--wal->contents.peer_count];
+}
+
 bool wal_has_notes (const struct wal *wal) {
   bool has_notes = false;
   for (size_t i = 0; i < wal->contents.peer_count; i++) {

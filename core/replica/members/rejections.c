@@ -67,6 +67,15 @@ void replica_rejection_clear (struct replica_rejections *rejections,
   }
 }
 
+void replica_rejection_forget (struct replica_rejections *rejections,
+                               raft_id member) {
+  for (uint32_t i = rejections->count; i-- > 0;) {
+    if (rejections->list[i].member == member) {
+      rejections->list[i] = rejections->list[--rejections->count];
+    }
+  }
+}
+
 int replica_rejection_code (const struct replica_rejections *rejections,
                             raft_id member) {
   for (uint32_t i = 0; i < rejections->count; i++) {

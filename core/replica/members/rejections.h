@@ -48,6 +48,9 @@ bool replica_rejection_record (struct replica_rejections *rejections,
 /* Clears a member's refusal, because a link to that member is up. */
 void replica_rejection_clear (struct replica_rejections *rejections,
                               raft_id member);
+/* Frees the slots of a member that was removed. */
+void replica_rejection_forget (struct replica_rejections *rejections,
+                               raft_id member);
 /* Returns the error code with which a peer refuses this member, or 0. */
 int replica_rejection_code (const struct replica_rejections *rejections,
                             raft_id member);
