@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- members.lua - chooses the member for each attempt, and the pause before it.
--- The rules are those of core/client/target.c.
+-- The rules are those of core/client/target.c and learned.h.
 
 local address = require "raft.support.address"
 
@@ -9,6 +9,7 @@ local address = require "raft.support.address"
 ---@field address string
 ---@field host string
 ---@field port integer
+---@field cluster string? only of a learned address: the id that it must show
 ---@field failures integer since the last success
 ---@field pause_until number no attempt begins before this time
 ---@field silent_until number until then, other members are preferred
@@ -17,8 +18,21 @@ local address = require "raft.support.address"
 ---@field is_down boolean? the last attempt could not connect
 ---@field is_denied boolean? one side has refused the other's certificate
 
+--- What a role has tried since its last success.
+---@class raft.plain.Search
+---@field tries integer given addresses, in this round
+---@field is_answered boolean? one of those has answered
+---@field position integer among the learned addresses
+---@field chosen raft.plain.Endpoint? the latest choice
+---@field alive raft.plain.Endpoint? a learned address that has answered. It gets
+--- every second attempt, since it may be the first to hear of a leader.
+
 ---@class raft.plain.Members
----@field list raft.plain.Endpoint[]
+---@field list raft.plain.Endpoint[] the given addresses, and then the learned
+--- ones, the newest first
+---@field given integer how many were given
+---@field cluster string? the id last met at a given address
+---@field searches table<string, raft.plain.Search?> by role
 ---@field now fun(): number
 ---@field retry_us integer
 ---@field chance number the state of a random generator
@@ -33,6 +47,7 @@ local members = {}
 
 local DOUBLINGS_MAX = 5
 local HOPS_MAX = 3
+local LEARNED_MAX = 32
 -- A silent member may be a leader that has only stalled, so this is short.
 local AVOID_US = 400 * 1000
 
@@ -53,14 +68,81 @@ function Members:pause(tries, hint_us)
     (hint_us or 0) * (1 + random(self) / 2))
 end
 
-local function add(self, text)
-  local parsed = #self.list < address.LIST_MAX and address.parse(text)
-  if parsed then
-    self.list[#self.list + 1] = { address = text, host = parsed.host,
-      port = parsed.port, failures = 0, pause_until = 0, silent_until = 0,
-      skipped = {} }
-    return self.list[#self.list]
+local function endpoint_of(text, cluster)
+  local parsed = address.parse(text)
+  return parsed and { address = text, host = parsed.host, port = parsed.port,
+    failures = 0, pause_until = 0, silent_until = 0, skipped = {},
+    cluster = cluster }
+end
+
+local function position_of(self, text)
+  for i, at in ipairs(self.list) do
+    if at.address == text then
+      return i
+    end
   end
+  return math.huge
+end
+
+---@param text any an address
+---@return boolean
+function Members:is_given(text)
+  return position_of(self, text) <= self.given
+end
+
+-- Returns the endpoint of an address. A learned one becomes the newest.
+local function learn(self, text)
+  local position = position_of(self, text)
+  local at = self.list[position]
+  if position <= self.given then
+    return at
+  elseif at then
+    table.remove(self.list, position)
+  elseif self.cluster then
+    at = endpoint_of(text, self.cluster)
+  end
+  if at then
+    table.insert(self.list, self.given + 1, at)
+    self.list[self.given + LEARNED_MAX + 1] = nil
+  end
+  return at
+end
+
+--- Notes the cluster at a given address, and forgets the addresses of another.
+---@param cluster string
+function Members:meet(cluster)
+  while cluster ~= self.cluster and #self.list > self.given do
+    local at = table.remove(self.list)
+    self.searches = {}
+    self:leave("leader", at)
+    self:leave("reader", at)
+  end
+  self.cluster = cluster
+end
+
+local function next_given(self, role)
+  local now, count, best, soonest = self.now(), self.given, 1, math.huge
+  local last = self.last[role] or math.floor(random(self) * count)
+  for i = last, last + count - 1 do
+    local at = self.list[i % count + 1]
+    local due = math.max(now, at.pause_until, at.silent_until)
+    if due < soonest then
+      best, soonest = i % count + 1, due
+    end
+  end
+  self.last[role] = best
+  return self.list[best]
+end
+
+-- A call waits for each host that is gone. So while a given address answers,
+-- only one learned address is tried between two rounds.
+local function next_learned(self, search)
+  local count = #self.list - self.given
+  search.position = search.position % count + 1
+  if search.is_answered or search.position == count then
+    search.tries, search.is_answered = 0, false
+  end
+  return self.list[self.given + search.position]
 end
 
 --- Returns the member that the next attempt goes to.
@@ -68,16 +150,15 @@ end
 ---@return raft.plain.Endpoint
 function Members:choose(role)
   if not self.current[role] then
-    local now, count, best, soonest = self.now(), #self.list, 1, math.huge
-    local last = self.last[role] or math.floor(random(self) * count)
-    for i = last, last + count - 1 do
-      local at = self.list[i % count + 1]
-      local due = math.max(now, at.pause_until, at.silent_until)
-      if due < soonest then
-        best, soonest = i % count + 1, due
-      end
+    local search = self.searches[role] or { tries = 0, position = 0 }
+    if search.alive and search.alive ~= search.chosen then
+      search.chosen, search.alive = search.alive, nil
+    elseif search.tries >= self.given and #self.list > self.given then
+      search.chosen = next_learned(self, search)
+    else
+      search.chosen, search.tries = next_given(self, role), search.tries + 1
     end
-    self.current[role], self.last[role] = self.list[best], best
+    self.searches[role], self.current[role] = search, search.chosen
     self.hops = role == "leader" and 0 or self.hops
   end
   return assert(self.current[role])
@@ -97,11 +178,7 @@ end
 ---@param named any the leader's address, if the member has named one
 ---@return boolean is_followed
 function Members:redirect(at, named)
-  local hint
-  for _, other in ipairs(self.list) do
-    hint = other.address == named and other or hint
-  end
-  hint = hint or add(self, named)
+  local hint = learn(self, named)
   -- Members may name each other although none of them leads any more.
   if not hint or hint == at or self.hops >= HOPS_MAX
      or math.max(hint.pause_until, hint.silent_until) > self.now() then
@@ -136,6 +213,15 @@ function Members:answered(at, reason)
   at.reason, at.is_down, at.is_denied, at.silent_until = reason, false, false, 0
   if not reason then
     at.failures, at.pause_until, self.hops = 0, 0, 0
+  end
+  for role, search in pairs(self.searches) do
+    if not reason and self.current[role] == at then
+      self.searches[role] = nil
+    elseif not at.cluster then
+      search.is_answered = true
+    elseif search.chosen == at then
+      search.alive = search.alive or at
+    end
   end
 end
 
@@ -177,10 +263,10 @@ end
 ---@return raft.plain.Members
 function members.new(addresses, now, retry_us, is_in_order)
   local self = setmetatable({ list = {}, now = now, retry_us = retry_us,
-    chance = 1.0, current = {}, hops = 0,
+    chance = 1.0, current = {}, hops = 0, given = #addresses, searches = {},
     last = is_in_order and { leader = 0, reader = 0 } or {} }, Members)
-  for _, text in ipairs(addresses) do
-    add(self, text)
+  for i, text in ipairs(addresses) do
+    self.list[i] = endpoint_of(text)
   end
   return self
 end

@@ -38,7 +38,8 @@ local function rig(answer, given)
     local message = select(2, assert(core.decode(bytes)))
     connection.id, connection.method = message[2], message[3]
     connection.params = message[4]
-    seen[#seen + 1] = connection
+    seen[#seen + 1] = { to = connection.to, id = message[2],
+      method = message[3], params = message[4] }
     return true
   end
   function sockets.receive(_, request, us)
@@ -68,6 +69,8 @@ local function script(...)
     if request.method == "open_session" then
       session = session + 1
       return session
+    elseif request.method == "status" then
+      return { cluster = ("a"):rep(16) }
     end
     count = math.min(count + 1, #answers)
     return answers[count]
